@@ -666,7 +666,9 @@ type Unit struct {
 	WatchGeneration    uint64                 `protobuf:"varint,130,opt,name=watch_generation,json=watchGeneration,proto3" json:"watch_generation,omitempty"`                                   // that of a start which a client watches, until its checks have passed
 	// Its routes without confirm= wait for the standbys of its application. A new definition sets this, and
 	// nothing clears it. A migration must not: routes that begin to wait can restart units and pause writes.
-	ConfirmsByDefault bool `protobuf:"varint,145,opt,name=confirms_by_default,json=confirmsByDefault,proto3" json:"confirms_by_default,omitempty"`
+	ConfirmsByDefault bool   `protobuf:"varint,145,opt,name=confirms_by_default,json=confirmsByDefault,proto3" json:"confirms_by_default,omitempty"`
+	SpareGeneration   uint64 `protobuf:"varint,150,opt,name=spare_generation,json=spareGeneration,proto3" json:"spare_generation,omitempty"` // the last one that lets a run under way finish; see SpareRun
+	RunGeneration     uint64 `protobuf:"varint,151,opt,name=run_generation,json=runGeneration,proto3" json:"run_generation,omitempty"`       // with spare_generation: the earlier one whose run counts for it, too; 0: none
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -902,6 +904,20 @@ func (x *Unit) GetConfirmsByDefault() bool {
 		return x.ConfirmsByDefault
 	}
 	return false
+}
+
+func (x *Unit) GetSpareGeneration() uint64 {
+	if x != nil {
+		return x.SpareGeneration
+	}
+	return 0
+}
+
+func (x *Unit) GetRunGeneration() uint64 {
+	if x != nil {
+		return x.RunGeneration
+	}
+	return 0
 }
 
 // ReleaseMark says which release last wrote a unit's record.
@@ -1153,6 +1169,8 @@ type TimerState struct {
 	TriggeredUnixUs int64                  `protobuf:"varint,4,opt,name=triggered_unix_us,json=triggeredUnixUs,proto3" json:"triggered_unix_us,omitempty"` // when it last elapsed
 	StartedUnixUs   int64                  `protobuf:"varint,5,opt,name=started_unix_us,json=startedUnixUs,proto3" json:"started_unix_us,omitempty"`       // when its service last started, for whichever reason
 	EndedUnixUs     int64                  `protobuf:"varint,6,opt,name=ended_unix_us,json=endedUnixUs,proto3" json:"ended_unix_us,omitempty"`             // when its service last ended by itself; before triggered_unix_us: that run is unfinished
+	Schedule        string                 `protobuf:"bytes,7,opt,name=schedule,proto3" json:"schedule,omitempty"`                                         // identifies the times in its file; empty: not known
+	DueUnixUs       int64                  `protobuf:"varint,8,opt,name=due_unix_us,json=dueUnixUs,proto3" json:"due_unix_us,omitempty"`                   // when that schedule was due next; 0: not known
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1225,6 +1243,20 @@ func (x *TimerState) GetStartedUnixUs() int64 {
 func (x *TimerState) GetEndedUnixUs() int64 {
 	if x != nil {
 		return x.EndedUnixUs
+	}
+	return 0
+}
+
+func (x *TimerState) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
+func (x *TimerState) GetDueUnixUs() int64 {
+	if x != nil {
+		return x.DueUnixUs
 	}
 	return 0
 }
@@ -2020,18 +2052,19 @@ func (x *Alive) GetIncarnation() string {
 
 // Settings is kept under settings/<machine>/operator, written by operators.
 type Settings struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Version         uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Cordon          bool                   `protobuf:"varint,2,opt,name=cordon,proto3" json:"cordon,omitempty"`
-	Drain           bool                   `protobuf:"varint,3,opt,name=drain,proto3" json:"drain,omitempty"`
-	Metadata        map[string]string      `protobuf:"bytes,4,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	MetadataRemoved []string               `protobuf:"bytes,5,rep,name=metadata_removed,json=metadataRemoved,proto3" json:"metadata_removed,omitempty"`
-	Control         Choice                 `protobuf:"varint,6,opt,name=control,proto3,enum=clusterd.registry.Choice" json:"control,omitempty"`
-	KeepCopy        bool                   `protobuf:"varint,310,opt,name=keep_copy,json=keepCopy,proto3" json:"keep_copy,omitempty"`                                                                 // with DEMOTED: it may keep a copy of the registry, and the demotion holds only while there is no third machine
-	Acknowledged    map[string]int64       `protobuf:"bytes,7,rep,name=acknowledged,proto3" json:"acknowledged,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // its volumes and directories that need no more attention, with their began_empty_unix_ms
-	Login           string                 `protobuf:"bytes,270,opt,name=login,proto3" json:"login,omitempty"`                                                                                        // the ssh:// endpoint by which an admin reached it; empty: not known
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	Version             uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Cordon              bool                   `protobuf:"varint,2,opt,name=cordon,proto3" json:"cordon,omitempty"`
+	Drain               bool                   `protobuf:"varint,3,opt,name=drain,proto3" json:"drain,omitempty"`
+	Metadata            map[string]string      `protobuf:"bytes,4,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	MetadataRemoved     []string               `protobuf:"bytes,5,rep,name=metadata_removed,json=metadataRemoved,proto3" json:"metadata_removed,omitempty"`
+	Control             Choice                 `protobuf:"varint,6,opt,name=control,proto3,enum=clusterd.registry.Choice" json:"control,omitempty"`
+	KeepCopy            bool                   `protobuf:"varint,310,opt,name=keep_copy,json=keepCopy,proto3" json:"keep_copy,omitempty"`                                                                 // with DEMOTED: it may keep a copy of the registry, and the demotion holds only while there is no third machine
+	Acknowledged        map[string]int64       `protobuf:"bytes,7,rep,name=acknowledged,proto3" json:"acknowledged,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // its volumes and directories that need no more attention, with their began_empty_unix_ms
+	Login               string                 `protobuf:"bytes,270,opt,name=login,proto3" json:"login,omitempty"`                                                                                        // the ssh:// endpoint by which an admin reached it; empty: not known
+	DrainDeadlineUnixMs int64                  `protobuf:"varint,150,opt,name=drain_deadline_unix_ms,json=drainDeadlineUnixMs,proto3" json:"drain_deadline_unix_ms,omitempty"`                            // from then on, the drain ends running jobs; 0: it waits for them
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Settings) Reset() {
@@ -2125,6 +2158,13 @@ func (x *Settings) GetLogin() string {
 		return x.Login
 	}
 	return ""
+}
+
+func (x *Settings) GetDrainDeadlineUnixMs() int64 {
+	if x != nil {
+		return x.DrainDeadlineUnixMs
+	}
+	return 0
 }
 
 // Away is kept under settings/<machine>/away, written by the machine itself
@@ -2436,6 +2476,7 @@ type Assignment struct {
 	VolumeSeries       uint32                 `protobuf:"varint,112,opt,name=volume_series,json=volumeSeries,proto3" json:"volume_series,omitempty"`                                            // see VolumeSeries
 	WatchMs            int64                  `protobuf:"varint,130,opt,name=watch_ms,json=watchMs,proto3" json:"watch_ms,omitempty"`                                                           // how long each run is watched once it serves, see Observed.watch; 0: it is not
 	Carry              *Carry                 `protobuf:"bytes,775,opt,name=carry,proto3" json:"carry,omitempty"`                                                                               // absent: no directory follows the unit here
+	SparesRun          bool                   `protobuf:"varint,150,opt,name=spares_run,json=sparesRun,proto3" json:"spares_run,omitempty"`                                                     // a job's run that the change would end is to finish first
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -2666,6 +2707,13 @@ func (x *Assignment) GetCarry() *Carry {
 	return nil
 }
 
+func (x *Assignment) GetSparesRun() bool {
+	if x != nil {
+		return x.SparesRun
+	}
+	return false
+}
+
 // Carry names the directories of StateDirectory= that a planned move takes along. The unit's file is
 // written only once they have arrived.
 type Carry struct {
@@ -2844,6 +2892,7 @@ type Observed struct {
 	Watch              WatchState             `protobuf:"varint,130,opt,name=watch,proto3,enum=clusterd.registry.WatchState" json:"watch,omitempty"`                                               // the result of the extra checks that Assignment.watch_ms asks for
 	WatchReason        string                 `protobuf:"bytes,131,opt,name=watch_reason,json=watchReason,proto3" json:"watch_reason,omitempty"`                                                   // why those checks fail
 	NotListening       bool                   `protobuf:"varint,132,opt,name=not_listening,json=notListening,proto3" json:"not_listening,omitempty"`                                               // it is slow to listen, as its previous run here did, and has no health check to say so
+	Exited             bool                   `protobuf:"varint,150,opt,name=exited,proto3" json:"exited,omitempty"`                                                                               // it is a compose service that has finished, by exiting with code 0 unasked
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -3175,6 +3224,13 @@ func (x *Observed) GetWatchReason() string {
 func (x *Observed) GetNotListening() bool {
 	if x != nil {
 		return x.NotListening
+	}
+	return false
+}
+
+func (x *Observed) GetExited() bool {
+	if x != nil {
+		return x.Exited
 	}
 	return false
 }
@@ -4599,7 +4655,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\rLearnerReport\x12\x16\n" +
 	"\x06synced\x18\x02 \x01(\x04R\x06synced\x12\x12\n" +
 	"\x04lost\x18\x03 \x01(\x04R\x04lost\x12\x14\n" +
-	"\x05fault\x18\x04 \x01(\tR\x05faultJ\x04\b\x01\x10\x02\"\xf5\t\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05faultJ\x04\b\x01\x10\x02\"\xc9\n" +
+	"\n" +
 	"\x04Unit\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x121\n" +
@@ -4634,7 +4691,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"\fcheck_passed\x18] \x01(\bR\vcheckPassed\x12/\n" +
 	"\x13recreate_generation\x18n \x01(\x04R\x12recreateGeneration\x12*\n" +
 	"\x10watch_generation\x18\x82\x01 \x01(\x04R\x0fwatchGeneration\x12/\n" +
-	"\x13confirms_by_default\x18\x91\x01 \x01(\bR\x11confirmsByDefault\x1a9\n" +
+	"\x13confirms_by_default\x18\x91\x01 \x01(\bR\x11confirmsByDefault\x12*\n" +
+	"\x10spare_generation\x18\x96\x01 \x01(\x04R\x0fspareGeneration\x12&\n" +
+	"\x0erun_generation\x18\x97\x01 \x01(\x04R\rrunGeneration\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -4664,7 +4723,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06holder\x18\x03 \x01(\tR\x06holder\x12\x12\n" +
 	"\x04boot\x18\x04 \x01(\tR\x04boot\x12\x18\n" +
-	"\abarrier\x18\x05 \x01(\x04R\abarrier\"\xf0\x01\n" +
+	"\abarrier\x18\x05 \x01(\x04R\abarrier\"\xac\x02\n" +
 	"\n" +
 	"TimerState\x12\x1e\n" +
 	"\n" +
@@ -4674,7 +4733,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0fcovered_unix_us\x18\x03 \x01(\x03R\rcoveredUnixUs\x12*\n" +
 	"\x11triggered_unix_us\x18\x04 \x01(\x03R\x0ftriggeredUnixUs\x12&\n" +
 	"\x0fstarted_unix_us\x18\x05 \x01(\x03R\rstartedUnixUs\x12\"\n" +
-	"\rended_unix_us\x18\x06 \x01(\x03R\vendedUnixUs\"\xb5\x03\n" +
+	"\rended_unix_us\x18\x06 \x01(\x03R\vendedUnixUs\x12\x1a\n" +
+	"\bschedule\x18\a \x01(\tR\bschedule\x12\x1e\n" +
+	"\vdue_unix_us\x18\b \x01(\x03R\tdueUnixUs\"\xb5\x03\n" +
 	"\aRollout\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -4777,7 +4838,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x03fix\x18\x03 \x01(\tR\x03fix\"C\n" +
 	"\x05Alive\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12 \n" +
-	"\vincarnation\x18\x02 \x01(\tR\vincarnation\"\xff\x03\n" +
+	"\vincarnation\x18\x02 \x01(\tR\vincarnation\"\xb5\x04\n" +
 	"\bSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
 	"\x06cordon\x18\x02 \x01(\bR\x06cordon\x12\x14\n" +
@@ -4787,7 +4848,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\acontrol\x18\x06 \x01(\x0e2\x19.clusterd.registry.ChoiceR\acontrol\x12\x1c\n" +
 	"\tkeep_copy\x18\xb6\x02 \x01(\bR\bkeepCopy\x12Q\n" +
 	"\facknowledged\x18\a \x03(\v2-.clusterd.registry.Settings.AcknowledgedEntryR\facknowledged\x12\x15\n" +
-	"\x05login\x18\x8e\x02 \x01(\tR\x05login\x1a;\n" +
+	"\x05login\x18\x8e\x02 \x01(\tR\x05login\x124\n" +
+	"\x16drain_deadline_unix_ms\x18\x96\x01 \x01(\x03R\x13drainDeadlineUnixMs\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
@@ -4817,7 +4879,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
 	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\x12(\n" +
 	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\x12\x1b\n" +
-	"\bhostname\x18\x9e\x06 \x01(\tR\bhostname\"\xad\t\n" +
+	"\bhostname\x18\x9e\x06 \x01(\tR\bhostname\"\xcd\t\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -4854,7 +4916,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0ekept_host_name\x18o \x01(\tR\fkeptHostName\x12#\n" +
 	"\rvolume_series\x18p \x01(\rR\fvolumeSeries\x12\x1a\n" +
 	"\bwatch_ms\x18\x82\x01 \x01(\x03R\awatchMs\x12/\n" +
-	"\x05carry\x18\x87\x06 \x01(\v2\x18.clusterd.registry.CarryR\x05carry\x1a9\n" +
+	"\x05carry\x18\x87\x06 \x01(\v2\x18.clusterd.registry.CarryR\x05carry\x12\x1e\n" +
+	"\n" +
+	"spares_run\x18\x96\x01 \x01(\bR\tsparesRun\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -4875,7 +4939,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\afailure\x18\x03 \x01(\tR\afailure\x12\x1f\n" +
 	"\vstopping_on\x18\x04 \x01(\tR\n" +
 	"stoppingOn\x12\x1e\n" +
-	"\vstop_max_ms\x18\x05 \x01(\x03R\tstopMaxMs\"\xf4\f\n" +
+	"\vstop_max_ms\x18\x05 \x01(\x03R\tstopMaxMs\"\x8d\r\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -4925,7 +4989,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0fprevious_run_ms\x18\x8d\x01 \x01(\x03R\rpreviousRunMs\x124\n" +
 	"\x05watch\x18\x82\x01 \x01(\x0e2\x1d.clusterd.registry.WatchStateR\x05watch\x12\"\n" +
 	"\fwatch_reason\x18\x83\x01 \x01(\tR\vwatchReason\x12$\n" +
-	"\rnot_listening\x18\x84\x01 \x01(\bR\fnotListening\x1a9\n" +
+	"\rnot_listening\x18\x84\x01 \x01(\bR\fnotListening\x12\x17\n" +
+	"\x06exited\x18\x96\x01 \x01(\bR\x06exited\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +

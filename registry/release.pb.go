@@ -380,6 +380,7 @@ type Release struct {
 	QueuedUnixMs  int64        `protobuf:"varint,51,opt,name=queued_unix_ms,json=queuedUnixMs,proto3" json:"queued_unix_ms,omitempty"` // 0: it has not waited; otherwise submitted_unix_ms is when its turn came
 	Notes         []string     `protobuf:"bytes,52,rep,name=notes,proto3" json:"notes,omitempty"`                                      // of the plan at its turn; bounded
 	Origin        *SetOrigin   `protobuf:"bytes,785,opt,name=origin,proto3" json:"origin,omitempty"`                                   // absent: not recorded, so that of an earlier release counts
+	Interrupts    bool         `protobuf:"varint,150,opt,name=interrupts,proto3" json:"interrupts,omitempty"`                          // its changes end the runs of jobs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -615,6 +616,13 @@ func (x *Release) GetOrigin() *SetOrigin {
 		return x.Origin
 	}
 	return nil
+}
+
+func (x *Release) GetInterrupts() bool {
+	if x != nil {
+		return x.Interrupts
+	}
+	return false
 }
 
 // SetOrigin is the place in a git repository that a set's files came from. Each field may be empty.
@@ -1292,7 +1300,7 @@ const file_registry_release_proto_rawDesc = "" +
 	"\fkeeps_others\x18\x06 \x01(\bR\vkeepsOthers\x12\x19\n" +
 	"\bleft_out\x18\a \x03(\tR\aleftOut\x12!\n" +
 	"\fshown_losses\x18\b \x03(\x06R\vshownLosses\x12\x14\n" +
-	"\x05local\x18\t \x01(\bR\x05local\"\xa1\b\n" +
+	"\x05local\x18\t \x01(\bR\x05local\"\xc2\b\n" +
 	"\aRelease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x125\n" +
@@ -1326,7 +1334,10 @@ const file_registry_release_proto_rawDesc = "" +
 	"\x04turn\x182 \x01(\v2\x1e.clusterd.registry.ReleaseTurnR\x04turn\x12$\n" +
 	"\x0equeued_unix_ms\x183 \x01(\x03R\fqueuedUnixMs\x12\x14\n" +
 	"\x05notes\x184 \x03(\tR\x05notes\x125\n" +
-	"\x06origin\x18\x91\x06 \x01(\v2\x1c.clusterd.registry.SetOriginR\x06origin\x1a9\n" +
+	"\x06origin\x18\x91\x06 \x01(\v2\x1c.clusterd.registry.SetOriginR\x06origin\x12\x1f\n" +
+	"\n" +
+	"interrupts\x18\x96\x01 \x01(\bR\n" +
+	"interrupts\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
