@@ -41,7 +41,7 @@ func (a *appTrial) deployBinary() {
 		a.must(server, "ufw", "allow", "2222/tcp")
 	}
 	a.must(a.witness, "ufw", "allow", "22/tcp")
-	a.setSecret("backup", a.serveSFTP(a.witness))
+	a.setUpBackups()
 	a.enableIngress()
 	a.runs(0, "apply", "--yes", ".")
 

@@ -54,10 +54,17 @@ func (a *appTrial) allowTCPRoutes() {
 // protect applies the directory, which adds compose.override.yaml.
 func (a *appTrial) protect() {
 	a.must(a.witness, "ufw", "allow", "22/tcp")
-	a.setSecret("backup", a.serveSFTP(a.witness))
+	a.setUpBackups()
 	defer a.keptMajority(time.Now())
 	a.succeeds("apply", "--yes", ".")
 	a.awaitStandbys()
+}
+
+// setUpBackups names the repository, and schedules the cluster's own backup, without which those of
+// volumes are a problem.
+func (a *appTrial) setUpBackups() {
+	a.setSecret("backup", a.serveSFTP(a.witness))
+	a.ctl("backup", "--schedule", "yearly", "--to-key", backupPublicKey)
 }
 
 // keptMajority fails if a store with a quorum has paused for longer than an election.

@@ -37,7 +37,7 @@ func TestDamagedBackupIsFoundAndRepaired(t *testing.T) {
 	shell("head -c 2000000 /dev/urandom >/var/lib/nsrun/volumes/ledger/rows")
 	c.ctl("volume", "backup", "ledger")
 	c.ctl("backup", "--schedule", "yearly", "--to-key", backupPublicKey)
-	statusSays("Backups: repository backup on m1: not read yet")
+	statusSays("Verified: repository backup on m1: not read yet")
 
 	pack := strings.TrimSpace(shell("ls -S /var/backups/repo/data/*/* | head -1"))
 	shell("printf damage | dd of=" + pack + " bs=1 seek=1000 conv=notrunc")

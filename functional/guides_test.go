@@ -26,6 +26,7 @@ func TestGuidesWithTheShop(t *testing.T) {
 	g.publishVersion(orders, apps.Version{Name: "3", Before: `[ "$1" != gunicorn ] || { echo no module named cart; exit 1; }`})
 	g.write("backup.env", "RESTIC_REPOSITORY=sftp:backups:/var/backups/repo\nRESTIC_PASSWORD=horse\n")
 	g.types("clusterctl secret set backup backup.env")
+	g.types("clusterctl backup --schedule daily --to-key '" + backupPublicKey + "'")
 	g.typeGuides(shopGuides)
 }
 

@@ -21,7 +21,7 @@ func TestMachineWithoutDBus(t *testing.T) {
 	for _, step := range []struct{ script, want string }{
 		{"echo kept | clusterctl exec -i box -- sh -c 'tee /data/file; exit 3' || echo $?", "kept\n3"},
 		{"script -qec 'clusterctl exec -it box tty' /dev/null", "/dev/pts/"},
-		{"clusterctl volume export data | tar -xO", "kept"},
+		{"clusterctl volume export data --stop | tar -xO", "kept"},
 		{"clusterctl shell m1 -- sh -c 'systemctl daemon-reexec; exit 5' || echo code $?", "code 5"},
 		{"clusterctl doctor --all --fields grade,about | tr -s ' '", "good systemd"},
 	} {

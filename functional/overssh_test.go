@@ -60,7 +60,7 @@ volumes:
 		{until("clusterctl web --no-open --port 8081", readsThePage), "shop"},
 		{"clusterctl doctor || true", "m2"},
 		{"clusterctl backup --passphrase-file phrase saved && test -s saved", ""},
-		{"clusterctl volume export pages | tar -xO --wildcards '*big' | cmp - big", ""},
+		{"clusterctl volume export pages --stop | tar -xO --wildcards '*big' | cmp - big", ""},
 		{"tar -c big more | clusterctl volume import copy --machine m2", ""},
 		{"clusterctl volume export copy | tar -t", "more"},
 		// timeout interrupts the whole process group, as Ctrl-C does. The cleanup needs no second login.

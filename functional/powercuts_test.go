@@ -143,12 +143,22 @@ func (p *powerCuts) complete(op operation, r result) string {
 	return r.stdout
 }
 
+// acknowledgeHalfBackups accepts what [powerCuts.backup] sets up on purpose.
+func (p *powerCuts) acknowledgeHalfBackups(status string) {
+	for name, words := range map[string]string{"store": "although volumes have", "backup": "on the same machine"} {
+		if strings.Contains(status, words) && !strings.Contains(status, "all is well") {
+			p.try("status", "--acknowledge", name) // after a failure, the problem stays
+		}
+	}
+}
+
 // awaitWell waits until nothing needs attention, and no half-made copy takes up space.
 func (p *powerCuts) awaitWell() {
 	const leftovers = `cd /var/lib/nsrun && ls -d pool.img.new volumes/.[cfi]* volumes/.adopted.* pool/*/live/.[afir]* pool/*/backup/snapshot`
 	for _, m := range p.machines {
 		p.eventually(m+" finds all well, and has no leftovers", recoveryLimit, func() (string, bool) {
 			status := p.with("", m).try("status")
+			p.acknowledgeHalfBackups(status.stdout)
 			left, _ := p.on(m, "sh", "-c", "exec 2>/dev/null; "+leftovers)
 			return status.String() + left, status.code == 0 && strings.Contains(status.stdout, "all is well") && left == ""
 		})

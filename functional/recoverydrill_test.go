@@ -70,7 +70,7 @@ func TestRepositoryOfTheClusterInADrill(t *testing.T) {
 
 	// A directory is outside clusterd's sandbox.
 	r.setSecret("local", "RESTIC_REPOSITORY=/var/backups/local\nRESTIC_PASSWORD=horse\n")
-	r.do([]shown{{command: "clusterctl backup --schedule weekly --secret local --to-key backup.key.pub", shows: []string{"…leader's own disk…"}},
+	r.do([]shown{{command: "clusterctl backup --schedule weekly --secret local --to-key backup.key.pub", shows: []string{"Cluster backed up as …"}},
 		{machine: "m1", command: "rm -r /var/backups/local; clusterctl backup --now --new-repository"},
 		{command: "clusterctl backup --status", shows: []string{"Schedule: weekly", "Last: …pushed images: 1"}}})
 }

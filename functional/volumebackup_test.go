@@ -29,9 +29,7 @@ func TestVolumeComesBackFromItsBackup(t *testing.T) {
 	setPassword("right-horse")
 	c.must("m1", "mkdir", "/var/sockets")
 	c.ctl("start", file)
-	if r := c.try("volume", "backup", "ledger"); !strings.Contains(r.stderr, "on the machine's own disk") {
-		t.Errorf("no warning of a local directory: %v", r)
-	}
+	c.ctl("volume", "backup", "ledger")
 	if r := c.try("volume", "check", "ledger"); r.code != 0 || !strings.Contains(r.stderr, "have no files") {
 		t.Errorf("want a warning for the backup of an empty volume: %v", r)
 	}

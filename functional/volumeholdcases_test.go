@@ -95,7 +95,7 @@ func (h holdCases) volumeIsAdded() {
 	h.ctl("volume", "backup", "base")
 	h.ctl("exec", "db", "sh", "-c", "echo 2 >/base/sum")
 	h.refused(1, []string{"volume extra is new"}, "start", "--replace", h.container("db", "Backup=yearly\n", "base", "extra"))
-	h.adviceEnds("volume promote extra", "clusterctl stop db; clusterctl volume restore extra --from-backup --replace; clusterctl start db")
+	h.adviceEnds("volume promote extra", "clusterctl stop db; clusterctl volume restore extra --from-backup --replace --leave-out base; clusterctl start db")
 	if got := h.ctl("exec", "db", "cat", "/base/sum", "/extra/sum"); got != "2\n42\n" {
 		h.Errorf("the volumes have %q", got)
 	}

@@ -138,9 +138,8 @@ func TestVolumeMoveChecksFirst(t *testing.T) {
 	// that a unit finds. A cut one changes nothing.
 	archive := filepath.Join(t.TempDir(), "b.tar")
 	c.ctl("exec", db, "sh", "-c", "echo old >/b/note; chown 70:71 /b/note; truncate -s 70M /b/disk")
-	if r := c.try("volume", "export", "mv-b", archive); r.code != 0 || !strings.Contains(r.stderr, "in use by "+db) {
-		t.Fatalf("the export: %v", r)
-	}
+	c.refused(1, []string{db, "--stop"}, "volume", "export", "mv-b", archive)
+	c.ctl("volume", "export", "mv-b", archive, "--stop")
 	c.ctl("volume", "import", "mv-new", archive, "--machine", "m3")
 	c.ctl("start", c.file("mv-new.container", "[Container]\nImage=busybox\nVolume=mv-new:/b\nExec=sleep infinity\n[X-Cluster]\nPrefer=hostname=m1\n"))
 	if got := c.ctl("exec", "mv-new", "sh", "-c", "cat /b/note; stat -c %u:%g /b/note"); got != "old\n70:71\n" {

@@ -118,6 +118,7 @@ func (s *plainShop) powerCut() {
 func (s *plainShop) restore() {
 	holder, _ := s.allInSync(shopVolume, 3)
 	s.ctl("volume", "backup", shopVolume, "--new-repository") // the directory is each machine's own
+	s.ctl("volume", "check", shopVolume)
 	s.must(holder, "sh", "-c", "rm -r /var/lib/shop/*")
 	if left := s.stored(s.at, ""); len(left) > 0 {
 		s.Fatalf("%d orders have outlasted their deletion", len(left))

@@ -151,7 +151,8 @@ type BackupResult struct {
 	LastUnixMs    int64  `protobuf:"varint,5,opt,name=last_unix_ms,json=lastUnixMs,proto3" json:"last_unix_ms,omitempty"`
 	Snapshot      string `protobuf:"bytes,6,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	Images        uint32 `protobuf:"varint,7,opt,name=images,proto3" json:"images,omitempty"`
-	Local         bool   `protobuf:"varint,8,opt,name=local,proto3" json:"local,omitempty"` // it is on the disk of the machine that made it
+	Local         bool   `protobuf:"varint,8,opt,name=local,proto3" json:"local,omitempty"`      // it is on the disk of the machine that made it
+	Progress      string `protobuf:"bytes,9,opt,name=progress,proto3" json:"progress,omitempty"` // of an attempt that is under way, in words
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -242,6 +243,13 @@ func (x *BackupResult) GetLocal() bool {
 	return false
 }
 
+func (x *BackupResult) GetProgress() string {
+	if x != nil {
+		return x.Progress
+	}
+	return ""
+}
+
 var File_registry_backupschedule_proto protoreflect.FileDescriptor
 
 const file_registry_backupschedule_proto_rawDesc = "" +
@@ -260,7 +268,7 @@ const file_registry_backupschedule_proto_rawDesc = "" +
 	"\x11requested_unix_ms\x18\b \x01(\x03R\x0frequestedUnixMs\x12\x16\n" +
 	"\x06paused\x18\t \x01(\bR\x06paused\x12%\n" +
 	"\x0enew_repository\x18\n" +
-	" \x01(\bR\rnewRepository\"\xe8\x01\n" +
+	" \x01(\bR\rnewRepository\"\x84\x02\n" +
 	"\fBackupResult\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\x04R\arequest\x12\x18\n" +
@@ -270,7 +278,8 @@ const file_registry_backupschedule_proto_rawDesc = "" +
 	"lastUnixMs\x12\x1a\n" +
 	"\bsnapshot\x18\x06 \x01(\tR\bsnapshot\x12\x16\n" +
 	"\x06images\x18\a \x01(\rR\x06images\x12\x14\n" +
-	"\x05local\x18\b \x01(\bR\x05localB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	"\x05local\x18\b \x01(\bR\x05local\x12\x1a\n" +
+	"\bprogress\x18\t \x01(\tR\bprogressB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_backupschedule_proto_rawDescOnce sync.Once

@@ -144,19 +144,22 @@ func (x *Lifetime) GetAnnouncedUnixMs() int64 {
 
 // Purge is kept under purges/<set>, from the deletion of the set's record until all its contents are gone.
 type Purge struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // the cluster's; in a later one the purge is given up
-	Who           string                 `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
-	ByDeployer    bool                   `protobuf:"varint,4,opt,name=by_deployer,json=byDeployer,proto3" json:"by_deployer,omitempty"`
-	BegunUnixMs   int64                  `protobuf:"varint,5,opt,name=begun_unix_ms,json=begunUnixMs,proto3" json:"begun_unix_ms,omitempty"`
-	Contents      *SetContents           `protobuf:"bytes,6,opt,name=contents,proto3" json:"contents,omitempty"`                                // what is to be deleted, unless others begin to use it
-	Kept          []string               `protobuf:"bytes,7,rep,name=kept,proto3" json:"kept,omitempty"`                                        // what stays, such as "volume orders"; bounded
-	Obstacle      string                 `protobuf:"bytes,8,opt,name=obstacle,proto3" json:"obstacle,omitempty"`                                // why the last attempt has not finished it
-	AbsentMachine string                 `protobuf:"bytes,9,opt,name=absent_machine,json=absentMachine,proto3" json:"absent_machine,omitempty"` // the ID of a machine whose return is all that it waits for
-	Fetchers      []string               `protobuf:"bytes,10,rep,name=fetchers,proto3" json:"fetchers,omitempty"`                               // the IDs of machines that may have fetched its images; bounded
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Version            uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Epoch              uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"` // the cluster's; in a later one the purge is given up
+	Who                string                 `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
+	ByDeployer         bool                   `protobuf:"varint,4,opt,name=by_deployer,json=byDeployer,proto3" json:"by_deployer,omitempty"`
+	BegunUnixMs        int64                  `protobuf:"varint,5,opt,name=begun_unix_ms,json=begunUnixMs,proto3" json:"begun_unix_ms,omitempty"`
+	Contents           *SetContents           `protobuf:"bytes,6,opt,name=contents,proto3" json:"contents,omitempty"`                                                     // what is to be deleted, unless others begin to use it
+	Kept               []string               `protobuf:"bytes,7,rep,name=kept,proto3" json:"kept,omitempty"`                                                             // what stays, such as "volume orders"; bounded
+	Obstacle           string                 `protobuf:"bytes,8,opt,name=obstacle,proto3" json:"obstacle,omitempty"`                                                     // why the last attempt has not finished it
+	AbsentMachine      string                 `protobuf:"bytes,9,opt,name=absent_machine,json=absentMachine,proto3" json:"absent_machine,omitempty"`                      // the ID of a machine whose return is all that it waits for
+	Fetchers           []string               `protobuf:"bytes,10,rep,name=fetchers,proto3" json:"fetchers,omitempty"`                                                    // the IDs of machines that may have fetched its images; bounded
+	AllowNoBackup      bool                   `protobuf:"varint,11,opt,name=allow_no_backup,json=allowNoBackup,proto3" json:"allow_no_backup,omitempty"`                  // its volumes are deleted without a last backup
+	BackupFailures     uint32                 `protobuf:"varint,12,opt,name=backup_failures,json=backupFailures,proto3" json:"backup_failures,omitempty"`                 // how often the last backup has failed
+	BackupFailedUnixMs int64                  `protobuf:"varint,13,opt,name=backup_failed_unix_ms,json=backupFailedUnixMs,proto3" json:"backup_failed_unix_ms,omitempty"` // when; 0: it has not, or is being tried again
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Purge) Reset() {
@@ -257,6 +260,27 @@ func (x *Purge) GetFetchers() []string {
 		return x.Fetchers
 	}
 	return nil
+}
+
+func (x *Purge) GetAllowNoBackup() bool {
+	if x != nil {
+		return x.AllowNoBackup
+	}
+	return false
+}
+
+func (x *Purge) GetBackupFailures() uint32 {
+	if x != nil {
+		return x.BackupFailures
+	}
+	return 0
+}
+
+func (x *Purge) GetBackupFailedUnixMs() int64 {
+	if x != nil {
+		return x.BackupFailedUnixMs
+	}
+	return 0
 }
 
 // SetContents names what a set has. The lists are sorted.
@@ -433,7 +457,7 @@ const file_registry_purge_proto_rawDesc = "" +
 	"\x06former\x18\b \x01(\v2\x1e.clusterd.registry.SetContentsR\x06former\x12\x1a\n" +
 	"\bobstacle\x18\t \x01(\tR\bobstacle\x12*\n" +
 	"\x11announced_unix_ms\x18\n" +
-	" \x01(\x03R\x0fannouncedUnixMs\"\xbd\x02\n" +
+	" \x01(\x03R\x0fannouncedUnixMs\"\xc1\x03\n" +
 	"\x05Purge\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x10\n" +
@@ -446,7 +470,10 @@ const file_registry_purge_proto_rawDesc = "" +
 	"\bobstacle\x18\b \x01(\tR\bobstacle\x12%\n" +
 	"\x0eabsent_machine\x18\t \x01(\tR\rabsentMachine\x12\x1a\n" +
 	"\bfetchers\x18\n" +
-	" \x03(\tR\bfetchers\"\xd5\x02\n" +
+	" \x03(\tR\bfetchers\x12&\n" +
+	"\x0fallow_no_backup\x18\v \x01(\bR\rallowNoBackup\x12'\n" +
+	"\x0fbackup_failures\x18\f \x01(\rR\x0ebackupFailures\x121\n" +
+	"\x15backup_failed_unix_ms\x18\r \x01(\x03R\x12backupFailedUnixMs\"\xd5\x02\n" +
 	"\vSetContents\x12\x14\n" +
 	"\x05units\x18\x01 \x03(\tR\x05units\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12E\n" +

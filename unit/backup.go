@@ -13,6 +13,10 @@ import (
 // BackupSecretDefault is the secret of a unit without BackupSecret=.
 const BackupSecretDefault = "backup"
 
+// NoBackup is the value of Backup= that asks for no backups. Apart from [Options.DeclinesBackup], it is
+// like a file without the key.
+const NoBackup = "no"
+
 // Backup is what a unit asks with Backup= and BackupSecret=. The zero value asks nothing.
 type Backup struct {
 	Calendar string // as in OnCalendar=; semicolons separate several
@@ -40,7 +44,7 @@ func backupKey() option.Key[string] {
 	return option.New("Backup", option.WholeValue, option.RestartsAtFirst, "daily",
 		"Sends the unit's named volumes to a restic repository at these times, written as in `OnCalendar=`: see [backups](snapshots.md).",
 		func(_ string, w option.Word) (string, error) {
-			if !(Backup{Calendar: w.Text}).HasValidCalendars() {
+			if w.Text != NoBackup && !(Backup{Calendar: w.Text}).HasValidCalendars() {
 				return "", errors.New("it is not a calendar event of systemd.time(7)")
 			}
 			return w.Text, nil
@@ -88,16 +92,22 @@ func (o *Options) BackupKeep() BackupKeep {
 // Backup returns what Backup= and BackupSecret= say.
 func (o *Options) Backup() Backup {
 	calendar, set := OptionValue(o, backupKey())
-	if !set {
+	if !set || calendar == NoBackup {
 		return Backup{}
 	}
 	secret, _ := OptionValue(o, backupSecretKey())
 	return Backup{calendar, cmp.Or(secret, BackupSecretDefault)}
 }
 
+// DeclinesBackup says that the unit has Backup=no.
+func (o *Options) DeclinesBackup() bool {
+	calendar, _ := OptionValue(o, backupKey())
+	return calendar == NoBackup
+}
+
 // backupLine is 0 if the unit asks for no backups.
 func (r *optionReader) backupLine() int {
-	if _, set := r.features["Backup"]; !set {
+	if r.Backup().Calendar == "" {
 		return 0
 	}
 	v, _ := r.file.Last(clusterSection, "Backup")
@@ -106,9 +116,9 @@ func (r *optionReader) backupLine() int {
 
 // checkBackup refuses what Backup= can't work with, beyond what replicate refuses.
 func (r *optionReader) checkBackup() {
-	_, asked := r.features["Backup"]
+	asked := r.backupLine() != 0
 	for _, key := range []string{"BackupSecret", "BackupKeep"} {
-		if _, set := r.features[key]; set && !r.file.mentionsBackup() {
+		if _, set := r.features[key]; set && r.file.optionLine("Backup") == 0 {
 			v, _ := r.file.Last(clusterSection, key)
 			r.fail(max(v.Line, 1), key+"= has no effect without Backup=", "add Backup=daily, or take it out")
 		}
@@ -120,7 +130,7 @@ func (r *optionReader) checkBackup() {
 
 func (f *File) mentionsBackup() bool {
 	v, said := f.Last(clusterSection, "Backup")
-	return said && v.Text != ""
+	return said && v.Text != "" && v.Text != NoBackup
 }
 
 // backupSecrets is the secret for Backup=, if any. It is optional: the unit runs without backups.

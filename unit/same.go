@@ -85,6 +85,7 @@ func (f *File) onMachine(keys optionTable) []string {
 		switch k := &keys[i]; {
 		case k.Name == "Route":
 			lines = append(lines, f.routesOnMachine()...)
+		case k.Name == "Backup" && !f.mentionsBackup():
 		case k.Restart == option.RestartsAtFirst && f.optionLine(k.Name) != 0:
 			lines = append(lines, k.Name+"=")
 		}

@@ -78,7 +78,7 @@ func (f *File) asksStateVolumes(n Name) bool {
 		v, said := f.Last(clusterSection, key)
 		return said && v.Text != ""
 	}
-	if !slices.ContainsFunc([]string{"Copies", "Backup", "DataMax", "DataFree"}, isSet) {
+	if !slices.ContainsFunc([]string{"Copies", "DataMax", "DataFree"}, isSet) && !f.mentionsBackup() {
 		return false
 	}
 	return len(f.stateDirectories(n)) > 0 && len(f.commandVolumes(n)) == 0 && !f.requiresVolume()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"syscall"
 
 	"github.com/godbus/dbus/v5"
@@ -18,6 +19,8 @@ type Twin struct {
 	Command []string // the loaded service's ExecStart=, with its variables as they are written
 
 	bus        *bus
+	original   dbus.ObjectPath
+	program    string // the path of Command's
 	properties []property
 }
 
@@ -72,7 +75,9 @@ func NewTwin(ctx context.Context, of unit.Name) (_ *Twin, err error) {
 	}
 	if len(starts) > 0 {
 		t.Command = starts[0].Argv
+		t.program = starts[0].Path
 	}
+	t.original = path
 	return t, nil
 }
 
@@ -91,11 +96,17 @@ func (t *Twin) Close() { _ = t.bus.conn.Close() } // nothing is written at that 
 // Start runs a command as the service name, and returns once it has said that it is ready. The
 // twin yields to other units, is killed when owner stops, and runs cleanUp at its end.
 func (t *Twin) Start(ctx context.Context, name, owner string, start, cleanUp []string) error {
-	start, cleanUp = verbatim.WithVariables(start), verbatim.Command(cleanUp...)
-	return t.await(ctx, "StartTransientUnit", name, "fail", append(t.properties,
+	start = verbatim.WithVariables(start)
+	cleanUp = verbatim.Command(cleanUp...)
+	return t.start(ctx, name, owner,
 		property{"Type", dbus.MakeVariant("notify")},
 		property{"ExecStart", dbus.MakeVariant([]command{{start[0], start, false}})},
 		property{"ExecStopPost", dbus.MakeVariant([]command{{cleanUp[0], cleanUp, true}})},
+	)
+}
+
+func (t *Twin) start(ctx context.Context, name, owner string, own ...property) error {
+	return t.await(ctx, "StartTransientUnit", name, "fail", append(slices.Concat(t.properties, own),
 		property{"TimeoutStartUSec", dbus.MakeVariant(uint64(math.MaxUint64))},
 		property{"KillSignal", dbus.MakeVariant(int32(syscall.SIGKILL))},
 		property{"BindsTo", dbus.MakeVariant([]string{owner})},

@@ -207,10 +207,12 @@ func TestExportOfAVolumeThatChanges(t *testing.T) {
 			return archive.Write(p)
 		}))
 	}
-	must(t, during(func() { must(t, os.Truncate(fromDir+"/base/1/rows", 10), os.Remove(fromDir+"/fifo")) }))
-	must(t, to.Import(t.Context(), "pgdata", replacing, &archive))
-	if got := look(t, toDir); strings.Contains(got, "fifo") || !strings.Contains(got, "symbolic") {
-		t.Errorf("the copy has\n%s", got)
+	err := during(func() { must(t, os.Truncate(fromDir+"/base/1/rows", 10), os.Remove(fromDir+"/fifo")) })
+	if err == nil || !strings.Contains(err.Error(), "--stop") {
+		t.Errorf("with a change: %v", err)
+	}
+	if err := to.Import(t.Context(), "pgdata", replacing, &archive); err == nil {
+		t.Errorf("the archive of two instants was imported:\n%s", look(t, toDir))
 	}
 	if err := during(func() { must(t, from.Remove("pgdata")) }); err == nil {
 		t.Error("a volume that was removed meanwhile counts as exported")

@@ -24,3 +24,19 @@ const (
 	ProblemRestore = "restore" // no machine that answers has the data
 	ProblemHeld    = "held"    // see BackupStatus.Held
 )
+
+// BackupCoverage says what the cluster backs up, and what it does not.
+type BackupCoverage struct {
+	// Volumes have backups, and get more. Oldest is the time of the oldest of their newest backups.
+	Volumes int       `json:"volumes"`
+	Oldest  time.Time `json:"oldest,omitzero"`
+	// Store is the time of the newest scheduled backup of the cluster store; zero: it has none.
+	Store time.Time `json:"store,omitzero"`
+	// Without are the volumes and directories that have no backup, or get no more. Caches are left out.
+	Without []string `json:"without,omitempty"`
+
+	// LacksStore says that volumes have Backup=, and the cluster store has no schedule.
+	LacksStore bool `json:"lacksStore,omitempty"`
+	// Undecided has, by set, the volumes without Backup= or Data=fresh of a set that backs up others.
+	Undecided map[string][]string `json:"undecided,omitempty"`
+}

@@ -121,8 +121,9 @@ var (
 	AcknowledgeDataCall = Call[DataAcknowledgement, DataProblems]{Method: "POST", Path: "/data-problems/acknowledge", Allow: ForOperators,
 		Summary: "Acknowledge data problems", Audit: "data problem acknowledged"}
 	VolumesCall      = Call[None, Volumes]{Method: "GET", Path: "/volumes", Allow: ForViewers | ForDeployers, Summary: "Named volumes"}
-	RemoveVolumeCall = Call[None, None]{Method: "DELETE", Path: "/volumes/{volume}", Query: "machine with...", Allow: ForOperators | ForDeployers,
-		Summary: "Remove a volume", Audit: "volume removed"}
+	RemoveVolumeCall = Call[None, None]{Method: "DELETE", Path: "/volumes/{volume}",
+		Query: "machine with... allow-no-backup", Allow: ForOperators | ForDeployers, Audit: "volume removed",
+		Summary: "Remove a volume, after a last backup if it has backups"}
 	MoveVolumeCall = Call[VolumeMove, VolumeProgress]{Method: "POST", Path: "/volumes/{volume}/move", Allow: ForOperators,
 		Summary: "Copy a volume to another machine, and report the progress", Audit: "operation on volumes begun"}
 	PlanVolumeMoveCall = Call[VolumePlanRequest, VolumePlan]{Method: "POST", Path: "/volumes/{volume}/plan", Allow: ForOperators,

@@ -63,6 +63,8 @@ type VolumeRestore struct {
 	Volumes  []string `json:"volumes"` // with the one in the path
 	Snapshot string   `json:"snapshot"`
 	Stop     bool     `json:"stop,omitempty"` // in a plan: the caller will stop the units
+	// LeaveOut must name the other volumes of their units, which keep their present data.
+	LeaveOut []string `json:"leaveOut,omitempty"`
 }
 
 // VolumeRestored is the state of a restore.

@@ -23,4 +23,6 @@ type SetPurge struct {
 	Obstacle string    `json:"obstacle,omitempty"` // why it has not ended yet
 	// AbsentMachine is set if all that is left waits for machines to return. It is one of them.
 	AbsentMachine registry.MachineID `json:"absentMachine,omitempty"`
+	// BackupFailed says that the Obstacle is a failed last backup. Only the set's units have been removed.
+	BackupFailed bool `json:"backupFailed,omitempty"`
 }

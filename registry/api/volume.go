@@ -238,6 +238,8 @@ type DataProblems struct {
 	Copies   []CopyProblem `json:"copies,omitempty"` // which can't be acknowledged
 	// Backups are of the volumes that have any, or are to, whether or not they have problems.
 	Backups []BackupStatus `json:"backups,omitempty"`
+	// Coverage is nil in the answer about one unit, and for a deployer.
+	Coverage *BackupCoverage `json:"coverage,omitempty"`
 }
 
 // DataAcknowledgement names the volumes and directories whose problems need no more attention.

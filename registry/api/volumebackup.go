@@ -36,9 +36,11 @@ type BackupRestore struct {
 	Volume  string `json:"volume,omitempty"`  // the control machine fills it in
 	ID      string `json:"id,omitempty"`      // restic's, or its beginning; empty: the latest
 	Replace bool   `json:"replace,omitempty"` // the volume need not be empty
+	// LeaveOut must name the other volumes of its units, which keep their present data.
+	LeaveOut []string `json:"leaveOut,omitempty"`
 }
 
-// BackupCheck asks that a unit's container be started on the latest backup of a volume.
+// BackupCheck asks that a unit be started a second time, on the latest backup of a volume.
 type BackupCheck struct {
 	// Attempt is any new text. The request is repeated with it while the answer is UnderWay.
 	Attempt string        `json:"attempt"`
@@ -56,6 +58,8 @@ type BackupChecked struct {
 	Failure  string         `json:"failure,omitempty"` // empty: the container became healthy
 	Output   string         `json:"output,omitempty"`  // its last lines, after a failure
 	NoFiles  bool           `json:"noFiles,omitempty"` // the volume and its backup are both empty
+	// OnlyStarted says that the unit is a plain service, whose start was checked in place of its health.
+	OnlyStarted bool `json:"onlyStarted,omitempty"`
 }
 
 // VolumeBackup is a snapshot in a restic repository.
@@ -71,4 +75,13 @@ type VolumeBackups struct {
 	UnderWay bool           `json:"underWay,omitempty"` // the rest is not known yet
 	Backups  []VolumeBackup `json:"backups"`
 	Warning  string         `json:"warning,omitempty"` // why they may not help after a loss
+	// Progress has the volumes that are being sent while the answer is UnderWay.
+	Progress []BackupProgress `json:"progress,omitempty"`
+}
+
+// BackupProgress says how much of a volume a backup has read. It passes over files that have not changed.
+type BackupProgress struct {
+	Volume string `json:"volume"`
+	Bytes  int64  `json:"bytes"`
+	Of     int64  `json:"of"`
 }

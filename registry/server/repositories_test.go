@@ -62,9 +62,7 @@ func TestDeployerDoesNotChooseTheRepository(t *testing.T) {
 	}
 	refused("backup")
 	refused("far")
-	if got := r.setValues(r.client, "shop", "far=RESTIC_REPOSITORY=/mnt"); !strings.Contains(got, "lost with its machine") {
-		t.Errorf("no warning of a directory: %s", got)
-	}
+	r.setValues(r.client, "shop", "far=RESTIC_REPOSITORY=/mnt")
 	refused("far")
 	if _, err := deployer.Apply(r.ctx, intoSet("shop", "db.service", text+"1\n")); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("a shorter retention: %v", err)

@@ -105,7 +105,9 @@ func TestRestorePlan(t *testing.T) {
 	r.wantRestorePlan(r.client, query{All: true}, "--set shop: rows=aa wal=bb [db.service]", "blog.service: [] ", "wrong password", "trial-rows is left out")
 	r.wantRestorePlan(r.client, query{Units: []unit.Name{"db.service"}}, "db.service: rows=aa wal=bb [db.service]")
 	r.wantRestorePlan(r.client, query{Volumes: []string{"rows"}}, "would start with the present data of wal")
-	r.wantRestorePlan(r.client, query{Set: "trial", From: "shop"}, "trial-rows=aa [trial-db.service]", "trial-tmp is left out")
+	r.wantRestorePlan(r.client, query{Set: "trial", From: "shop"}, "add --leave-out trial-tmp")
+	named := query{Set: "trial", From: "shop", LeaveOut: []string{"trial-tmp"}}
+	r.wantRestorePlan(r.client, named, "trial-rows=aa [trial-db.service]", "trial-tmp is left out")
 	r.wantRestorePlan(r.deployer("trial"), query{Set: "trial", From: "shop"}, "exit 5")
 	r.wantRestorePlan(r.client, query{Set: "shop", From: "trial"}, "exit 1", "backups of trial-rows")
 	r.wantRestorePlan(r.client, query{Set: "trial"}, "exit 1", "no volume to restore")
@@ -114,7 +116,7 @@ func TestRestorePlan(t *testing.T) {
 
 	r.has("trial-report.service", "running", "[Container]\nImage=busybox\nVolume=wal:/wal\n")
 	r.change(api.Change{Name: "trial-report.service", Set: "trial"})
-	r.wantRestorePlan(r.client, query{Set: "trial", From: "shop"}, "trial-rows=aa [trial-db.service]", "wal is left out: set shop uses it, too")
+	r.wantRestorePlan(r.client, named, "trial-rows=aa [trial-db.service]", "wal is left out: set shop uses it, too")
 }
 
 func TestRestorePlanOfWhatHasNoBackups(t *testing.T) {
@@ -205,7 +207,8 @@ func TestRestoreWarnsOfDiscardedData(t *testing.T) {
 		}
 	}
 	r.put(registry.DatasetKey("trial-rows"), &registry.Dataset{Volumes: []string{"trial-rows"}, Holder: string(machineB), Backup: &registry.BackupOrder{Secret: "right"}})
-	if got := notes(volumeop.RestoreQuery{Set: "trial", From: "shop"}); !strings.Contains(got, "clusterctl volume backup trial-rows") {
+	ofCopy := volumeop.RestoreQuery{Set: "trial", From: "shop", LeaveOut: []string{"trial-tmp"}}
+	if got := notes(ofCopy); !strings.Contains(got, "clusterctl volume backup trial-rows") {
 		t.Errorf("a copy with backups of its own: got %s", got)
 	}
 }

@@ -80,6 +80,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		replica.Routes(e, w, remote, s.Keeper),
 		replica.HistoryRoutes(e, remote, s.Keeper),
 		replica.Lister{Remote: remote, Authority: c.Authority}.Routes(e, s.Keeper),
+		replica.LastBackups{Remote: remote, Authority: c.Authority}.Routes(e, s.Keeper),
 		drains.Routes(e, remote, s.Ingress.Proxy),
 		certs.Routes(),
 		routes.OnlyIngress(e, certs.ProxyRoutes()...),

@@ -14,6 +14,11 @@ func TestReplacingSomeVolumesOfAUnit(t *testing.T) {
 	backup := func(id, volumes string) volumeop.Request {
 		return volumeop.Request{Volumes: strings.Fields(volumes), Stop: true, Backup: &api.BackupRestore{ID: id}}
 	}
+	leavingOut := func(names ...string) volumeop.Request {
+		request := backup("", "rows")
+		request.Backup.LeaveOut = names
+		return request
+	}
 	for _, tt := range []struct {
 		name    string
 		request volumeop.Request
@@ -24,7 +29,11 @@ func TestReplacingSomeVolumesOfAUnit(t *testing.T) {
 		{"one is refused", backup("", "rows"), nil, "0 parts, stops [], notes []: db.service would start with the present data of wal; restore them together: clusterctl volume restore rows wal --from-backup --replace --stop"},
 		{"unless the other is out of use", backup("", "rows"), []string{"wal"}, "1 parts, stops [db.service], notes []"},
 		{"an ID is of one volume", backup("ab", "rows wal"), nil, "an ID names the backup of one volume"},
-		{"so the advice is to go one by one", backup("ab", "rows"), nil, "data of wal; to replace volumes one by one: clusterctl stop db.service"},
+		{"so the advice is to name the other", backup("ab", "rows"), nil, "data of wal; to keep that, add --leave-out wal"},
+		{"the other is named", leavingOut("wal"), nil, "1 parts, stops [db.service], notes []"},
+		{"another name does not count", leavingOut("foreign"), nil, "add --leave-out wal"},
+		{"a restored one can't be left out", leavingOut("rows", "wal"), nil, "which this restore replaces"},
+		{"the unit is gone for now", backup("", "rows"), []string{"rows", "wal"}, "add --leave-out wal"},
 		{"an unknown one", backup("", "rows wal x"), nil, "no machine has a volume x"},
 		{"an import is refused", importRows(), nil, "db.service would start with the present data of wal; to replace volumes one by one"},
 	} {

@@ -94,7 +94,8 @@ func TestRepeatedSingleRestoreOnlyWaits(t *testing.T) {
 		if err != nil || !state.Done || state.Kept != "before" {
 			t.Errorf("from a snapshot: %+v, %v", state, err)
 		}
-		from, err := api.RestoreBackupCall.At("wal").Do(r.ctx, r.client, api.BackupRestore{Attempt: step.attempt})
+		backup := api.BackupRestore{Attempt: step.attempt, LeaveOut: []string{"rows"}}
+		from, err := api.RestoreBackupCall.At("wal").Do(r.ctx, r.client, backup)
 		if err != nil || from.UnderWay || from.ID != "latest-wal" {
 			t.Errorf("from a backup: %+v, %v", from, err)
 		}

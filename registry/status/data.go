@@ -26,6 +26,7 @@ func AnswerDataProblems(p *Snapshot, r *http.Request) (*api.DataProblems, error)
 	list.Backups = p.backupStatuses(of)
 	if of == "" {
 		list.Problems = append(list.Problems, p.DataProblems()...)
+		list.Coverage = p.BackupCoverage()
 		return &list, nil
 	}
 	needs := p.needs(of)

@@ -53,6 +53,8 @@ type About struct {
 	fenced       bool                      // it must never run twice
 	broken       string
 
+	declinesBackup bool // Backup=no
+
 	routeSecrets []string // see unit.Frontend.Secrets
 	ports        []unit.Port
 	Secrets      []string    // the secrets that it names
@@ -172,6 +174,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		about.StartsFirst = runs.StartsFirst(name, &o, true)
 		about.InQuorum = o.Quorum() != ""
 		about.backedUp = o.Backup().Calendar != ""
+		about.declinesBackup = o.DeclinesBackup()
 		about.fenced = o.Fencing >= unit.FencingLease
 		about.after = o.After
 		if about.Global = o.Global && !about.Overlay; err != nil {

@@ -89,6 +89,11 @@ func (p *Snapshot) lastBackup(d Dataset, volume string) int64 {
 	return last
 }
 
+// HasOwnBackup reports whether a backup is known that has files of the present volume.
+func (p *Snapshot) HasOwnBackup(d Dataset, volume string) bool {
+	return p.lastBackup(d, volume) != 0 && !slices.Contains(p.HeldVolumes(d), volume)
+}
+
 // backupAge describes the oldest of the volumes' last backups; empty: none is known.
 func (p *Snapshot) backupAge(d Dataset, volumes []string) string {
 	var oldest int64
@@ -221,7 +226,10 @@ func (p *Snapshot) heldProblem(d Dataset) (api.CopyProblem, bool) {
 	case d.Backup == nil:
 		found.Next = "give its unit Backup= again; then: " + found.Next
 	case p.CopyReport(d, d.Holder).GetBackup().GetLastUnixMs() != 0 && len(held) < len(d.Volumes): // the other volumes must not go back in time
-		found.Next = fmt.Sprintf("clusterctl stop %s; clusterctl volume restore %s --from-backup --replace; clusterctl start %[1]s", d.unitWords(), strings.Join(held, " "))
+		isHeld := func(volume string) bool { return slices.Contains(held, volume) }
+		others := slices.DeleteFunc(slices.Clone(d.Volumes), isHeld)
+		found.Next = fmt.Sprintf("clusterctl stop %s; clusterctl volume restore %s --from-backup --replace --leave-out %s; clusterctl start %[1]s",
+			d.unitWords(), strings.Join(held, " "), strings.Join(others, ","))
 	default:
 		found.Restores = true
 	}

@@ -91,7 +91,7 @@ func TestAdviceAboutBackedUpVolumes(t *testing.T) {
 		{"it was added to volumes with data", func(s *site) {
 			hold(s)
 			s.dataset.Volumes, s.report.Backup.LastUnixMs = []string{"rows", "wal"}, 1
-		}, "held: clusterctl stop db; clusterctl volume restore rows --from-backup --replace; clusterctl start db", ""},
+		}, "held: clusterctl stop db; clusterctl volume restore rows --from-backup --replace --leave-out wal; clusterctl start db", ""},
 		{"a failure has its own remedy", func(s *site) { s.report.Backup = &registry.BackupState{Failure: "refused", Next: "take over"} }, "backup: take over", "refused"},
 		{"a take-over has its caveat", func(s *site) { s.report.Backup = &registry.BackupState{Failure: "refused", Next: "x --take-over"} }, "backup: unless this is a drill: x --take-over", ""},
 		{"old backups stay", func(s *site) { s.report.Backup.ExpiryFailure = "locked" }, "old backups: clusterctl volume backup rows", "locked"},

@@ -92,8 +92,6 @@ func Judge(c Change) []api.Loss {
 	for _, v := range c.Deleted {
 		if v.Replication != nil && v.Replication.Wanted > 1 {
 			found.add(Standby, v.Name, "deletes %s with its standby", v.Name)
-		} else if v.Backup != nil {
-			found.add(Data, v.Name, "deletes %s, whose backups may lack its last writes", v.Name)
 		}
 	}
 	if c.EndsClusterBackups {

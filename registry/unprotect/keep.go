@@ -121,9 +121,10 @@ func keepCopies(now, old settings) (k kept) {
 }
 
 func keepBackups(now, old settings) (k kept) {
+	asksNone := func(s settings) bool { return s.last("Backup") == "" || s.last("Backup") == unit.NoBackup }
 	switch {
-	case now.last("Backup") == "":
-	case old.last("Backup") == "":
+	case asksNone(now):
+	case asksNone(old):
 		k.take(now, old, "Backup", "BackupSecret", "BackupKeep")
 		k.names = []string{"Backup=" + now.last("Backup")}
 	case keepsFewer(old.last("BackupKeep"), now.last("BackupKeep")):

@@ -29,7 +29,9 @@ func DataNeeds(f *unit.File, o *unit.Options) (needs []Need) {
 		return nil
 	}
 	add(Copies, "Copies", strconv.Itoa(o.Replication().Copies))
-	add(Backup, "Backup", o.Backup().Secret+" "+o.Backup().Calendar)
+	if !o.DeclinesBackup() {
+		add(Backup, "Backup", o.Backup().Secret+" "+o.Backup().Calendar)
+	}
 	add(DataMax, "DataMax", strconv.FormatInt(o.DataMax(), 10))
 	add(DataFree, "DataFree", strconv.FormatInt(o.DataFree(), 10))
 	return needs

@@ -80,6 +80,9 @@ func (s *service) mergeExtensions() (merged []line, conflicts [][2]line) {
 			rank, ranked := strictness(l)
 			best, bestRanked := strictness(merged[i])
 			switch sum := addLimits(merged[i], l); {
+			case l.Key == "Backup" && l.Value == unit.NoBackup: // the volumes of a service are backed up together
+			case l.Key == "Backup" && merged[i].Value == unit.NoBackup:
+				merged[i] = l
 			case ranked && bestRanked:
 				if rank > best {
 					merged[i] = l
@@ -188,7 +191,8 @@ func (s *service) checkInheritedKeep(merged []line) {
 		return
 	}
 	for _, volume := range slices.Sorted(maps.Keys(s.inherited)) {
-		asksForBackups := hasKey(s.own, "Backup") || hasKey(s.inherited[volume], "Backup")
+		isSchedule := func(l line) bool { return l.Key == "Backup" && l.Value != unit.NoBackup }
+		asksForBackups := slices.ContainsFunc(slices.Concat(s.own, s.inherited[volume]), isSchedule)
 		if asksForBackups && !hasKey(s.inherited[volume], "BackupKeep") {
 			s.p.fail(merged[i].place, fmt.Sprintf("it would also delete backups of %s, another volume of the service %s", volume, s.Name),
 				"give them the same value, or set it in the x-cluster of the service")

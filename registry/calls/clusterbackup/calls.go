@@ -19,6 +19,7 @@ type Settings struct {
 type State struct {
 	Settings *Settings `json:"settings,omitempty"` // nil: there is no schedule
 	Pending  bool      `json:"pending,omitempty"`  // a backup was asked for, and has not ended
+	Progress string    `json:"progress,omitempty"` // what that backup is sending, in words
 	Due      time.Time `json:"due,omitzero"`
 	Last     Backup    `json:"last,omitzero"`
 	Problem  Problem   `json:"problem,omitzero"`

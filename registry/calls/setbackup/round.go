@@ -160,7 +160,11 @@ func (r *Round) collect(ctx context.Context) (api.VolumeBackups, error) {
 	for _, members := range [][]*Member{first, rest} {
 		each(ctx, members, resultWait, await)
 		if slices.ContainsFunc(members, func(m *Member) bool { return m.made.UnderWay }) {
-			return api.VolumeBackups{UnderWay: true}, nil
+			underWay := api.VolumeBackups{UnderWay: true}
+			for _, m := range members {
+				underWay.Progress = append(underWay.Progress, m.made.Progress...)
+			}
+			return underWay, nil
 		}
 	}
 	return r.result(), r.own().Err

@@ -11,7 +11,8 @@ import (
 // The calls. The query's "shown" is the [Plan.Digest] of the plan that the user has confirmed.
 var (
 	BeginCall = api.Call[api.None, Plan]{
-		Method: "POST", Path: "/sets/{set}/purge", Query: "shown", Allow: api.ForOperators | api.ForDeployers,
+		Method: "POST", Path: "/sets/{set}/purge", Query: "shown allow-no-backup",
+		Allow: api.ForOperators | api.ForDeployers,
 		Audit: "purge of a set begun", Summary: "Remove a set with its volumes, secrets, images and certificates",
 	}
 	DryRunCall = api.Call[api.None, Plan]{

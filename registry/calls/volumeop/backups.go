@@ -28,6 +28,8 @@ type RestoreQuery struct {
 	From    string      `json:"from,omitempty"` // the set whose backups Set is to get
 	At      time.Time   `json:"at,omitzero"`    // no later backup is taken; zero: the latest
 
+	// LeaveOut is as in [api.BackupRestore].
+	LeaveOut []string `json:"leaveOut,omitempty"`
 	// MayBeEmpty asks for a plan without applications, in place of the error that there is nothing to restore.
 	MayBeEmpty bool `json:"mayBeEmpty,omitempty"`
 }

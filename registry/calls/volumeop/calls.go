@@ -22,6 +22,12 @@ var (
 		Summary: "Send the archive of an import in the phase act, as the session's input", Audit: "volume import started"}
 )
 
+// PlanExportCall changes nothing: the caller stops the units, and starts them again.
+var PlanExportCall = api.Call[api.None, api.VolumePlan]{
+	Method: "POST", Path: "/volumes/{volume}/export/plan", Query: "machine", Allow: api.ForAdmins,
+	Summary: "List the units that must stop for the export of a volume without snapshots",
+}
+
 // The calls of the leader.
 var (
 	LocalLockCall = api.Call[Lock, api.None]{Method: "POST", Path: "/local/volume-locks", Allow: api.ForAdmins | api.ForControl, Scope: api.EachMachine,

@@ -67,6 +67,7 @@ func describe(p *status.Snapshot, s *registry.BackupSchedule) *clusterbackup.Sta
 		Pending: result.GetRequest() != s.Request, Due: time.UnixMilli(result.GetDueUnixMs())}
 	if state.Pending {
 		state.Due = time.UnixMilli(s.RequestedUnixMs)
+		state.Progress = result.GetProgress()
 	}
 	if result.GetSnapshot() != "" {
 		state.Last = clusterbackup.Backup{ID: result.Snapshot, Time: time.UnixMilli(result.LastUnixMs), Images: int(result.Images), Local: result.Local}

@@ -170,7 +170,7 @@ func (a *attempt) deleteAll(ctx context.Context) {
 			a.waitFor("its units are stopping")
 		}
 	}
-	if a.obstacle != "" || a.isBehind {
+	if a.obstacle != "" || a.isBehind || !a.backUpLast(ctx) {
 		return
 	}
 	contents := a.record.Contents

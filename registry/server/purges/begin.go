@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/lastbackup"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/apply"
@@ -15,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/secrets"
+	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/sets/purge"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/textfile"
@@ -98,7 +100,9 @@ type proposal struct {
 // keptMax bounds the list in a purge's record, which is for its last event.
 const keptMax = 20
 
-func (h Purger) propose(p *status.Snapshot, caller handler.Caller, set string) (out proposal, err error) {
+func (h Purger) propose(
+	p *status.Snapshot, caller handler.Caller, set string, allowNoBackup bool,
+) (out proposal, err error) {
 	record := registry.Lookup[registry.Purge](p.View, registry.PurgeKey(set))
 	lifetime := registry.Lookup[registry.Lifetime](p.View, registry.LifetimeKey(set))
 	_, hasReleases := p.View.Get(registry.SetKey(set))
@@ -111,6 +115,7 @@ func (h Purger) propose(p *status.Snapshot, caller handler.Caller, set string) (
 		}
 		record = &registry.Purge{
 			Epoch: purge.EpochOf(p.View), Who: caller.Author(), ByDeployer: caller.IsDeployer(), BegunUnixMs: p.Now.UnixMilli(),
+			AllowNoBackup: allowNoBackup,
 		}
 		var foreign []setpurge.Item
 		record.Contents, foreign = purge.Survey(p, set, out.units, lifetime.GetFormer())
@@ -150,7 +155,7 @@ func (out *proposal) noteVolumes(p *status.Snapshot, doomed *registry.SetContent
 		}
 		out.volumes = append(out.volumes, v)
 		if v.Backup != nil {
-			out.Keeps = append(out.Keeps, setpurge.Item{Kind: setpurge.Backups, Name: v.Name, Why: "no repository is changed"})
+			out.Keeps = append(out.Keeps, setpurge.Item{Kind: setpurge.Backups, Name: v.Name, Why: "they stay in their repository"})
 		}
 	}
 }
@@ -179,7 +184,7 @@ func (h Purger) dryRun(r *handler.Request, set string, _ api.None) (*setpurge.Pl
 	if err != nil {
 		return nil, err
 	}
-	out, err := h.propose(p, r.Caller, set)
+	out, err := h.propose(p, r.Caller, set, false)
 	if err != nil {
 		return nil, err
 	}
@@ -189,11 +194,15 @@ func (h Purger) dryRun(r *handler.Request, set string, _ api.None) (*setpurge.Pl
 
 func (h Purger) begin(r *handler.Request, set string, _ api.None) (*setpurge.Plan, error) {
 	var out proposal
+	allowNoBackup := replica.WaivesLastBackup(r) && !r.Caller.IsDeployer() // whose purges keep such volumes
 	hasBegun, err := h.update(r, func(p *status.Snapshot) (_ transaction, err error) {
-		if out, err = h.propose(p, r.Caller, set); err != nil {
+		if out, err = h.propose(p, r.Caller, set, allowNoBackup); err != nil {
 			return transaction{}, err
 		}
-		if shown := r.URL.Query().Get("shown"); shown != "" && shown != out.Digest() && !out.UnderWay {
+		if out.UnderWay {
+			return resume(p.View, set, allowNoBackup), nil
+		}
+		if shown := r.URL.Query().Get("shown"); shown != "" && shown != out.Digest() {
 			return transaction{}, api.ChangedSince.Errorf(
 				"set %s: its data has changed since the plan was made; nothing was changed; run the command again", set)
 		}
@@ -211,6 +220,9 @@ func (h Purger) begin(r *handler.Request, set string, _ api.None) (*setpurge.Pla
 	}
 	r.Audit.Skip = !hasBegun
 	r.Audit.Add("set", set, "deletes", summary(out.Deletes))
+	if allowNoBackup {
+		r.Audit.Add(lastbackup.AllowNone, true)
+	}
 	return &out.Plan, nil
 }
 

@@ -157,7 +157,7 @@ func (h Purger) planStep(p *status.Snapshot, set string) (step lifetimeStep) {
 		step.news = fmt.Sprintf("will be purged with its data in %s, at the end of its lifetime; the next apply renews that",
 			phrase.Age(term.End(p.Now).Sub(p.Now)))
 	default:
-		out, err := h.propose(p, authorOf(set, l), set)
+		out, err := h.propose(p, authorOf(set, l), set, false)
 		if err == nil {
 			news := "has reached the end of its lifetime, which " + l.Who + " gave it, and is being purged"
 			return lifetimeStep{transaction: out.transaction, news: news}

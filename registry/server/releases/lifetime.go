@@ -11,8 +11,11 @@ import (
 )
 
 // CheckNoPurge refuses to change a set that is being purged: its new units would get the data that is about to go.
+// A purge whose last backup has failed has deleted no data, and ends if the set is applied again.
 func CheckNoPurge(view registry.View, set string) error {
-	if _, isPurged := view.Get(registry.PurgeKey(set)); isPurged {
+	key := registry.PurgeKey(set)
+	_, isPurged := view.Get(key)
+	if isPurged && registry.Lookup[registry.Purge](view, key).GetBackupFailedUnixMs() == 0 {
 		return api.Conflict("set %s: it is being purged; choose another name, or wait for that: clusterctl destroy --set %[1]s --purge", set)
 	}
 	return nil

@@ -2,7 +2,6 @@ package secrets
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
@@ -32,12 +31,4 @@ func (o ownership) isRepository(v api.SecretValue, owner string) bool {
 	}
 	looksSo := v.Name == unit.BackupSecretDefault || bytes.Contains(textfile.Decode(v.Text), []byte("RESTIC_REPOSITORY="))
 	return looksSo && owner == "" && len(o.users[v.Name]) == 0
-}
-
-// repositoryNotes warn of a repository that may not outlast a machine.
-func repositoryNotes(name string, text []byte) []string {
-	if !regexp.MustCompile(`(?m)^\s*(export )?RESTIC_REPOSITORY=["']?/`).Match(textfile.Decode(text)) {
-		return nil
-	}
-	return []string{"the repository of " + name + " is a directory; unless that is on a network file system, it is lost with its machine"}
 }

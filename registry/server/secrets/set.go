@@ -132,7 +132,7 @@ func planValues(p *status.Snapshot, box *secret.Box, caller handler.Caller, give
 		if err != nil {
 			return t, err
 		}
-		t.answer.Notes = slices.Concat(t.answer.Notes, warnings, own.notes(v.Name, owner), repositoryNotes(v.Name, v.Text))
+		t.answer.Notes = slices.Concat(t.answer.Notes, warnings, own.notes(v.Name, owner))
 		if own.isRepository(v, owner) {
 			t.answer.Repositories = append(t.answer.Repositories, v.Name)
 		}

@@ -81,7 +81,7 @@ func (h handlers) firstStep(
 	if err := unprotect.Waive(r.Header, h.draft(r.Context(), p, o, in)); err != nil {
 		return operation.Step{}, err
 	}
-	if err := checkSiblings(p, o); err != nil && len(in.Backups) == 0 { // a plan has named what stays
+	if err := checkSiblings(p, o, in); err != nil {
 		return operation.Step{}, err
 	}
 	return operation.Begin(p, o)

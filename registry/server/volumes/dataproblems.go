@@ -18,6 +18,7 @@ func answerDataProblems(e *handler.Env) func(*status.Snapshot, *http.Request) (*
 		if err != nil || own == nil {
 			return list, err
 		}
+		list.Coverage = nil // it would take all volumes for ones without backups
 		of := unit.Name(r.URL.Query().Get("unit"))
 		for _, problem := range own.ConfirmProblems(p) {
 			if of == "" || slices.Contains(problem.Units, of) {

@@ -7,7 +7,6 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 )
 
 func (h handlers) dryRunRemoval(r *handler.Request, _ api.None) error {
@@ -22,11 +21,7 @@ func (h handlers) dryRunRemoval(r *handler.Request, _ api.None) error {
 	if err != nil || v.Replication == nil {
 		return err
 	}
-	d, err := replica.FindToChange(p, v.Name)
-	if err != nil {
-		return err
-	}
-	return p.RemoveFrom(d, namedVolumes(r, v)) // it changes only d, which is decoded for this call
+	return checkDatasetRemoval(r, p, v)
 }
 
 func (h handlers) dryRunOperation(r *handler.Request, in volumeop.Request) (*volumeop.Operation, error) {

@@ -10,6 +10,8 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/edits"
+	"github.com/clusterd/clusterd/registry/volume/operation"
+	"github.com/clusterd/clusterd/registry/volume/volumemove"
 )
 
 // Archiver turns this machine's volumes into tar archives, and back.
@@ -41,6 +43,28 @@ func (h handlers) exportVolume(r *handler.Request, _ api.None) error {
 		_, err := calls.LocalExportVolumeCall.At(v.Name).Copy(ctx, client, api.None{}, out)
 		return 0, holderError(v, err)
 	})
+}
+
+func (h handlers) planExport(r *handler.Request, _ api.None) (*api.VolumePlan, error) {
+	p, err := h.Fresh(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	v, err := p.FindVolume(r.PathValue("volume"), r.URL.Query().Get("machine"), "")
+	if err == nil {
+		_, err = h.holderOf(p, v)
+	}
+	if err == nil {
+		err = operation.CheckVolumeFree(p, v.Name, "")
+	}
+	if err != nil {
+		return nil, err
+	}
+	units, err := volumemove.PlanUnits(p, []api.Volume{v}, v.Machine, true)
+	if err != nil {
+		return nil, err
+	}
+	return &units.Plan, nil
 }
 
 func (h handlers) exportLocalVolume(r *handler.Request, _ api.None) error {

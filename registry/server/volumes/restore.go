@@ -86,10 +86,8 @@ func foreseeRestore(p *status.Snapshot, a *volumeop.Application, q volumeop.Rest
 		}
 		a.Stops = append(a.Stops, unit.Name(name))
 	}
-	if len(q.Volumes) > 0 { // the other queries take all of a unit's volumes
-		if err := checkSiblings(p, o); err != nil {
-			return err
-		}
+	if err := checkPartialRestore(p, o, q.LeaveOut, len(q.Volumes) == 0); err != nil {
+		return err
 	}
 	a.Notes = slices.Concat(a.Notes, o.Notes, restoreplan.DiscardedNotes(p, *a, q.At))
 	if q.Set == "" && !q.All {

@@ -67,6 +67,7 @@ func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, st
 		handler.Action(volumeop.LocalLockCall, h.lockVolumes),
 		handler.JSON(volumeop.LocalDiscardCall, h.discardCopy),
 		handler.Stream(api.ExportVolumeCall, h.exportVolume),
+		handler.JSON(volumeop.PlanExportCall, h.planExport),
 		handler.JSON(paths.CompareCall, h.compare),
 		handler.JSON(paths.LocalCompareCall, h.compareLocal),
 		handler.JSON(paths.LocalOutlookCall, h.outlook),
@@ -161,6 +162,9 @@ func (h handlers) removeVolume(r *handler.Request, _ api.None) error {
 		return err
 	}
 	if v.Replication != nil {
+		if err := h.backUpLast(r, p, v); err != nil {
+			return err
+		}
 		return h.removeDataset(r, v)
 	}
 	if err := h.removeFrom(r.Context(), p, v); err != nil {

@@ -139,6 +139,7 @@ func Describe(p *status.Snapshot, s *api.Set, mask func(string) string) {
 		s.Purge = &api.SetPurge{
 			Who: record.Who, Begun: time.UnixMilli(record.BegunUnixMs),
 			Obstacle: mask(record.Obstacle), AbsentMachine: registry.MachineID(record.AbsentMachine),
+			BackupFailed: record.BackupFailedUnixMs != 0,
 		}
 	}
 }

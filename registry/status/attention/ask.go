@@ -42,8 +42,10 @@ func complete(ctx context.Context, client *api.Client, all []Problem, stale time
 	sites := found.Sites
 	nameDeadRecords(all, found.Dead)
 	all, releases := OfReleases(ctx, client, all)
-	for _, t := range slices.Concat(routes, OfNetworks(ctx, client), OfImages(ctx, client), new(DataLookup).List(ctx, client, ""),
-		releases, OfReceivers(ctx, client), OfClusterBackup(ctx, client), ofUpkeep(ctx, client, all, stale)) {
+	var data DataLookup
+	ofData := data.List(ctx, client, "")
+	for _, t := range slices.Concat(routes, OfNetworks(ctx, client), OfImages(ctx, client), ofData, releases,
+		OfReceivers(ctx, client), OfClusterBackup(ctx, client), ofUpkeep(ctx, client, all, stale), data.halfBackups()) {
 		if t.Bad { // lost data comes first
 			all = slices.Insert(all, 0, t)
 		} else {

@@ -17,6 +17,9 @@ func ofEnd(set api.Set, now time.Time) []Problem {
 	t := Problem{About: "set " + set.Name, Subject: "end of set " + set.Name}
 	purge := "clusterctl destroy --purge --set " + phrase.ShellWord(set.Name)
 	switch {
+	case set.Purge != nil && set.Purge.BackupFailed:
+		t.What = "its purge has stopped, and has deleted no data: " + set.Purge.Obstacle
+		t.Next = "correct that; or delete the data without a backup: " + purge + " --allow-no-backup"
 	case set.Purge != nil && set.Purge.AbsentMachine != "":
 		t.What = "its purge waits for a machine: " + set.Purge.Obstacle
 		t.Next = "bring the machine back, or remove it"

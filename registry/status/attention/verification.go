@@ -11,7 +11,7 @@ import (
 
 const verifyNow = "clusterctl backup --verify"
 
-// OfRepositories asks the cluster for the backup repositories that are damaged, or were not read in time.
+// OfRepositories asks the cluster for the backup repositories that are damaged, unread, or beside their data.
 func OfRepositories(ctx context.Context, client *api.Client) (all []Problem) {
 	list, err := verification.ListCall.Do(ctx, client, api.None{})
 	if hidesProblems(err) {
@@ -19,6 +19,9 @@ func OfRepositories(ctx context.Context, client *api.Client) (all []Problem) {
 	}
 	for _, r := range list.Repositories {
 		if p, has := OfRepository(r); has {
+			all = append(all, p)
+		}
+		if p, has := ofLocalRepository(r); has {
 			all = append(all, p)
 		}
 	}

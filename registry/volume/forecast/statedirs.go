@@ -126,6 +126,11 @@ func (f *forecast) warnOfUnreported() {
 	}
 }
 
+// HasStateDirectory reports whether a path is one of the unit's StateDirectory=. u may be nil.
+func (u *Unit) HasStateDirectory(path string) bool {
+	return u != nil && slices.Contains(stateDirectoriesOf(*u, u.possible), path)
+}
+
 // outerDirectories leaves out the directories that are inside the unit's StateDirectory=, and so share its fate.
 func (u Unit) outerDirectories() []directory {
 	return slices.DeleteFunc(slices.Clone(u.directories), func(inner directory) bool {

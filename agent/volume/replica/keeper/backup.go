@@ -189,9 +189,6 @@ func (d *dataset) sendBackups(
 
 // backupWarnings say why a good backup may not help after a loss.
 func backupWarnings(ctx context.Context, repo *restic.Repository, volume string, sent restic.Snapshot) (warnings []string) {
-	if repo.IsLocal() {
-		warnings = append(warnings, "the repository is a directory on the machine's own disk, and is lost with it; use sftp:, s3: or a network file system")
-	}
 	const holesBytesMax = 1 << 30
 	size, _ := sent.Size()
 	if room, err := repo.RoomFor(ctx, sent); err == nil && room-size > holesBytesMax {
@@ -215,7 +212,7 @@ func (d *dataset) openRepositories(ctx context.Context, o order, volumes []strin
 
 // backupOf returns an order that has only a volume's repository.
 func (o order) backupOf(volume string) order {
-	return order{Dataset: &registry.Dataset{Backup: o.Backup.For(volume)}}
+	return order{Dataset: &registry.Dataset{Backup: o.Backup.For(volume)}, sentSecrets: o.sentSecrets}
 }
 
 // sendBackup takes from content the labels that describe the snapshot, and adds those of the series.
@@ -246,6 +243,8 @@ func (d *dataset) sendBackup(
 	own.Instant = content.Instant
 	own.Together = content.Together
 	own.Omits = content.Omits
+	repo.Progress = func(bytes, of int64) { d.sending.Store(&api.BackupProgress{Volume: volume, Bytes: bytes, Of: of}) }
+	defer d.sending.Store(nil)
 	if exists(d.readBackFile()) {
 		return repo.BackupAndReadBack(ctx, d.backupPath("snapshot"), volume, own)
 	}
@@ -254,6 +253,17 @@ func (d *dataset) sendBackup(
 
 func (d *dataset) backUpForCaller(ctx context.Context, in api.BackupRequest) (api.VolumeBackups, error) {
 	out, done, err := d.backingUp.await(ctx, d.keeper, in.Attempt, func(ctx context.Context) (api.VolumeBackups, error) { return d.backUpNow(ctx, in) })
-	out.UnderWay = !done
+	if !done {
+		return d.backupUnderWay(), nil
+	}
 	return out, err
+}
+
+// backupUnderWay is the answer to a caller who is to ask again.
+func (d *dataset) backupUnderWay() api.VolumeBackups {
+	answer := api.VolumeBackups{UnderWay: true}
+	if now := d.sending.Load(); now != nil {
+		answer.Progress = []api.BackupProgress{*now}
+	}
+	return answer
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -94,12 +95,24 @@ func (d *dataset) lacksSecret() bool {
 	return slices.ContainsFunc(d.order.Volumes, func(v string) bool { return !exists(d.secretFile(d.order.backupOf(v))) })
 }
 
-func (d *dataset) repository(o order) (*restic.Repository, error) {
+func (d *dataset) readSecret(o order) ([]byte, error) {
 	name := o.Backup.Secret
+	if text, wasSent := o.sentSecrets[name]; wasSent && len(text) == 0 {
+		return nil, fmt.Errorf("the secret %s is not set; set it: clusterctl secret set %[1]s", name)
+	} else if wasSent {
+		return text, nil
+	}
 	text, err := os.ReadFile(d.secretFile(o))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("the secret %s is not set, or has not arrived with %s; set it: clusterctl secret set %[1]s", name, o.Backup.Unit)
-	} else if err != nil {
+	}
+	return text, err
+}
+
+func (d *dataset) repository(o order) (*restic.Repository, error) {
+	name := o.Backup.Secret
+	text, err := d.readSecret(o)
+	if err != nil {
 		return nil, err
 	}
 	repo, err := restic.Parse(text)
@@ -123,7 +136,8 @@ func (d *dataset) tendBackups(ctx context.Context) {
 		return
 	}
 	if !b.tidy {
-		if err := errors.Join(d.removeBackupLeftovers(), d.removeSentParts()); err != nil {
+		err := errors.Join(d.removeBackupLeftovers(), d.removeSentParts(), pool.RemoveAbandonedExports(d.dir))
+		if err != nil {
 			d.keeper.log.Warn("rest of an interrupted backup or restore not removed", "dataset", d.name, "error", err)
 		}
 	}
@@ -334,19 +348,35 @@ var errBackupTooLong = fmt.Errorf("restic did not finish in %v", backupJobMax)
 
 // awaitBackupJob begins a job for a call about a volume, once the present one has ended.
 func (d *dataset) awaitBackupJob(ctx context.Context, volume string) (context.Context, *backupJob, error) {
+	return d.awaitJob(ctx, func() (isReady bool, _ error) {
+		if d.order.Backup == nil || !slices.Contains(d.order.Volumes, volume) {
+			return false, api.Conflict("this machine has no order to back up volume %s; try again", volume)
+		}
+		return d.order.inUse && !d.lacksSecret(), nil
+	})
+}
+
+// awaitJob begins a job once the present one has ended. It calls check with the lock held, and waits
+// up to backupOrderWait for its error to pass, and for it to be ready.
+func (d *dataset) awaitJob(
+	ctx context.Context, check func() (isReady bool, _ error),
+) (context.Context, *backupJob, error) {
 	for end := time.Now().Add(backupOrderWait); ; {
 		d.mu.Lock()
+		isReady := false
 		err := d.checkWritable()
-		if err == nil && (d.order.Backup == nil || !slices.Contains(d.order.Volumes, volume)) {
-			err = api.Conflict("this machine has no order to back up volume %s; try again", volume)
+		if err == nil {
+			isReady, err = check()
 		}
 		if job := d.backups.job; job != nil && job.givesWay {
 			job.cancel(errExpiryGivesWay)
 		}
 		mayBegin := err == nil && d.backups.job == nil
-		if mayBegin && (d.order.inUse && !d.lacksSecret() || time.Now().After(end)) {
+		if mayBegin && (isReady || time.Now().After(end)) {
 			defer d.mu.Unlock()
-			d.planBackup(ctx)
+			if d.order.Backup != nil {
+				d.planBackup(ctx)
+			}
 			ctx, job := d.beginBackupJob(ctx)
 			return ctx, job, nil
 		}
@@ -401,7 +431,7 @@ func (k *disk) removeBackupLeftovers() (err error) {
 
 // eraseBackupDir forgets this machine's backups; the repository keeps them. The lock is held.
 func (d *dataset) eraseBackupDir() error {
-	if err := errors.Join(d.removeBackupLeftovers(), d.removeSentParts()); err != nil {
+	if err := errors.Join(d.removeBackupLeftovers(), d.removeSentParts(), pool.RemoveExports(d.dir)); err != nil {
 		return err
 	}
 	d.backups = backups{job: d.backups.job}

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
 	"github.com/clusterd/clusterd/registry/calls/credential"
+	"github.com/clusterd/clusterd/registry/calls/lastbackup"
 	"github.com/clusterd/clusterd/registry/calls/setbackup"
 	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
@@ -44,6 +45,7 @@ func (k *keeper) callRoutes() http.Handler {
 	handle(k, routes, calls.LocalBackUpCall, (*dataset).backUpForCaller)
 	handle(k, routes, calls.LocalRestoreBackupCall, (*dataset).restoreBackupForCaller)
 	handle(k, routes, calls.LocalCheckBackupCall, (*dataset).checkForCaller)
+	handle(k, routes, lastbackup.LocalCall, (*dataset).backUpLastForCaller)
 	handle(k, routes, setbackup.LocalOfferCall, (*dataset).offerForSet)
 	handle(k, routes, setbackup.LocalTakeCall, (*dataset).takeForSet)
 	handle(k, routes, setbackup.LocalSendCall, (*dataset).sendForSet)

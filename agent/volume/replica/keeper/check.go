@@ -29,11 +29,12 @@ const (
 	checkStopMax   = 2 * time.Minute
 )
 
-// check is a unit's container, to be started a second time on restored backups.
+// check is a unit, to be started a second time on restored backups.
 type check struct {
 	unit      unit.Name
 	twin      *systemd.Twin
-	container *isolate.Container
+	container *isolate.Container // nil for a plain service
+	plain     *systemd.Plain
 	volumes   map[string]string // the volume that each name in the unit stands for
 }
 
@@ -58,7 +59,7 @@ func (d *dataset) checkForCaller(ctx context.Context, in api.BackupCheck) (api.B
 	return out, err
 }
 
-// checkBackup restores the latest backups of a unit's volumes, and starts its container on them.
+// checkBackup restores the latest backups of a unit's volumes, and starts the unit on them.
 func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) (out api.BackupChecked, err error) {
 	c, err := d.keeper.findCheck(ctx, in)
 	if err != nil {
@@ -96,23 +97,46 @@ func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) 
 		return out, err
 	}
 	out.NoFiles = !hasFiles
-	name, began := "cluster-check-"+d.name, time.Now()
-	start, remove := c.container.Commands(name, dirs, func(source string) []string { return socketsBelow(ctx, source) })
-	limited, cancel := context.WithTimeout(ctx, in.Timeout)
-	defer cancel()
-	switch err = c.twin.Start(limited, name+".service", replica.Unit, start, remove); {
-	case errors.Is(err, systemd.ErrJobFailed):
-		out.Failure, err = "the container ended before it was healthy", nil
-	case errors.Is(err, context.DeadlineExceeded):
-		out.Failure, err = fmt.Sprintf("the container was not healthy in %v: %s", in.Timeout, d.keeper.lastHealth(name)), nil
-	}
-	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), checkStopMax)
+	name := "cluster-check-" + d.name
+	began := time.Now()
+	out.OnlyStarted = c.plain != nil
+	out.Failure, err = d.startTwin(ctx, c, name, dirs, in.Timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkStopMax)
 	defer cancel()
 	err = errors.Join(err, c.twin.Stop(ctx, name+".service"))
 	if out.Failure != "" {
 		out.Output = lastOutput(ctx, name+".service", began)
 	}
 	return out, err
+}
+
+// startTwin runs a check on restored directories, and says why it has not passed; empty: it has.
+func (d *dataset) startTwin(
+	ctx context.Context, c *check, name string, dirs map[string]string, timeout time.Duration,
+) (failure string, _ error) {
+	if c.plain != nil {
+		switch err := c.runPlain(ctx, name+".service", filepath.Join(d.restoreDir(), ".empty"), dirs, timeout); {
+		case errors.Is(err, systemd.ErrJobFailed):
+			return "the service did not start", nil
+		case errors.Is(err, errEndedEarly):
+			return fmt.Sprint("the service ended within ", plainSettle), nil
+		case errors.Is(err, context.DeadlineExceeded):
+			return fmt.Sprint("the service was not ready in ", timeout), nil
+		default:
+			return "", err
+		}
+	}
+	start, remove := c.container.Commands(name, dirs, func(source string) []string { return socketsBelow(ctx, source) })
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	switch err := c.twin.Start(ctx, name+".service", replica.Unit, start, remove); {
+	case errors.Is(err, systemd.ErrJobFailed):
+		return "the container ended before it was healthy", nil
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Sprintf("the container was not healthy in %v: %s", timeout, d.keeper.lastHealth(name)), nil
+	default:
+		return "", err
+	}
 }
 
 // expectsFiles says whether a volume has files, may have some, or waits for its restore.
@@ -138,7 +162,7 @@ func socketsBelow(ctx context.Context, source string) (sockets []string) {
 	return sockets
 }
 
-// findCheck takes the first of the units whose container mounts the volume, and can be checked.
+// findCheck takes the first of the units that has the volume, and can be checked.
 func (k *keeper) findCheck(ctx context.Context, in api.BackupCheck) (*check, error) {
 	var refused error
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(in.Units))) {
@@ -147,7 +171,7 @@ func (k *keeper) findCheck(ctx context.Context, in api.BackupCheck) (*check, err
 			return nil, err
 		}
 		c := &check{unit: name, twin: twin, volumes: map[string]string{}}
-		mounts, err := k.readCheck(c, in.Volume)
+		mounts, err := k.readCheck(ctx, c, in.Volume)
 		if mounts && err == nil {
 			return c, nil
 		}
@@ -155,15 +179,19 @@ func (k *keeper) findCheck(ctx context.Context, in api.BackupCheck) (*check, err
 			refused = errors.Join(refused, fmt.Errorf("%s: %w", name, err))
 		}
 	}
-	return nil, cmp.Or(refused, errors.New("no unit that is loaded here runs a container with the volume; load or start its unit"))
+	return nil, cmp.Or(refused, errors.New("no unit that is loaded here runs a program with the volume; load or start its unit"))
 }
 
-// readCheck completes a check, and says whether its container mounts a volume.
-func (k *keeper) readCheck(c *check, volume string) (mounts bool, err error) {
+// readCheck completes a check, and says whether its unit has a volume.
+func (k *keeper) readCheck(ctx context.Context, c *check, volume string) (mounts bool, err error) {
 	if len(c.twin.Command) == 0 || unit.MakesVolume(c.unit) {
 		return false, nil
 	}
-	if c.container, err = isolate.Read(c.twin.Command); err != nil {
+	c.container, err = isolate.Read(c.twin.Command)
+	if _, isState := unit.StateDirectoryOf(volume); err != nil && isState {
+		return c.readPlainCheck(ctx, volume)
+	}
+	if err != nil {
 		return false, err
 	}
 	for _, written := range c.container.Volumes() {

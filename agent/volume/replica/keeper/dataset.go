@@ -33,6 +33,8 @@ type order struct {
 	starters []string    // likewise
 	fresh    []string    // likewise
 	users    []unit.Name // likewise
+	// sentSecrets has the values of the repositories' secrets by name, if a call has brought them.
+	sentSecrets map[string][]byte
 
 	clusterID string
 	epoch     uint64 // the registry's
@@ -78,6 +80,8 @@ type dataset struct {
 
 	confirmations confirmations
 	setBackups    setBackups
+	lastBackups   lastBackups
+	sending       atomic.Pointer[api.BackupProgress] // nil: no backup is being sent
 
 	abortReceiving func()    // on a standby, while a stream arrives
 	askedAt        time.Time // on a standby: when the holder last made a request

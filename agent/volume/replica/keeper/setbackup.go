@@ -269,7 +269,7 @@ func (d *dataset) sendForSet(ctx context.Context, in setbackup.Send) (api.Volume
 	case <-time.After(slowAnswerMax):
 	case <-ctx.Done():
 	}
-	return api.VolumeBackups{UnderWay: true}, nil
+	return d.backupUnderWay(), nil
 }
 
 // removeSentParts deletes the snapshots that no part needs, also those from before a crash. The lock is held.

@@ -81,6 +81,13 @@ func (s *slowCall[Out]) begin(id string, start func(*attempt[Out])) (*attempt[Ou
 	return s.last, nil
 }
 
+// isBusyWithOther reports whether the work of another ID is under way.
+func (s *slowCall[Out]) isBusyWithOther(id string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.last != nil && s.last.id != id && !isClosed(s.last.done)
+}
+
 func errNoRequestID() error {
 	return api.BadRequest("the request has no ID; make one up, and repeat the request with it until the answer says that it is done")
 }

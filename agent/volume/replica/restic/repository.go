@@ -30,6 +30,8 @@ var ErrNoRepository = errors.New("no repository found")
 type Repository struct {
 	CacheDir string // empty: no cache
 	Urgent   bool   // restic runs at the normal CPU priority
+	// Progress may be nil. During a backup, it learns each second how much of the volume restic has read.
+	Progress func(bytes, of int64)
 	values   map[string]string
 }
 
@@ -112,7 +114,7 @@ func (r *Repository) backup(ctx context.Context, dir, volume string, labels Labe
 	}
 	var out []byte
 	err = r.whenUnlocked(ctx, func() (err error) {
-		out, err = r.run(ctx, dir, append(args, "--", volume)...)
+		out, err = r.runWithProgress(ctx, dir, append(args, "--", volume), used.lengthBytes)
 		return err
 	})
 	id := snapshotID(out)

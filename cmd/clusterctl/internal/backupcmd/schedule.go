@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/clusterbackup"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -151,7 +152,7 @@ func TakeOver(ctx context.Context, p *cli.Program, client *api.Client) error {
 
 func awaitBackup(ctx context.Context, p *cli.Program, client *api.Client) error {
 	p.Note("Waiting for the backup; it goes on without this command")
-	for {
+	for shown := ""; ; {
 		state, err := clusterbackup.ShowCall.Do(ctx, client, api.None{})
 		switch {
 		case err != nil:
@@ -159,10 +160,13 @@ func awaitBackup(ctx context.Context, p *cli.Program, client *api.Client) error 
 		case state.Settings == nil:
 			return errors.New("the schedule was ended meanwhile")
 		case state.Pending:
+			if state.Progress != "" && state.Progress != shown {
+				shown = state.Progress
+				p.Note("Backing up %s", strings.Map(phrase.Printable, shown))
+			}
 		case state.Problem.Kind != "":
 			return problemError(state.Problem)
 		default:
-			warnIfLocal(p, state.Last)
 			p.Report.Set(scheduleResult{Schedule: state})
 			_, err := fmt.Fprintf(p.Stdout, "Cluster backed up as %s\n", describeBackup(state.Last))
 			return err
@@ -170,12 +174,6 @@ func awaitBackup(ctx context.Context, p *cli.Program, client *api.Client) error 
 		if !backoff.Sleep(ctx, 250*time.Millisecond) {
 			return ctx.Err()
 		}
-	}
-}
-
-func warnIfLocal(p *cli.Program, b clusterbackup.Backup) {
-	if b.Local {
-		p.Note("clusterctl: warning: the repository is on the leader's own disk, and is lost with it; use sftp:, s3: or a network file system")
 	}
 }
 
@@ -203,7 +201,6 @@ func showSchedule(ctx context.Context, p *cli.Program, client *api.Client) error
 		fmt.Fprintf(p.Stdout, "Key:      %s\n", key)
 	}
 	fmt.Fprintf(p.Stdout, "Last:     %s\n", describeBackup(state.Last))
-	warnIfLocal(p, state.Last)
 	if !state.Due.IsZero() {
 		fmt.Fprintf(p.Stdout, "Due:      %s\n", output.LocalTime(state.Due, time.DateTime))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/lastbackup"
 )
 
 // consent is what the user of one command has allowed it to unprotect.
@@ -40,6 +41,11 @@ func AddUnprotectFlag(cmd *cobra.Command) {
 	cmd.Flags().Bool("unprotect", false, "allow the change to end a protection; see clusterctl help releases")
 }
 
+// AddAllowNoBackup adds --allow-no-backup to a command that deletes volumes. No other consent covers it.
+func AddAllowNoBackup(cmd *cobra.Command) *bool {
+	return cmd.Flags().Bool(lastbackup.AllowNone, false, "delete volumes that have backups without a last one")
+}
+
 // BeginConsent makes each call of a command pass [Program.AgreeTo] if the cluster finds losses in it.
 // So no command needs a check of its own.
 func (p *Program) BeginConsent(cmd *cobra.Command) {
@@ -56,20 +62,6 @@ func (p *Program) BeginConsent(cmd *cobra.Command) {
 // and otherwise warns, or refuses for a strict cluster. It mentions no loss twice, so a command that has
 // a plan calls it before its first step. The caller puts its verb before the error.
 func (p *Program) AgreeTo(ctx context.Context, u *api.Unprotection) error {
-	return p.agreeTo(ctx, u, false)
-}
-
-// AgreeToUnforeseen is [Program.AgreeTo] for losses that arise while the command runs. The user did not
-// know them when typing --unprotect, so a terminal gets the question despite that flag.
-func (p *Program) AgreeToUnforeseen(ctx context.Context, u *api.Unprotection) error {
-	return p.agreeTo(ctx, u, true)
-}
-
-func (p *Program) mayAsk() bool {
-	return !p.consent.yes && !p.isEmbedded && output.IsTerminal(os.Stdin)
-}
-
-func (p *Program) agreeTo(ctx context.Context, u *api.Unprotection, isUnforeseen bool) error {
 	if u == nil {
 		return nil
 	}
@@ -81,9 +73,8 @@ func (p *Program) agreeTo(ctx context.Context, u *api.Unprotection, isUnforeseen
 		return nil
 	}
 	mayAsk := p.mayAsk()
-	isCovered := c.given && !(mayAsk && isUnforeseen)
 	switch {
-	case isCovered, !mayAsk && !u.Strict:
+	case c.given, !mayAsk && !u.Strict:
 		for _, text := range texts {
 			p.Warn("this " + text)
 		}
@@ -98,6 +89,10 @@ func (p *Program) agreeTo(ctx context.Context, u *api.Unprotection, isUnforeseen
 	}
 	c.agreed = append(c.agreed, texts...)
 	return nil
+}
+
+func (p *Program) mayAsk() bool {
+	return !p.consent.yes && !p.isEmbedded && output.IsTerminal(os.Stdin)
 }
 
 // GiveConsent allows all losses, after a question of the command's own that has named them.

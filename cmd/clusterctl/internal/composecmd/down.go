@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/calls/lastbackup"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
@@ -31,14 +32,15 @@ func (c *command) newDown() *cobra.Command {
 project's set goes. Secrets stay.
 
 With -v, their named and anonymous volumes are deleted, with all copies and snapshots. A volume
-with Backup= gets a last backup first. External volumes, paths such as ./data, and volumes that
-another unit has used stay.
+that has backups gets a last one first; if that fails, the services are only stopped. External
+volumes, paths such as ./data, and volumes that another unit has used stay.
 
 The command asks only if it would end backups, a standby or a guard, or if the project came from
 another git repository; see clusterctl help releases.`,
 		Example: "  clusterctl compose down\n  clusterctl compose down -v --dry-run",
 	}
 	volumes := cmd.Flags().BoolP("volumes", "v", false, "also delete their named and anonymous volumes")
+	allowNoBackup := cli.AddAllowNoBackup(cmd)
 	orphans := cmd.Flags().Bool("remove-orphans", false, "also remove the services that the files no longer have")
 	dry := cmd.Flags().Bool("dry-run", false, "print what would be removed")
 	interrupt := await.AddInterruptFlag(cmd)
@@ -70,12 +72,13 @@ another git repository; see clusterctl help releases.`,
 			services = append(services, d.orphans()...)
 		}
 		c.warnOfOrphans(d)
-		if err := c.protect(ctx, d, services, *volumes, *dry); err != nil {
+		removal := volumeRemoval{isAsked: *volumes, allowNoBackup: *allowNoBackup}
+		if err := c.protect(ctx, d, services, removal, *dry); err != nil {
 			return err
 		}
 		err := c.destroy(ctx, d, services, *dry)
 		if err == nil && *volumes {
-			err = c.removeVolumes(ctx, d, services, *dry)
+			err = c.removeVolumes(ctx, d, services, removal, *dry)
 		}
 		if !*dry { // an earlier stage may have recorded a good outcome
 			unitreport.Fail(c.p, err)
@@ -181,7 +184,9 @@ func (c *command) destroySet(ctx context.Context, d *deployed) error {
 }
 
 // removeVolumes deletes the volumes of services that were just removed. One that fails does not keep the others.
-func (c *command) removeVolumes(ctx context.Context, d *deployed, services []string, dry bool) error {
+func (c *command) removeVolumes(
+	ctx context.Context, d *deployed, services []string, removal volumeRemoval, dry bool,
+) error {
 	result := &keptResult{KeptVolumes: []string{}}
 	c.p.Report.Set(result)
 	stays := func(line, volume string, details ...any) {
@@ -191,7 +196,8 @@ func (c *command) removeVolumes(ctx context.Context, d *deployed, services []str
 	return d.eachOwnVolume(ctx, services, stays, func(v api.Volume) error {
 		done := "would be removed"
 		if !dry {
-			if err := d.client.RemoveVolume(ctx, v.Name, v.Machine); err != nil {
+			call := api.RemoveVolumeCall.At(v.Name).With("machine", string(v.Machine))
+			if err := lastbackup.Waiving(call, removal.allowNoBackup).Send(ctx, d.client, api.None{}); err != nil {
 				return err
 			}
 			done = "removed"

@@ -11,11 +11,14 @@ import (
 	"github.com/clusterd/clusterd/registry/unprotect"
 )
 
+// volumeRemoval is what down does to volumes.
+type volumeRemoval struct{ isAsked, allowNoBackup bool }
+
 // protect comes before the first of down's steps. It settles all protections that these end, and makes
 // the last backups.
-func (c *command) protect(ctx context.Context, d *deployed, services []string, withVolumes, dry bool) error {
+func (c *command) protect(ctx context.Context, d *deployed, services []string, volumes volumeRemoval, dry bool) error {
 	var doomed []api.Volume
-	if withVolumes {
+	if volumes.isAsked {
 		// A volume that can't be judged is not deleted either, and its removal reports why.
 		_ = d.eachOwnVolume(ctx, services, func(string, string, ...any) {}, func(v api.Volume) error {
 			doomed = append(doomed, v)
@@ -23,15 +26,16 @@ func (c *command) protect(ctx context.Context, d *deployed, services []string, w
 		})
 	}
 	losses, err := d.lossesOfDown(ctx, services, doomed)
-	if err != nil || losses == nil {
+	if err != nil {
 		return err
 	}
-	backedUp := d.backedUp(services, doomed)
+	var backedUp []string
+	if !volumes.allowNoBackup {
+		backedUp = volumecmd.WithBackups(doomed)
+	}
 	if dry {
 		fmt.Fprint(c.p.Stdout, c.p.ProtectionLines(api.DryRun{Unprotects: losses}))
-		for _, name := range backedUp {
-			fmt.Fprintf(c.p.Stdout, "Volume %s would get a last backup\n", name)
-		}
+		volumecmd.PrintLastBackups(c.p, backedUp)
 		return nil
 	}
 	if err := c.p.AgreeTo(ctx, losses); err != nil {
@@ -40,7 +44,7 @@ func (c *command) protect(ctx context.Context, d *deployed, services []string, w
 	if len(backedUp) == 0 {
 		return nil
 	}
-	return c.backUpLast(ctx, d, services, backedUp, losses.Strict)
+	return c.backUpLast(ctx, d, services, backedUp)
 }
 
 // lossesOfDown returns the protections that end with some services and volumes; nil if none does.
@@ -72,24 +76,16 @@ func (d *deployed) lossesOfDown(
 	return found, nil
 }
 
-// backUpLast stops the services, and backs up the volumes that are about to be deleted. Their units must
-// still exist, because they name the repository.
-//
-// After a failure it asks once more, as for any other loss: the backup was part of what the user has agreed to.
-func (c *command) backUpLast(ctx context.Context, d *deployed, services, volumes []string, isStrict bool) error {
+// backUpLast stops the services, and backs up the volumes that are about to be deleted. After a failure
+// the services still exist, so they can be started again.
+func (c *command) backUpLast(ctx context.Context, d *deployed, services, volumes []string) error {
 	for _, stage := range slices.Backward(d.stages(services)) {
 		if err := c.stop(ctx, d, stage); err != nil {
 			return err
 		}
 	}
-	err := volumecmd.BackUp(ctx, c.p, d.client, volumes)
-	if err == nil || ctx.Err() != nil {
-		return err
-	}
-	c.p.Warn(fmt.Sprintf("the last backup has failed: %v", err))
-	loss := api.Loss{Kind: unprotect.Data, Subject: volumes[0], Text: "deletes data without a last backup"}
-	if err := c.p.AgreeToUnforeseen(ctx, &api.Unprotection{Losses: []api.Loss{loss}, Strict: isStrict}); err != nil {
-		return fmt.Errorf("%s%w; the services are stopped, and keep their volumes", d.prefix, err)
+	if err := volumecmd.BackUpLast(ctx, c.p, d.client, volumes); err != nil {
+		return fmt.Errorf("%s%w", d.prefix, err)
 	}
 	return nil
 }
@@ -101,15 +97,4 @@ func (d *deployed) withRest(services []string) []string {
 		return services
 	}
 	return append(slices.Clip(services), "")
-}
-
-// backedUp returns the names of the volumes for which a unit of these services has Backup=.
-func (d *deployed) backedUp(services []string, volumes []api.Volume) (names []string) {
-	for _, v := range volumes {
-		backsUp := func(u api.Unit) bool { return u.BackedUp && slices.Contains(v.Backup.Units, u.Name) }
-		if v.Backup != nil && slices.ContainsFunc(d.unitsOf(d.withRest(services)), backsUp) {
-			names = append(names, v.Name)
-		}
-	}
-	return names
 }

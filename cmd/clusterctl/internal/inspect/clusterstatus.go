@@ -33,6 +33,7 @@ type clusterJSON struct {
 	Acknowledged []attention.Problem `json:"acknowledged,omitempty"`
 	// Repositories are those that backups go to.
 	Repositories []verification.Repository `json:"repositories,omitempty"`
+	Backups      *api.BackupCoverage       `json:"backups,omitempty"`
 }
 
 // clusterStatus shows the whole cluster on one screen.
@@ -55,6 +56,7 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 	all := attention.Complete(ctx, client, attention.List(list.Machines, units.Units, time.Now()), list.Stale)
 	all, acknowledged := attention.Split(all)
 	repositories := askRepositories(ctx, client)
+	coverage := askCoverage(ctx, client)
 	colour := p.Colours()
 	dot, groups := output.Green, attention.Groups(all, problemsShown)
 	if len(groups) > 0 {
@@ -62,12 +64,14 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 	}
 	if asJSON {
 		open := append([]attention.Problem{}, all...)
-		document := clusterJSON{attention.Verdict(groups, 0), open, survives, acknowledged, repositories}
+		document := clusterJSON{attention.Verdict(groups, 0), open, survives, acknowledged, repositories, coverage}
 		err := output.PrintJSON(p.Stdout, document)
 		return cmp.Or(err, p.NoteStale(max(list.Stale, units.Stale)))
 	}
 	fmt.Fprintf(p.Stdout, "%s cluster: %s\n", colour.In(dot, "●"), attention.Verdict(groups, 0))
 	fmt.Fprint(p.Stdout, countLines(list, units.Units))
+	fmt.Fprint(p.Stdout, backupLines(coverage, time.Now()))
+	fmt.Fprint(p.Stdout, verifiedLines(repositories, time.Now()))
 	fmt.Fprintf(p.Stdout, "   Survives: %s\n", survives.Text)
 	if shared := survives.SharedLine(); shared != "" {
 		fmt.Fprintf(p.Stdout, "   Replicas: %s\n", shared)
@@ -75,7 +79,6 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 	for _, q := range survives.Quorums {
 		fmt.Fprintf(p.Stdout, "    Members: %s\n", strings.Map(phrase.Printable, q.Warning))
 	}
-	fmt.Fprint(p.Stdout, verifiedLines(repositories, time.Now()))
 	fmt.Fprint(p.Stdout, releasesLine(list.Machines))
 	printMutes(ctx, p, client)
 	outages, others := attention.CutOutages(groups)

@@ -19,7 +19,7 @@ func askRepositories(ctx context.Context, client *api.Client) []verification.Rep
 
 func verifiedLines(all []verification.Repository, now time.Time) (text string) {
 	for _, r := range all {
-		text += fmt.Sprintf("    Backups: %s: %s\n", r.Name(), r.Summary(now))
+		text += fmt.Sprintf("   Verified: %s: %s\n", r.Name(), r.Summary(now))
 	}
 	return text
 }

@@ -30,6 +30,8 @@ type Change struct {
 	Yes  bool // Data asks no question
 	// Interrupt ends the running jobs of a release under way.
 	Interrupt bool
+	// AllowNoBackup lets a purge delete volumes without their last backups.
+	AllowNoBackup bool
 
 	shown api.DryRun // by the plan
 }

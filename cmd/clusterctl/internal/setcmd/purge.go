@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/calls/lastbackup"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
@@ -41,7 +42,7 @@ func (c Change) Purge(ctx context.Context) error {
 		c.reportPurge(shown)
 		return nil
 	}
-	call := setpurge.BeginCall.At(c.Set)
+	call := lastbackup.Waiving(setpurge.BeginCall.At(c.Set), c.AllowNoBackup)
 	if !c.Yes && !shown.UnderWay {
 		if err := c.Confirm(ctx, "destroy", "Delete the set "+c.Set+" with all this, permanently?"); err != nil {
 			return err
@@ -122,6 +123,9 @@ func (c Change) awaitPurge(ctx context.Context) (hasEnded bool, _ error) {
 			return false, fmt.Errorf("destroy: %w; the cluster goes on with the purge", err)
 		case set.Purge == nil:
 			return true, nil
+		case set.Purge.BackupFailed:
+			return false, cli.Failure(api.ExitFailed, "destroy: %s; the units are gone, but no data was deleted; correct that, or add --%s",
+				set.Purge.Obstacle, lastbackup.AllowNone)
 		case set.Purge.AbsentMachine != "":
 			fmt.Fprintf(c.Stdout, "Set %s is not purged yet: %s; the rest is deleted when that machine is back\n",
 				c.Set, set.Purge.Obstacle)

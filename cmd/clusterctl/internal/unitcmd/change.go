@@ -151,7 +151,8 @@ func NewDestroy(p *cli.Program) *cobra.Command {
 }
 
 const purgeHelp = `With --set and --purge, the set's data goes too, after a question. What other sets use stays,
-and so do backups. The cluster finishes a purge by itself. See clusterctl help sets.`
+and so do backups. Volumes that have backups get a last one, and no data is deleted if that fails.
+The cluster finishes a purge by itself. See clusterctl help sets.`
 
 // newChange completes the command of a verb for units the cluster knows. The
 // change of a unit is empty when there is nothing to do, which is then said.
@@ -203,6 +204,7 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 	if verb == "destroy" {
 		interrupt := await.AddInterruptFlag(cmd)
 		purge := cmd.Flags().Bool("purge", false, "with --set: also delete its volumes, secrets, images and certificates")
+		allowNoBackup := cli.AddAllowNoBackup(cmd)
 		unitArgs := cmd.Args
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			if *purge {
@@ -216,6 +218,7 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 			change.Interrupt = *interrupt
 			if *purge {
 				change.Yes = *guard.Yes
+				change.AllowNoBackup = *allowNoBackup
 				return change.Purge(cmd.Context())
 			}
 			return change.Destroy(cmd.Context(), ask)

@@ -59,6 +59,7 @@ With --all, each application is restored by itself, and one that fails holds up 
 	flags.BoolVarP(&m.yes, "yes", "y", false, "don't ask")
 	flags.BoolVar(&m.dryRun, "dry-run", false, "only show the plan")
 	flags.DurationVar(&m.wait.Timeout, "timeout", defaultTimeout, "how long units may take to stop, and to start again")
+	addLeaveOut(cmd, &m.query.LeaveOut)
 	m.why = cli.AddMessageFlag(cmd)
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		m.client = client
@@ -192,10 +193,11 @@ func (m *applicationRestore) restore(ctx context.Context, all []volumeop.Applica
 			printRestored(m.p, part)
 			wasLost := slices.ContainsFunc(a.Backups, func(b volumeop.Backup) bool { return b.Volume == part.Volumes[0] && b.LostOn != "" })
 			if part.Kept != "" && !wasLost {
-				fmt.Fprintf(m.p.Stdout, "The state before is kept; to go back: clusterctl volume restore %s --at %s --stop\n", strings.Join(part.Volumes, " "), part.Kept)
+				fmt.Fprintf(m.p.Stdout, "The state before is kept; to go back: clusterctl volume restore %s --at %s --stop%s\n",
+					strings.Join(part.Volumes, " "), part.Kept, leaveOutFlag(m.query.LeaveOut))
 			}
 		}
-		how := &api.BackupRestore{Replace: m.mayReplace(a)}
+		how := &api.BackupRestore{Replace: m.mayReplace(a), LeaveOut: m.query.LeaveOut}
 		err := w.begin(ctx, volumeop.Request{Stop: true, Backup: how, Backups: a.Backups, Why: *m.why})
 		if failed = errors.Join(failed, err); err == nil {
 			begun = append(begun, w)
@@ -210,6 +212,13 @@ func (m *applicationRestore) restore(ctx context.Context, all []volumeop.Applica
 		m.p.Note("The backups are from another cluster, or from before clusterd restore. Unless this is a drill, continue them: clusterctl volume backup --all --take-over")
 	}
 	return failed
+}
+
+func leaveOutFlag(volumes []string) string {
+	if len(volumes) == 0 {
+		return ""
+	}
+	return " --leave-out " + strings.Join(volumes, ",")
 }
 
 // mayReplace is false if only a report says that the volumes are empty. Their holder then checks that itself.

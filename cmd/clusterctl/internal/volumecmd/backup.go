@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 const takeOverQuestion = "A take-over makes this cluster's data the latest backup, which restores then use. " +
@@ -56,11 +57,6 @@ It exits with 1 if a volume that was asked for has failed. Another of its set ca
 	return cmd
 }
 
-// BackUp backs up volumes as volume backup does.
-func BackUp(ctx context.Context, p *cli.Program, client *api.Client, volumes []string) error {
-	return backUpEach(ctx, p, client, volumes, api.BackupRequest{})
-}
-
 // backUpEach leaves out the volumes that were backed up with an earlier one, and goes on after a failure.
 func backUpEach(
 	ctx context.Context, p *cli.Program, client *api.Client, volumes []string, request api.BackupRequest,
@@ -85,13 +81,30 @@ func backUpEach(
 
 func backUp(
 	ctx context.Context, p *cli.Program, client *api.Client, volume string, request api.BackupRequest,
-) (_ []api.VolumeBackup, err error) {
+) ([]api.VolumeBackup, error) {
 	request.Attempt = rand.Text()
-	made := api.VolumeBackups{UnderWay: true}
-	for made.UnderWay {
-		if made, err = api.BackUpVolumeCall.At(volume).Do(ctx, client, request); err != nil {
-			return nil, fmt.Errorf("volume backup %s: %w", volume, err)
+	call := api.BackUpVolumeCall.At(volume)
+	made, err := awaitBackups(p, func() (api.VolumeBackups, error) { return call.Do(ctx, client, request) })
+	if err != nil {
+		return nil, fmt.Errorf("volume backup %s: %w", volume, err)
+	}
+	return made, nil
+}
+
+// awaitBackups repeats a call until its backups are complete, and prints their progress and the result.
+func awaitBackups(p *cli.Program, ask func() (api.VolumeBackups, error)) ([]api.VolumeBackup, error) {
+	made, err := ask()
+	for printed := (time.Time{}); err == nil && made.UnderWay; made, err = ask() {
+		if len(made.Progress) == 0 || time.Since(printed) < printEvery {
+			continue
 		}
+		printed = time.Now()
+		for _, now := range made.Progress {
+			p.Note("Volume %s: %s of %s read", now.Volume, phrase.Size(uint64(now.Bytes)), phrase.Size(uint64(now.Of)))
+		}
+	}
+	if err != nil {
+		return nil, err
 	}
 	for _, b := range made.Backups {
 		p.Report.Changed(cli.Change{
@@ -136,17 +149,18 @@ func backUpAll(ctx context.Context, p *cli.Program, client *api.Client, request 
 func newVolumeCheck(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check NAME",
-		Short: "Test a volume's latest backup with its unit's health check",
-		Long: `Restore the latest backup beside the volume, start a second container of its unit on it, and wait
-until that is healthy. The container has no network, and the unit keeps running.
+		Short: "Test a volume's latest backup by starting its unit on it",
+		Long: `Restore the latest backup beside the volume, and start its unit a second time on it, without a
+network. The unit itself keeps running. A container must become healthy. A plain service must
+start, and keep running for 10 s.
 
-It exits with 1 if the volume has files and its backup has none, or if the container ends, or is
-not healthy in time.`,
+It exits with 1 if the volume has files and its backup has none, or if the second instance fails,
+or is not ready in time.`,
 		Example: "  clusterctl volume check ledger",
 		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
 	}
 	var request api.BackupCheck
-	cmd.Flags().DurationVar(&request.Timeout, "timeout", 2*time.Minute, "how long the container may take to become healthy, after the restore")
+	cmd.Flags().DurationVar(&request.Timeout, "timeout", 2*time.Minute, "how long the unit may take to become ready, after the restore")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) (err error) {
 		request.Attempt = rand.Text()
 		result := api.BackupChecked{UnderWay: true}
@@ -169,7 +183,11 @@ not healthy in time.`,
 			fmt.Fprint(p.Stderr, output.PrintableLines(result.Output))
 			return cli.Failure(api.ExitFailed, "volume check %s: %s on the backup: %s", args[0], result.Unit, result.Failure)
 		}
-		fmt.Fprintf(p.Stdout, "Unit %s is healthy on the backup\n", result.Unit)
+		verdict := "is healthy"
+		if result.OnlyStarted {
+			verdict = "starts"
+		}
+		fmt.Fprintf(p.Stdout, "Unit %s %s on the backup\n", result.Unit, verdict)
 		return nil
 	})
 	return cmd

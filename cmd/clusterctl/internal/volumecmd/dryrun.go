@@ -90,16 +90,14 @@ func printRestorePlan(p *cli.Program, part volumeop.Part) {
 	}
 }
 
-// planRemoval is the dry run of volume rm. on names the machines that have copies.
-func planRemoval(
-	ctx context.Context, p *cli.Program, client *api.Client, names []string, v api.Volume, on string,
-) error {
-	call := dryrun.RemoveVolumeCall.At(names[0]).With("machine", string(v.Machine)).With("with", names[1:]...)
-	if err := call.Send(ctx, client, api.None{}); err != nil {
+// plan is the dry run of volume rm. on names the machines that have copies.
+func (r *removal) plan(ctx context.Context, on string) error {
+	if err := r.check(ctx); err != nil {
 		return fmt.Errorf("volume rm: %w", err)
 	}
-	reportRemoval(p, names, v)
-	fmt.Fprintf(p.Stdout, "Would remove volume %s from %s\n", strings.Join(names, ", "), on)
+	reportRemoval(r.p, r.names, r.first)
+	PrintLastBackups(r.p, r.backedUp)
+	fmt.Fprintf(r.p.Stdout, "Would remove volume %s from %s\n", strings.Join(r.names, ", "), on)
 	return nil
 }
 

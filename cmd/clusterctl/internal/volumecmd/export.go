@@ -3,6 +3,7 @@ package volumecmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,7 +14,6 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status/phrase"
-	"github.com/clusterd/clusterd/unit"
 )
 
 func newVolumeExport(p *cli.Program) *cobra.Command {
@@ -23,13 +23,16 @@ func newVolumeExport(p *cli.Program) *cobra.Command {
 		Long: `Save the content of a volume as a tar archive, in FILE or on standard output.
 
 The archive keeps owners, modes, modification times, links and extended attributes. An existing
-FILE is replaced only by a complete archive. Units keep running; files that they change during
-the export may be inconsistent, so stop a database first. This needs the role admin.`,
-		Example: "  clusterctl volume export pgdata pgdata.tar\n  clusterctl volume export pgdata | gzip >pgdata.tar.gz",
+FILE is replaced only by a complete archive. This needs the role admin.
+
+The archive is of one instant. A volume with Copies= or Backup= is read from a snapshot, while its
+units keep running. Any other needs --stop if a running unit can write to it.`,
+		Example: "  clusterctl volume export pgdata pgdata.tar --stop\n  clusterctl volume export pgdata | gzip >pgdata.tar.gz",
 		Args:    cli.CheckArgs(cobra.RangeArgs(1, 2)),
 	}
 	machine := cmd.Flags().String("machine", "", "the machine to export it from, if several have it")
 	snapshot := cmd.Flags().String("snapshot", "", "export the volume as it is in this snapshot, of any kind")
+	stop := cmd.Flags().Bool("stop", false, "stop the units that use the volume, and start them again afterwards")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		ctx, file := cmd.Context(), archiveArg(args)
 		if err := p.CheckDataFile(file); err != nil {
@@ -51,11 +54,20 @@ the export may be inconsistent, so stop a database first. This needs the role ad
 			return err
 		}
 		to := &archiveWriter{name: file}
-		err = to.fill(ctx, p, func() error {
-			warnOfUsers(ctx, p, client, v)
+		export := func() error {
 			_, err := api.ExportVolumeCall.At(v.Name).With("machine", string(v.Machine)).Copy(ctx, client, api.None{}, to)
 			return cmp.Or(to.err, err) // Copy would blame the connection for a full disk
+		}
+		pause := unitPause{p: p, client: client}
+		err = to.fill(ctx, p, func() error {
+			if *stop {
+				if err := pause.begin(ctx, v); err != nil {
+					return err
+				}
+			}
+			return export()
 		})
+		err = errors.Join(err, pause.end(ctx))
 		if err != nil {
 			return fmt.Errorf("volume export %s: %w", v.Name, err)
 		}
@@ -103,20 +115,6 @@ func machineID(ctx context.Context, client *api.Client, verb, machine string) (s
 	}
 	m, err := cli.FindMachine(ctx, client, verb, machine)
 	return string(m.ID), err
-}
-
-// warnOfUsers names the units that run with a volume.
-func warnOfUsers(ctx context.Context, p *cli.Program, client *api.Client, v api.Volume) {
-	var running []unit.Name
-	for _, name := range v.Units {
-		u, _ := client.Unit(ctx, name) // it may have been destroyed
-		if s := u.On(v.Machine); s != nil && s.Active != "" && s.Active != "inactive" && s.Active != "failed" && !unit.MakesVolume(name) {
-			running = append(running, name)
-		}
-	}
-	if len(running) > 0 {
-		p.Warn(fmt.Sprintf("volume %s is in use by %s; files that change during the export may be inconsistent", v.Name, phrase.Join(running, ", ")))
-	}
 }
 
 // archiveWriter is the FILE of an export.

@@ -23,7 +23,8 @@ func newVolumeRestore(p *cli.Program) *cobra.Command {
 		Use:   "restore NAME... {--at TIME|SNAPSHOT | --from-backup}",
 		Short: "Restore volumes from a snapshot or a backup",
 		Long: `Give volumes the content of a snapshot. Their present state is kept as another snapshot.
-Several volumes must be ones that are replicated together.
+Several volumes must be ones that are replicated together. List all volumes of a unit, or name
+the others with --leave-out.
 
 No unit may use the volumes meanwhile; --stop stops the units, and starts them again even if
 the restore fails. It goes on if the command is interrupted; volume cancel undoes it.
@@ -43,6 +44,7 @@ clusterctl restore.`,
 	fromBackup := flags.Bool("from-backup", false, "take the data from the volume's restic repository")
 	flags.StringVar(&backup.ID, "backup-id", "", "with --from-backup: restic's ID of the backup (default: the latest)")
 	flags.BoolVar(&backup.Replace, "replace", false, "with --from-backup: replace the content of a volume that is not empty")
+	addLeaveOut(cmd, &m.request.LeaveOut)
 	dry := cli.AddDryRun(cmd)
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) (err error) {
 		w := watcher{p: p, client: client, verb: "volume restore", wait: m.wait, report: func(part volumeop.Part) { printRestored(p, part) }}
@@ -51,7 +53,7 @@ clusterctl restore.`,
 		case backup.ID != "" && *at != "":
 			return cli.UsageError("volume restore: give --at or --backup-id, not both")
 		case *fromBackup:
-			warnOfPartialRestore(cmd.Context(), p, client, args, "--from-backup")
+			backup.LeaveOut = m.request.LeaveOut
 			return w.restoreFromBackups(cmd.Context(), volumeop.Request{Volumes: args, Stop: m.request.Stop, Backup: &backup}, *at)
 		case backup.ID != "" || backup.Replace:
 			return cli.UsageError("volume restore: --backup-id and --replace are for backups; add --from-backup")
@@ -60,10 +62,13 @@ clusterctl restore.`,
 		if m.request.Snapshot, err = m.snapshotAt(cmd.Context(), *at); err != nil {
 			return err
 		}
-		warnOfPartialRestore(cmd.Context(), p, client, args, "--at "+m.request.Snapshot)
 		return w.run(cmd.Context(), volumeop.Request{Stop: m.request.Stop, Restores: []api.VolumeRestore{m.request}})
 	})
 	return cmd
+}
+
+func addLeaveOut(cmd *cobra.Command, names *[]string) {
+	cmd.Flags().StringSliceVar(names, "leave-out", nil, "the other `volumes` of the same units, which keep their present data")
 }
 
 type volumeRestore struct {
@@ -112,7 +117,8 @@ func (w *watcher) restoreFromBackups(ctx context.Context, r volumeop.Request, at
 		}
 		return w.run(ctx, r)
 	}
-	plan, err := planRestore(ctx, w.p, w.client, w.verb, volumeop.RestoreQuery{Volumes: r.Volumes, At: at})
+	query := volumeop.RestoreQuery{Volumes: r.Volumes, At: at, LeaveOut: r.Backup.LeaveOut}
+	plan, err := planRestore(ctx, w.p, w.client, w.verb, query)
 	if err != nil {
 		return err
 	}

@@ -178,12 +178,13 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 		Use:     "rm NAME...",
 		Aliases: []string{"remove"},
 		Short:   "Remove a volume and its data",
-		Long:    "Remove a volume and its data. A volume that a running unit uses is not removed.\n\nA replicated volume is removed with all its copies. Snapshots that it shares with other volumes keep\nits data until they expire or are deleted.\n\nThe partial copy that an interrupted move has left is called .coming.NAME.",
+		Long:    "Remove a volume and its data. A volume that a running unit uses is not removed.\nOne that has backups gets a last backup first, and stays if that fails.\n\nA replicated volume is removed with all its copies. Snapshots that it shares with other volumes keep\nits data until they expire or are deleted.\n\nThe partial copy that an interrupted move has left is called .coming.NAME.",
 		Example: "  clusterctl volume rm pgdata --yes",
 		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 	}
 	machine := cmd.Flags().String("machine", "", "the machine to remove it from, if several have it")
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
+	allowNoBackup := cli.AddAllowNoBackup(cmd)
 	dry := cli.AddDryRun(cmd)
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		ctx := cmd.Context()
@@ -212,8 +213,10 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 		if older, ok := olderCopy(all, v); ok {
 			p.WarnAlways(fmt.Sprintf("%s has the newest copy of %s; without it, units that follow this volume would start on the older copy on %s", on, v.Name, older.Called()))
 		}
+		r := removal{p: p, client: client, names: args, first: v, allowNoBackup: *allowNoBackup}
+		r.findBackedUp(all)
 		if *dry {
-			return planRemoval(ctx, p, client, args, v, on)
+			return r.plan(ctx, on)
 		}
 		if !*yes {
 			what := names + " on " + on
@@ -228,7 +231,7 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 			}
 			p.GiveConsent()
 		}
-		if err := client.RemoveVolumes(ctx, args, v.Machine); err != nil {
+		if err := r.run(ctx); err != nil {
 			return fmt.Errorf("volume rm: %w", err)
 		}
 		reportRemoval(p, args, v)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/systemd/tools"
@@ -33,6 +34,12 @@ type backupOrder struct {
 	DataDir string
 	Machine registry.MachineID
 	API     string // this machine's host:port
+}
+
+// backupLine is what that command writes: lines with Progress, and at last one with the outcome.
+type backupLine struct {
+	offsite.Outcome
+	Progress string `json:",omitempty"`
 }
 
 func (c *controller) backupScheduler(copied *registry.Copy, store registry.Records, leader registry.Guard) offsite.Scheduler {
@@ -70,8 +77,12 @@ func (c *controller) runBackup(ctx context.Context, job offsite.Job) (outcome of
 	service := tools.Service{Prefix: "clusterd-backup-", Description: "Backup of the cluster", StopWait: 5 * time.Second,
 		Flags: []string{"--uid=0", "--nice=10", "--property=KillMode=mixed"}}
 	cmd := service.Command(ctx, self, BackupVerb)
-	var out, said bytes.Buffer
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &said, time.Second
+	var said bytes.Buffer
+	lines, out := io.Pipe()
+	defer out.Close()
+	cmd.Stdout = out
+	cmd.Stderr = &said
+	cmd.WaitDelay = time.Second
 	stdin, err := cmd.StdinPipe() // open until the job or this process ends
 	if err == nil {
 		err = cmd.Start()
@@ -80,11 +91,30 @@ func (c *controller) runBackup(ctx context.Context, job offsite.Job) (outcome of
 		return outcome, err
 	}
 	_ = json.NewEncoder(stdin).Encode(backupOrder{job, c.DataDir, c.id.Machine, c.id.HostPort(c.APIPort)}) // Wait says why it doesn't read
-	if err := cmd.Wait(); err != nil {
+	var reading sync.WaitGroup
+	var unread error
+	reading.Go(func() { outcome, unread = readOutcome(lines, job.Progress) })
+	err = cmd.Wait()
+	out.Close()
+	reading.Wait()
+	if err != nil {
 		return outcome, fmt.Errorf("run clusterd %s on %s: %w: %s", BackupVerb, identity.Hostname(), err, bytes.TrimSpace(said.Bytes()))
 	}
-	err = json.Unmarshal(out.Bytes(), &outcome)
-	return outcome, err
+	return outcome, unread
+}
+
+// readOutcome reads the output of [ServeBackup] to its end. progress may be nil.
+func readOutcome(from io.Reader, progress func(string)) (offsite.Outcome, error) {
+	for lines := json.NewDecoder(from); ; {
+		var line backupLine
+		if err := lines.Decode(&line); err != nil || line.Progress == "" {
+			_, _ = io.Copy(io.Discard, from) // the command must be able to end
+			return line.Outcome, err
+		}
+		if progress != nil {
+			progress(line.Progress)
+		}
+	}
 }
 
 // ServeBackup carries out the job on stdin. It gives up when stdin ends, as when the daemon dies.
@@ -99,6 +129,9 @@ func ServeBackup(ctx context.Context, stdin io.Reader, stdout io.Writer) error {
 		defer cancel()
 		_, _ = io.Copy(io.Discard, stdin) // an error is an end, too
 	}()
+	order.Job.Progress = func(what string) {
+		_ = json.NewEncoder(stdout).Encode(backupLine{Progress: what}) // without a reader, stdin ends too
+	}
 	outcome, err := order.run(ctx)
 	if err != nil {
 		outcome.Failure = fmt.Sprintf("on %s: %v", identity.Hostname(), err)

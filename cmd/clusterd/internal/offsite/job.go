@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"filippo.io/age"
@@ -33,6 +34,9 @@ type Job struct {
 	Images   []KeptImage
 
 	NewRepository bool // one that the cluster doesn't know is accepted
+
+	// Progress learns what the job begins to send. It may be nil.
+	Progress func(what string) `json:"-"`
 }
 
 // KeptImage is an image with the reachable machines that keep it.
@@ -68,8 +72,10 @@ func (j Job) Run(ctx context.Context, repo files, fetch Fetch) (string, error) {
 	}
 	own, tags := catalog(all).of(j.Cluster, j.Epoch), []string{registryTag, tagOfKeys(j.Keys)}
 	var missing []error
-	for _, i := range j.Images {
+	for n, i := range j.Images {
 		if i.parcel = own.parcelOf(i.Image, j.Keys); i.parcel == "" {
+			name, _, _ := strings.Cut(i.Name, "@")
+			j.announce(fmt.Sprintf("image %d of %d, %s", n+1, len(j.Images), name))
 			if i.parcel, err = j.storeImage(ctx, repo, fetch, i); err != nil {
 				missing = append(missing, fmt.Errorf("%s: %w", i.Name, err))
 			}
@@ -80,6 +86,7 @@ func (j Job) Run(ctx context.Context, repo files, fetch Fetch) (string, error) {
 	if earlier := own.tagged(registryTag); len(earlier) > 0 {
 		file.Parent = earlier[len(earlier)-1].ID
 	}
+	j.announce("the cluster store")
 	id, err := repo.StoreFile(ctx, file, j.Registry)
 	if err != nil {
 		return "", err
@@ -91,6 +98,12 @@ func (j Job) Run(ctx context.Context, repo files, fetch Fetch) (string, error) {
 		return id, fmt.Errorf("the backup is complete, but old ones were not deleted: %w", err)
 	}
 	return id, nil
+}
+
+func (j Job) announce(what string) {
+	if j.Progress != nil {
+		j.Progress(what)
+	}
 }
 
 func (j Job) file(name string, tags ...string) restic.File {

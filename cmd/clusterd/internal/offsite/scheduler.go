@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/status"
@@ -100,9 +102,15 @@ func (s Scheduler) attempt(ctx context.Context, view registry.View, schedule *re
 		for backoff.Sleep(ctx, lookEvery) && inputsIn(s.Copy.View(), schedule) == inputsIn(view, schedule) {
 		}
 	})
-	schedule.NewRepository = schedule.NewRepository && result.Request != schedule.Request
+	isRequested := result.Request != schedule.Request
+	schedule.NewRepository = schedule.NewRepository && isRequested
+	var progress func(string)
+	if isRequested { // somebody may be waiting for it
+		progress = s.recordProgress(ctx, proto.CloneOf(result), unchanged)
+	}
+	result.Progress = ""
 	result.Request, result.Failure, result.DueUnixMs = schedule.Request, "", time.Now().UnixMilli()
-	switch err := s.backUp(ctx, view, schedule, result); {
+	switch err := s.backUp(ctx, view, schedule, result, progress); {
 	case ctx.Err() != nil:
 		return false
 	case err != nil:
@@ -120,8 +128,24 @@ func (s Scheduler) attempt(ctx context.Context, view registry.View, schedule *re
 	return s.Copy.Fresh(writing) == nil && result.Failure == ""
 }
 
+// recordProgress returns a function that adds its text to the stored result of the earlier attempt.
+func (s Scheduler) recordProgress(
+	ctx context.Context, earlier *registry.BackupResult, schedule registry.Guard,
+) func(what string) {
+	return func(what string) {
+		ctx, cancel := context.WithTimeout(ctx, commitMax)
+		defer cancel()
+		earlier.Progress = what
+		op := registry.Op{Key: registry.BackupResultKey, Value: registry.Encode(earlier)}
+		_, _ = s.Store.Commit(ctx, []registry.Guard{s.Leader, schedule}, []registry.Op{op}) // the backup goes on
+	}
+}
+
 // backUp notes a complete backup in result.
-func (s Scheduler) backUp(ctx context.Context, view registry.View, schedule *registry.BackupSchedule, result *registry.BackupResult) error {
+func (s Scheduler) backUp(
+	ctx context.Context, view registry.View, schedule *registry.BackupSchedule, result *registry.BackupResult,
+	progress func(what string),
+) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, jobMax, fmt.Errorf("restic did not finish in %v", jobMax))
 	defer cancel()
 	began := time.Now()
@@ -133,6 +157,7 @@ func (s Scheduler) backUp(ctx context.Context, view registry.View, schedule *reg
 	if err != nil {
 		return err
 	}
+	job.Progress = progress
 	outcome, err := s.Do(ctx, job)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)

@@ -20,18 +20,10 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-func storedUnit(p *status.Snapshot, name unit.Name) *registry.Unit {
-	return registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))
-}
-
-// setsOf returns the sets that use a dataset. An instance that scale has added is in its template's set.
+// setsOf returns the sets that use a dataset.
 func setsOf(p *status.Snapshot, d status.Dataset) (sets []string) {
 	for _, name := range slices.Concat(d.Units, d.Users) {
-		set := storedUnit(p, unit.Name(name)).GetSet()
-		if template, isInstance := unit.Name(name).Template(); isInstance && set == "" {
-			set = storedUnit(p, template).GetSet()
-		}
-		if set != "" {
+		if set := p.SetOf(unit.Name(name)); set != "" {
 			sets = append(sets, set)
 		}
 	}

@@ -1,0 +1,78 @@
+package volumecmd
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/dryrun"
+	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+)
+
+// BackUpLast makes one backup of volumes that are about to be deleted, and waits for it.
+func BackUpLast(ctx context.Context, p *cli.Program, client *api.Client, volumes []string) error {
+	request := lastbackup.Request{Attempt: rand.Text(), Volumes: volumes}
+	_, err := awaitBackups(p, func() (api.VolumeBackups, error) { return lastbackup.Call.Do(ctx, client, request) })
+	if err != nil && ctx.Err() == nil {
+		return fmt.Errorf("%w; no volume was deleted; correct that, or add --%s", err, lastbackup.AllowNone)
+	}
+	return err
+}
+
+// WithBackups returns the names of the volumes that have backups.
+func WithBackups(volumes []api.Volume) (names []string) {
+	for _, v := range volumes {
+		if v.Backup != nil {
+			names = append(names, v.Name)
+		}
+	}
+	return names
+}
+
+// PrintLastBackups is the dry run of [BackUpLast].
+func PrintLastBackups(p *cli.Program, volumes []string) {
+	for _, name := range volumes {
+		fmt.Fprintf(p.Stdout, "Volume %s would get a last backup\n", name)
+	}
+}
+
+// removal is one run of volume rm.
+type removal struct {
+	p             *cli.Program
+	client        *api.Client
+	names         []string
+	first         api.Volume // the one of names[0]
+	backedUp      []string   // those of names that get a last backup
+	allowNoBackup bool
+}
+
+func (r *removal) findBackedUp(all []api.Volume) {
+	if !r.allowNoBackup {
+		r.backedUp = slices.DeleteFunc(WithBackups(all), func(name string) bool { return !slices.Contains(r.names, name) })
+	}
+}
+
+// call fills in the real call or that of the dry run.
+func (r *removal) call(call api.Call[api.None, api.None]) api.Call[api.None, api.None] {
+	return call.At(r.names[0]).With("machine", string(r.first.Machine)).With("with", r.names[1:]...)
+}
+
+// check makes the checks of the removal, and changes nothing.
+func (r *removal) check(ctx context.Context) error {
+	return r.call(dryrun.RemoveVolumeCall).Send(ctx, r.client, api.None{})
+}
+
+func (r *removal) run(ctx context.Context) error {
+	if len(r.backedUp) > 0 {
+		if err := r.check(ctx); err != nil {
+			return err
+		}
+		if err := BackUpLast(ctx, r.p, r.client, r.backedUp); err != nil {
+			return err
+		}
+	}
+	return lastbackup.Waiving(r.call(api.RemoveVolumeCall), r.allowNoBackup).Send(ctx, r.client, api.None{})
+}

@@ -1,0 +1,140 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/setbackup"
+	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/server/secrets"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/phrase"
+)
+
+// LastBackups backs up volumes before they are deleted; see package lastbackup.
+type LastBackups struct {
+	Remote    *handler.Remote
+	Authority *pki.Authority // opens the secrets
+}
+
+// Routes are the calls of package lastbackup. keeper is this machine's service; nil: it has none.
+func (l LastBackups) Routes(e *handler.Env, keeper *api.Client) []handler.Route {
+	take := func(r *handler.Request, in lastbackup.Request) (*api.VolumeBackups, error) {
+		p, err := e.Fresh(r.Context())
+		if err != nil {
+			return nil, err
+		}
+		made, err := l.Take(r.Context(), p, in)
+		r.Audit.Skip = err == nil && len(made.Backups) == 0
+		for _, b := range made.Backups {
+			r.Audit.Add("volume", b.Volume)
+		}
+		return &made, err
+	}
+	return []handler.Route{handler.JSON(lastbackup.Call, take), Relay(keeper, lastbackup.LocalCall)}
+}
+
+// WaivesLastBackup reports whether a request allows a deletion without a last backup.
+func WaivesLastBackup(r *handler.Request) bool {
+	return r.URL.Query().Get(lastbackup.AllowNone) == "yes"
+}
+
+// NeedLastBackup returns those of some volumes that have backups, or were to have some. A drill has
+// only copies of production's data, and must not write to its repositories.
+func NeedLastBackup(p *status.Snapshot, volumes []string) []string {
+	if p.IsDrill() {
+		return nil
+	}
+	datasets := p.Datasets()
+	return slices.DeleteFunc(slices.Clone(volumes), func(volume string) bool {
+		d := datasets[volume]
+		return d.Dataset == nil || d.Removed || backupSecretOf(d, volume) == ""
+	})
+}
+
+// backupSecretOf is empty for a volume that has never had Backup=.
+func backupSecretOf(d status.Dataset, volume string) string {
+	secret := d.Backup.For(volume).GetSecret()
+	if _, had := d.LastBackups[volume]; had || d.LastUnnamedBackup != 0 {
+		return cmp.Or(secret, defaultSecret) // not every record names the secret
+	}
+	return secret
+}
+
+// Take makes one backup of the volumes that need one, or waits a while for its end.
+func (l LastBackups) Take(ctx context.Context, p *status.Snapshot, in lastbackup.Request) (api.VolumeBackups, error) {
+	return l.ask(ctx, p, in.Volumes, lastbackup.Order{Attempt: in.Attempt})
+}
+
+// TakeIfChanged is Take for the volumes that have changed since their holder has made a last backup.
+func (l LastBackups) TakeIfChanged(
+	ctx context.Context, p *status.Snapshot, in lastbackup.Request,
+) (api.VolumeBackups, error) {
+	return l.ask(ctx, p, in.Volumes, lastbackup.Order{Attempt: in.Attempt, IfChanged: true})
+}
+
+// ask completes an order for each dataset, and sends them all at once.
+func (l LastBackups) ask(
+	ctx context.Context, p *status.Snapshot, volumes []string, order lastbackup.Order,
+) (api.VolumeBackups, error) {
+	datasets := p.Datasets()
+	byDataset := map[string][]string{}
+	order.Mark = setbackup.Mark{Instant: p.Now}
+	for _, volume := range slices.Compact(slices.Sorted(slices.Values(NeedLastBackup(p, volumes)))) {
+		d := datasets[volume]
+		byDataset[d.Name] = append(byDataset[d.Name], volume)
+		if p.HasOwnBackup(d, volume) { // the others may be empty, and the mark would then be incomplete
+			order.Mark.Volumes = append(order.Mark.Volumes, volume)
+		}
+	}
+	names := slices.Sorted(maps.Keys(byDataset))
+	results := make([]api.VolumeBackups, len(names))
+	errs := make([]error, len(names))
+	var asking sync.WaitGroup
+	for i, name := range names {
+		own := byDataset[name]
+		asking.Go(func() {
+			var err error
+			if results[i], err = l.askHolder(ctx, p, datasets[own[0]], own, order); err != nil {
+				errs[i] = api.Conflict("the last backup of %s has failed: %v", phrase.SomeOf(own), err)
+			}
+		})
+	}
+	asking.Wait()
+	return sumOf(results), cmp.Or(errs...)
+}
+
+func (l LastBackups) askHolder(
+	ctx context.Context, p *status.Snapshot, d status.Dataset, volumes []string, order lastbackup.Order,
+) (api.VolumeBackups, error) {
+	order.Repositories = map[string]lastbackup.Repository{}
+	for _, volume := range volumes {
+		secret := backupSecretOf(d, volume)
+		value, _ := secrets.Current(p, l.Authority, secret) // the holder misses it only if the volume has data
+		order.Repositories[volume] = lastbackup.Repository{Secret: secret, Value: value}
+	}
+	made, err := AskHolder(ctx, l.Remote, p, d, lastbackup.LocalCall, order)
+	if err != nil {
+		return api.VolumeBackups{}, err
+	}
+	return *made, nil
+}
+
+// sumOf names the backups only once all are complete.
+func sumOf(results []api.VolumeBackups) (sum api.VolumeBackups) {
+	for _, made := range results {
+		sum.UnderWay = sum.UnderWay || made.UnderWay
+		sum.Backups = append(sum.Backups, made.Backups...)
+		sum.Progress = append(sum.Progress, made.Progress...)
+	}
+	if sum.UnderWay {
+		sum.Backups = nil
+	}
+	return sum
+}
