@@ -143,6 +143,7 @@ type Dataset struct {
 	Origin    string                 `protobuf:"bytes,9,opt,name=origin,proto3" json:"origin,omitempty"` // the snapshot from which the holder began; empty: it is the first
 	Standbys  []string               `protobuf:"bytes,10,rep,name=standbys,proto3" json:"standbys,omitempty"`
 	Dropped   []string               `protobuf:"bytes,11,rep,name=dropped,proto3" json:"dropped,omitempty"`                                                                               // machines that are to delete their copies
+	Retiring  []string               `protobuf:"bytes,73,rep,name=retiring,proto3" json:"retiring,omitempty"`                                                                             // those of dropped that keep their copies until a standby has caught up with them
 	Successor string                 `protobuf:"bytes,12,opt,name=successor,proto3" json:"successor,omitempty"`                                                                           // the standby to which it is moving, or that an operator has chosen
 	Addresses map[string]string      `protobuf:"bytes,13,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of its machines
 	Waits     string                 `protobuf:"bytes,14,opt,name=waits,proto3" json:"waits,omitempty"`                                                                                   // why it has no holder, or too few copies
@@ -319,6 +320,13 @@ func (x *Dataset) GetStandbys() []string {
 func (x *Dataset) GetDropped() []string {
 	if x != nil {
 		return x.Dropped
+	}
+	return nil
+}
+
+func (x *Dataset) GetRetiring() []string {
+	if x != nil {
+		return x.Retiring
 	}
 	return nil
 }
@@ -1180,6 +1188,7 @@ type DatasetCopy struct {
 	StandbyProblems map[string]string `protobuf:"bytes,13,rep,name=standby_problems,json=standbyProblems,proto3" json:"standby_problems,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // why rounds fail
 	CaughtUp        string            `protobuf:"bytes,14,opt,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`                                                                                                // the successor, once its increments are small
 	HandedOver      string            `protobuf:"bytes,15,opt,name=handed_over,json=handedOver,proto3" json:"handed_over,omitempty"`                                                                                          // the last snapshot, once the successor has it
+	Overtaken       []string          `protobuf:"bytes,18,rep,name=overtaken,proto3" json:"overtaken,omitempty"`                                                                                                              // the order's retiring machines, once a standby has all that they got
 	Backup          *BackupState      `protobuf:"bytes,31,opt,name=backup,proto3" json:"backup,omitempty"`
 	Holds           *Holds            `protobuf:"bytes,130,opt,name=holds,proto3" json:"holds,omitempty"` // only of the holder
 	// Why the machine can't write to its pool. The other fields are then from before that.
@@ -1205,6 +1214,7 @@ type DatasetCopy struct {
 	Failing          []string          `protobuf:"bytes,143,rep,name=failing,proto3" json:"failing,omitempty"`                                                                                                                    // of the holder, with confirms_for: the standbys that are silent, or fail by their own fault
 	SendProblem      string            `protobuf:"bytes,144,opt,name=send_problem,json=sendProblem,proto3" json:"send_problem,omitempty"`                                                                                         // of the holder: why rounds fail by its own fault; standby_problems repeats that
 	Pause            string            `protobuf:"bytes,145,opt,name=pause,proto3" json:"pause,omitempty"`                                                                                                                        // of the holder: why confirm=always takes no writes now
+	Compared         []string          `protobuf:"bytes,146,rep,name=compared,proto3" json:"compared,omitempty"`                                                                                                                  // of the holder: the witnesses whose writes it has, whether or not they take snapshots
 	GrantNumber      uint64            `protobuf:"varint,151,opt,name=grant_number,json=grantNumber,proto3" json:"grant_number,omitempty"`                                                                                        // of the holder: the StandbyGrant that its deadline follows
 	HearsHolder      bool              `protobuf:"varint,152,opt,name=hears_holder,json=hearsHolder,proto3" json:"hears_holder,omitempty"`                                                                                        // of a standby: the holder's heartbeats arrive, and say that its units run
 	Promised         bool              `protobuf:"varint,153,opt,name=promised,proto3" json:"promised,omitempty"`                                                                                                                 // in an election: a former holder may still run on this machine's last promise
@@ -1383,6 +1393,13 @@ func (x *DatasetCopy) GetHandedOver() string {
 	return ""
 }
 
+func (x *DatasetCopy) GetOvertaken() []string {
+	if x != nil {
+		return x.Overtaken
+	}
+	return nil
+}
+
 func (x *DatasetCopy) GetBackup() *BackupState {
 	if x != nil {
 		return x.Backup
@@ -1549,6 +1566,13 @@ func (x *DatasetCopy) GetPause() string {
 		return x.Pause
 	}
 	return ""
+}
+
+func (x *DatasetCopy) GetCompared() []string {
+	if x != nil {
+		return x.Compared
+	}
+	return nil
 }
 
 func (x *DatasetCopy) GetGrantNumber() uint64 {
@@ -2145,7 +2169,7 @@ var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\x87\x16\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xa3\x16\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -2158,7 +2182,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x06origin\x18\t \x01(\tR\x06origin\x12\x1a\n" +
 	"\bstandbys\x18\n" +
 	" \x03(\tR\bstandbys\x12\x18\n" +
-	"\adropped\x18\v \x03(\tR\adropped\x12\x1c\n" +
+	"\adropped\x18\v \x03(\tR\adropped\x12\x1a\n" +
+	"\bretiring\x18I \x03(\tR\bretiring\x12\x1c\n" +
 	"\tsuccessor\x18\f \x01(\tR\tsuccessor\x12G\n" +
 	"\taddresses\x18\r \x03(\v2).clusterd.registry.Dataset.AddressesEntryR\taddresses\x12\x14\n" +
 	"\x05waits\x18\x0e \x01(\tR\x05waits\x12\x18\n" +
@@ -2293,7 +2318,7 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\x98\x12\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xd3\x12\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
@@ -2315,7 +2340,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x10standby_problems\x18\r \x03(\v23.clusterd.registry.DatasetCopy.StandbyProblemsEntryR\x0fstandbyProblems\x12\x1b\n" +
 	"\tcaught_up\x18\x0e \x01(\tR\bcaughtUp\x12\x1f\n" +
 	"\vhanded_over\x18\x0f \x01(\tR\n" +
-	"handedOver\x126\n" +
+	"handedOver\x12\x1c\n" +
+	"\tovertaken\x18\x12 \x03(\tR\tovertaken\x126\n" +
 	"\x06backup\x18\x1f \x01(\v2\x1e.clusterd.registry.BackupStateR\x06backup\x12/\n" +
 	"\x05holds\x18\x82\x01 \x01(\v2\x18.clusterd.registry.HoldsR\x05holds\x12\x16\n" +
 	"\x06broken\x182 \x01(\tR\x06broken\x128\n" +
@@ -2345,7 +2371,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\tseen_boot\x18\x8e\x01 \x01(\tR\bseenBoot\x12\x19\n" +
 	"\afailing\x18\x8f\x01 \x03(\tR\afailing\x12\"\n" +
 	"\fsend_problem\x18\x90\x01 \x01(\tR\vsendProblem\x12\x15\n" +
-	"\x05pause\x18\x91\x01 \x01(\tR\x05pause\x12\"\n" +
+	"\x05pause\x18\x91\x01 \x01(\tR\x05pause\x12\x1b\n" +
+	"\bcompared\x18\x92\x01 \x03(\tR\bcompared\x12\"\n" +
 	"\fgrant_number\x18\x97\x01 \x01(\x04R\vgrantNumber\x12\"\n" +
 	"\fhears_holder\x18\x98\x01 \x01(\bR\vhearsHolder\x12\x1b\n" +
 	"\bpromised\x18\x99\x01 \x01(\bR\bpromised\x12\x1e\n" +

@@ -17,7 +17,7 @@ import (
 //test:norace it simulates many clusters
 //test:data confirmed writes
 func TestAlwaysMeansTwoMachines(t *testing.T) {
-	simulation((*world).liveWithStrictCallers, 120, 98126507, 98126621).Run(t)
+	simulation((*world).liveWithStrictCallers, 120, 98126507, 98126621, 938016089).Run(t)
 }
 
 func (w *world) liveWithStrictCallers() {
@@ -63,6 +63,22 @@ func (g grantStory) wantPause() {
 	if len(g.l.confirmed) > confirmed || g.refused > refused || g.unsent == unsent {
 		g.broken("requests are forwarded, though none can be confirmed")
 	}
+}
+
+func (g grantStory) drainForGood(m *machine) {
+	g.settings("drain", m, &registry.Settings{Version: registry.RecordVersion, Cordon: true, Drain: true})
+}
+
+// letThirdGetAhead slows the streams to the first of two standbys, and returns while that is still in sync.
+func (g grantStory) letThirdGetAhead() {
+	g.standby.pool.burstEnds = time.Now().Add(20 * time.Second)
+	for range 100 {
+		g.run(100 * time.Millisecond)
+		if has, _ := g.standby.copyOf(g.l.kind, g.l.kind); g.third.hasNewer(g.l.kind, g.l.kind, has) {
+			return
+		}
+	}
+	g.broken("%s does not get ahead", g.third.name)
 }
 
 // imageOf returns a machine's disk, and lets writes be confirmed that the image lacks.
@@ -184,6 +200,47 @@ var twoCopiesStories = []struct {
 		g.holder.boot()
 		g.wantOnWithin(30*time.Second, g.third)
 		g.wantConfirmsWithin(30 * time.Second)
+	}},
+	{name: "a death in the holder's drain", kind: "cp2", always: true, event: vouchingEvent, tell: func(g grantStory) {
+		g.standby.pool.Freeze(2 * time.Second) // so the hand-over can't end
+		g.drainForGood(g.holder)
+		g.run(time.Second)
+		g.holder.powerOff()
+		g.wantConfirmsWithin(35 * time.Second)
+	}},
+	{name: "a drained standby that is dead", kind: "cp2", always: true, tell: func(g grantStory) {
+		g.standby.powerOff()
+		g.run(time.Second)
+		g.drainForGood(g.standby)
+		g.wantConfirmsWithin(30 * time.Second)
+	}},
+	{name: "a witness with a read-only pool", kind: "cp2", always: true, tell: func(g grantStory) {
+		g.holder.cutPower(time.Second)
+		g.standby.breakPool()
+		g.wantConfirmsWithin(45 * time.Second)
+	}},
+	{name: "a full witness", kind: "cp2", always: true, tell: func(g grantStory) {
+		g.holder.cutPower(time.Second)
+		g.standby.pool.Resize(0)
+		g.wantConfirmsWithin(45 * time.Second)
+	}},
+	{name: "a full witness of a reverted holder", kind: "cp2", always: true, tell: func(g grantStory) {
+		g.revertHolderUnseen()
+		g.standby.pool.Resize(0)
+		g.run(20 * time.Second)
+		g.standby.block(0)
+		g.wantPause()
+	}},
+	{name: "a dropped standby that is ahead", kind: "cp3", event: vouchingEvent, tell: func(g grantStory) {
+		g.letThirdGetAhead()
+		g.l.copies = "2" + g.l.copies[1:]
+		g.submit(g.l.main())
+		g.run(200 * time.Millisecond)
+		if d := g.datasetNow("cp3"); !slices.Contains(d.Dropped, string(g.third.id)) {
+			g.broken("%s is not dropped: %s", g.third.name, describe(d))
+		}
+		g.holder.powerOff()
+		g.wantOnWithin(25*time.Second, g.third)
 	}},
 	{name: "no machine for a standby", kind: "cp2", always: true, tell: func(g grantStory) {
 		g.third.block(time.Hour)

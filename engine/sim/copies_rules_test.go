@@ -165,7 +165,8 @@ func describe(d *registry.Dataset) string {
 	}
 	text := fmt.Sprintf("%v is in %v, term %d, holder %s, standbys %v", d.Volumes, d.Phase, d.Term.GetCount(), d.Holder, d.Standbys)
 	for _, part := range []string{
-		"origin " + d.Origin, fmt.Sprint("dropped ", d.Dropped), "successor " + d.Successor, fmt.Sprint("unready ", d.Unready), fmt.Sprint("outside ", d.Outside),
+		"origin " + d.Origin, fmt.Sprint("dropped ", d.Dropped), fmt.Sprint("retiring ", d.Retiring),
+		"successor " + d.Successor, fmt.Sprint("unready ", d.Unready), fmt.Sprint("outside ", d.Outside),
 		fmt.Sprint("apart ", d.Apart), fmt.Sprint("joining ", d.Joining), fmt.Sprint("sources ", d.Sources), fmt.Sprint("erased ", d.Erased), describeGrant(d), "waits: " + d.Waits + d.JoinWaits,
 	} {
 		if !strings.HasSuffix(part, " ") && !strings.HasSuffix(part, "[]") {

@@ -35,7 +35,7 @@ func TestGroupsOutliveARestore(t *testing.T) {
 //test:norace it simulates many clusters
 //test:data broken disks
 func TestVolumesOutliveTheirDisks(t *testing.T) {
-	simulation((*world).liveOnBadDisks, 100, 41000085, 41000120, 41000394, 180811782).Run(t)
+	simulation((*world).liveOnBadDisks, 100, 41000085, 41000120, 41000394, 180811782, 1012190421).Run(t)
 }
 
 // TestRevertedHolderLooksFirst sets a holder's disk back, and boots it before it is missed. Nothing
@@ -120,10 +120,7 @@ var diskMishaps = []mishap{
 		if !m.on || m.pool.failed {
 			return
 		}
-		w.say("%s: its pool breaks", m.name)
-		m.pool.Sync()
-		m.pool.Break()
-		m.pool.failed = true
+		m.breakPool()
 		if lasts := w.dice("repair").upTo(2 * time.Minute); time.Since(w.began)+lasts < copiesTroubled {
 			w.after(lasts, m.repairPool)
 		}
@@ -163,6 +160,13 @@ func (m *machine) setBack(to hostsim.Image) {
 	for w := range lost {
 		w.excused = true
 	}
+}
+
+func (m *machine) breakPool() {
+	m.say("%s: its pool breaks", m.name)
+	m.pool.Sync()
+	m.pool.Break()
+	m.pool.failed = true
 }
 
 func (m *machine) repairPool() {

@@ -77,11 +77,15 @@ func (p *Snapshot) someCalled(ids []string) string {
 func (p *Snapshot) pauseForWitness(d Dataset) Pause {
 	holder := p.Called(registry.MachineID(d.Holder))
 	why := holder + " has rebooted, and only " + p.someCalled(d.Witnesses) + " can show that it still has all confirmed writes"
-	if i := slices.IndexFunc(d.Witnesses, p.isInReach); i >= 0 {
+	isReadable := func(id string) bool { return p.isInReach(id) && p.CopyReport(d, id).GetBroken() == "" }
+	if i := slices.IndexFunc(d.Witnesses, isReadable); i >= 0 {
 		return Pause{Why: why, Next: p.repairStandby(d, d.Witnesses[i])}
 	}
 	first := p.Called(registry.MachineID(d.Witnesses[0]))
 	next := "bring " + first + " back; or, if the disk of " + holder + " was not reverted: clusterctl machine confirm-dead " + first
+	if p.isInReach(d.Witnesses[0]) {
+		next = "repair the pool on " + first + "; or, if the disk of " + holder + " was not reverted: clusterctl machine drain " + first
+	}
 	return Pause{Why: why, Next: next, Lasts: true}
 }
 

@@ -1221,6 +1221,27 @@ var mutants = []mutant{
 		seed: 1, tale: twoCopies,
 	},
 	{
+		what: "a drained standby counts as a copy",
+		file: "engine/volume/replica/standbys.go",
+		old:  "case m.Drained:",
+		new:  "case m.Drained && m.Ready:\n\t\tcase m.Drained:\n\t\t\tcounted++",
+		seed: 1, tale: twoCopies,
+	},
+	{
+		what: "a dropped copy is deleted before another has caught up",
+		file: "agent/volume/replica/keeper/send.go",
+		old:  "s.has.Compare(d.lastOffered) >= 0",
+		new:  "true",
+		seed: 1, tale: twoCopies,
+	},
+	{
+		what: "a witness that answers counts as compared",
+		file: "agent/volume/replica/keeper/line.go",
+		old:  " && d.line().Contains(theirs.line)",
+		new:  "",
+		seed: 1, tale: twoCopies,
+	},
+	{
 		what: "the default MaxLoss= ends failover during a burst",
 		file: "engine/volume/replica/proof.go",
 		old:  "k.d.ConfirmsAlways && !k.HasMaxLoss",

@@ -7,7 +7,8 @@
 //     wins again.
 //   - An election first makes the machines refuse the former holder's streams, and then compares
 //     their snapshots. So no newer copy can appear afterwards.
-//   - A copy is dropped only while enough others are in sync, and ready: see ready.go.
+//   - A copy is dropped only while enough others are in sync, and ready, and it is deleted only once
+//     one of them has caught up with it: see ready.go and retiring.go.
 //
 // grant.go has the lease that standbys give the holder, and confirm.go the standbys that have all
 // writes which the ingress has confirmed.

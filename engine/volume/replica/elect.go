@@ -24,6 +24,10 @@ func position(r *registry.DatasetCopy) registry.SnapshotID {
 func (k *decider) elect() {
 	k.addReported()
 	k.noteAwaitedReports()
+	if id := k.recallRetiring(); id != "" {
+		k.d.Waits = k.machine(id).Name + " has not reported its copy yet"
+		return
+	}
 	best, absent := "", ""
 	for _, id := range k.d.Members() {
 		switch m, r := k.machine(id), k.current(id); {
@@ -120,7 +124,7 @@ func (k *decider) addReported() {
 	}
 	add := func(id string) {
 		if id != "" && !k.machine(id).Removed && !slices.Contains(k.d.Members(), id) {
-			k.d.Standbys, k.d.Dropped = append(k.d.Standbys, id), without(k.d.Dropped, id)
+			k.enlist(id)
 		}
 	}
 	if k.d.AcceptLoss {

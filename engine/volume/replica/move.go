@@ -31,7 +31,7 @@ func (k *decider) move() {
 	switch to := k.d.Successor; {
 	case to == "" || !k.d.Started:
 	case !slices.Contains(k.d.Standbys, to):
-		k.d.Standbys, k.d.Dropped = append(k.d.Standbys, to), without(k.d.Dropped, to)
+		k.enlist(to)
 	case k.Kept && k.d.MoveTo == "":
 	case k.Cluster.Occupied(k.d.Holder) != "": // the other units would stop for a hand-over that never ends
 		k.decline(k.Cluster.Occupied(k.d.Holder))

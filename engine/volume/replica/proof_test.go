@@ -62,3 +62,14 @@ func TestLastStandbyOfAlwaysRebootsAfterItsRelief(t *testing.T) {
 	s.after(0, "a [c]")
 	s.says(BeforeReboot(s.State, "b"), "")
 }
+
+func TestWitnessThatTakesNoSnapshotsIsReplacedOnceItWasCompared(t *testing.T) {
+	s := newProvenSite(t)
+	s.Dataset.ConfirmsAlways = true
+	s.Reports["a"].Boot = "a2"
+	s.Reports["a"].InSync = nil
+	s.breaks("b")
+	s.after(time.Hour, "a [b]")
+	s.Reports["a"].Compared = []string{"b"}
+	s.after(goneAfter, "a [b c]")
+}

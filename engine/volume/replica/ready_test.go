@@ -54,10 +54,15 @@ func (s *site) Standby(members []string) string {
 	return ""
 }
 
+// syncs gives a standby a current copy. The holder follows the grant that includes it.
 func (s *site) syncs(id string) {
+	s.Reports[id] = &registry.DatasetCopy{Term: s.Dataset.Term, Complete: true}
+	if s.Dataset.Grant != nil {
+		s.Dataset = Decide(s.State).Dataset
+		s.follows()
+	}
 	holder := s.Reports[s.Dataset.Holder]
 	holder.InSync = append(holder.InSync, id)
-	s.Reports[id] = &registry.DatasetCopy{Term: s.Dataset.Term, Complete: true}
 }
 
 func (s *site) votes(id string, sequence int, behindMs int64) {

@@ -132,6 +132,7 @@ func Decide(s State) Decision {
 		k.move()
 		k.keepCopies()
 	}
+	k.endRetirements()
 	k.tellLine()
 	k.trimConfirming()
 	k.noteLapse()

@@ -37,7 +37,7 @@ func (k *decider) rescue() {
 	case !k.machine(r.Machine).Ready:
 		r.Obstacle = k.machine(r.Machine).Name + " is lost, or has a broken pool"
 	case !slices.Contains(k.d.Members(), r.Machine):
-		k.d.Standbys, k.d.Dropped = append(k.d.Standbys, r.Machine), without(k.d.Dropped, r.Machine)
+		k.enlist(r.Machine)
 	case r.Ready:
 		k.takeOver(r.Machine)
 	}
@@ -76,5 +76,6 @@ func (k *decider) takeOver(id string) {
 	k.Event = fmt.Sprintf("is restored from backups on %s; the data on %s is no longer served", k.machine(id).Name, k.machine(k.d.Holder).Name)
 	k.promote(id, "")
 	k.d.Started, k.d.Standbys, k.d.Dropped = false, nil, slices.Concat(k.d.Dropped, k.d.Standbys)
+	k.d.Retiring = nil
 	k.d.Rescue, k.d.Waits, k.d.MoveTo, k.d.Sources = nil, "", "", nil
 }

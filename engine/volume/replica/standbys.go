@@ -34,9 +34,10 @@ func (k *decider) addStandbys(wanted int) {
 		stays := m.Ready && !m.Leaving
 		mayBeShared := f.why == "" || f.shared
 		switch {
+		case m.Drained: // dead or alive, it will not be a standby for long
 		case lostLast && stays && mayBeShared:
 			shared++
-		case lostLast && !m.Drained && m.Silent < ReplaceAfter:
+		case lostLast && m.Silent < ReplaceAfter:
 			k.decideAgainIn(ReplaceAfter - m.Silent)
 			flawed++
 		case !m.Ready:
@@ -44,7 +45,6 @@ func (k *decider) addStandbys(wanted int) {
 			if m.Silent < ReplaceAfter && !urgent {
 				counted++
 			}
-		case m.Drained:
 		case f.why == "", !k.hasLasted(Condition{id, f.kind}, f.replaceAfter) && !urgent:
 			counted++
 		case f.shared:
@@ -59,7 +59,7 @@ func (k *decider) addStandbys(wanted int) {
 		if id == "" {
 			break
 		}
-		k.d.Standbys, k.d.Dropped = append(k.d.Standbys, id), without(k.d.Dropped, id)
+		k.enlist(id)
 	}
 	if has := counted + flawed + shared; has < wanted {
 		k.d.Waits = fmt.Sprintf("it has %d of %d copies: no other machine can run its units", has+1, k.d.Copies)
@@ -68,7 +68,11 @@ func (k *decider) addStandbys(wanted int) {
 
 // nextStandby returns the machine for one more copy; empty: none fits.
 func (k *decider) nextStandby() string {
-	return k.Cluster.Standby(slices.DeleteFunc(k.d.Machines(), k.keepsOnlySnapshots))
+	mayReturn := func(id string) bool {
+		isRetiring := slices.Contains(k.d.Retiring, id) && slices.Contains(k.d.Dropped, id)
+		return isRetiring || k.keepsOnlySnapshots(id)
+	}
+	return k.Cluster.Standby(slices.DeleteFunc(k.d.Machines(), mayReturn))
 }
 
 // hasLostLastStandby says that answers wait for the dataset, and that no standby can serve them. A
@@ -108,9 +112,9 @@ func (k *decider) dropStandbys(wanted int) {
 			continue
 		}
 		replaced := len(ready) >= wanted && !slices.Contains(ready[:wanted], id)
-		if replaced || len(whole) >= wanted && k.machine(id).Drained {
-			k.d.Standbys, k.d.Dropped = without(k.d.Standbys, id), append(k.d.Dropped, id)
-			delete(k.d.Unready, id)
+		isSurplus := replaced || len(whole) >= wanted && k.machine(id).Drained
+		if isSurplus && k.mayRetire(id) {
+			k.retire(id)
 		}
 	}
 }

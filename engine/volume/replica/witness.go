@@ -22,9 +22,11 @@ func (k *decider) callWitnesses() {
 	}
 }
 
-// dismissWitnesses takes the holder's report. Each round begins with a comparison of the copies.
+// dismissWitnesses takes the holder's report. Each round begins with a comparison of the copies,
+// for which a standby need not be able to write.
 func (k *decider) dismissWitnesses(holder *registry.DatasetCopy) {
-	if slices.ContainsFunc(k.d.Witnesses, func(id string) bool { return slices.Contains(holder.InSync, id) }) {
+	compared := slices.Concat(holder.InSync, holder.Compared)
+	if slices.ContainsFunc(k.d.Witnesses, func(id string) bool { return slices.Contains(compared, id) }) {
 		k.d.Witnesses = nil
 	}
 	k.d.Witnesses = slices.DeleteFunc(k.d.Witnesses, func(id string) bool {

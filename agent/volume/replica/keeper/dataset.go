@@ -90,6 +90,9 @@ type dataset struct {
 	inherited []registry.SnapshotID // on the holder: those from before, which a standby may have
 	takenAt   time.Time             // when the newest snapshot was last known to be current
 	final     registry.SnapshotID   // the last one before a hand-over
+
+	// lastOffered is the holder's newest snapshot when the standbys last changed. No former standby has a later one.
+	lastOffered registry.SnapshotID
 }
 
 // streams are the transfers under one order. Another order ends them first.

@@ -175,6 +175,22 @@ func (d *dataset) findSetBack(o order, copies []theirCopy) *registry.SetBack {
 	return nil
 }
 
+// compareWithWitness notes whether the holder has all writes of a witness. A witness whose pool is
+// full or read-only fails the round, but its answer still has its line.
+func (d *dataset) compareWithWitness(s *standby, theirs theirCopy) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if s.isCompared || !slices.Contains(d.order.Witnesses, theirs.machine) {
+		return
+	}
+	// Without a mark from this boot, a reverted copy's new snapshots would pass for the lost ones.
+	isMarked := d.descent.marked.Compare(d.order.Term) == 0
+	if isMarked && theirs.line.Marked() && d.line().Contains(theirs.line) {
+		s.isCompared = true
+		hook.Signal(d.wake)
+	}
+}
+
 // keepUnlessAncestor sets a standby's former snapshot aside if the one that has just arrived does
 // not descend from it. known is the newest one that the holder has, too. The lock is held.
 func (d *dataset) keepUnlessAncestor(former, arrived, known registry.SnapshotID) error {
@@ -207,5 +223,7 @@ func (d *dataset) reportLine(r *registry.DatasetCopy) {
 	if r.SetBack != nil {
 		r.SetBack.InUse, r.Problem = d.order.inUse, errSetBack.Error()
 		r.InSync, r.StandbyProblems, r.CaughtUp, r.HandedOver = nil, nil, "", ""
+		r.Overtaken = nil
+		r.Compared = nil
 	}
 }

@@ -40,6 +40,7 @@ type standby struct {
 	problemAt    time.Time
 	faults       faults
 	isSilent     bool                // it has missed heartbeats, and has answered no round since
+	isCompared   bool                // as a witness, it has shown no write that the holder lacks
 	busySince    time.Time           // when the round under way began; zero: there is none
 	rounds       int                 // good ones in a row, as the successor
 	failures     int                 // of increments in a row that it could not apply
@@ -69,6 +70,7 @@ func (d *dataset) startSenders() {
 		}
 	}
 	d.inherited = slices.Clone(d.snapshots)
+	d.lastOffered = d.newest()
 	for _, id := range d.order.Standbys {
 		s := &standby{wake: make(chan struct{}, 1)}
 		if old := had[id]; old != nil && old.has.Term().Compare(d.order.Term) == 0 { // it stays in sync when others come and go
@@ -153,6 +155,7 @@ func (d *dataset) round(ctx context.Context, s *standby) error {
 	}
 	d.checkFrees(ctx, s)
 	theirs, err := s.peer.ask(ctx, idleAt)
+	d.compareWithWitness(s, theirs)
 	if err != nil {
 		return err
 	}
@@ -351,6 +354,12 @@ func (d *dataset) reportStandbys(r *registry.DatasetCopy) {
 		lag := time.Since(s.currentAt) // centuries, if that is not known
 		if lag < d.order.inSyncLag() {
 			r.InSync = append(r.InSync, id)
+			if s.has.Compare(d.lastOffered) >= 0 {
+				r.Overtaken = d.order.Retiring
+			}
+		}
+		if s.isCompared && slices.Contains(d.order.Witnesses, id) {
+			r.Compared = append(r.Compared, id)
 		}
 		if s.problem != nil {
 			if r.StandbyProblems == nil {

@@ -48,9 +48,9 @@ func (c Copy) RoleIn(order *registry.Dataset) Role {
 }
 
 // IsToDrop says that the machine is no longer to have a copy. Data stays during an election, which
-// may find that no other copy is left.
+// may find that no other copy is left, and while the machine is retiring: no standby may have its writes.
 func (c Copy) IsToDrop(order *registry.Dataset) bool {
-	mayBeNeeded := c.hasData() && order.InElection()
+	mayBeNeeded := c.hasData() && (order.InElection() || slices.Contains(order.GetRetiring(), c.Machine))
 	return slices.Contains(order.GetDropped(), c.Machine) && !mayBeNeeded
 }
 

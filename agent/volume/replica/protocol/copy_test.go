@@ -52,6 +52,8 @@ func dropsB(o *registry.Dataset) {
 	o.Dropped = []string{"b"}
 }
 
+func retiresB(o *registry.Dataset) { o.Retiring = []string{"b"} }
+
 func TestRole(t *testing.T) {
 	holder := Copy{Machine: "a", Term: term(3), Writable: true}
 	standby := Copy{Machine: "b", Term: term(3), Newest: snapshot(3, 9)}
@@ -70,6 +72,8 @@ func TestRole(t *testing.T) {
 		"a removed dataset goes":                {holder, order(removed), Drop},
 		"a dropped copy goes":                   {standby, order(dropsB), Drop},
 		"a dropped copy outlasts an election":   {standby, order(dropsB, electing), CloseTerm},
+		"a retiring copy stays":                 {standby, order(dropsB, retiresB), StandBy},
+		"unless the dataset is removed":         {standby, order(dropsB, retiresB, removed), Drop},
 	} {
 		if got := tt.has.RoleIn(tt.order); got != tt.want {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
