@@ -91,7 +91,7 @@ func confirmedPostgres(b *testing.B, value string) (s orderStore, holder, standb
 	c := ownCluster(b, servers(lab.Options{Name: "confirmbench"}))
 	c.pushStore(c.imageOf(databasesImage))
 	c.ctl("ingress", "enable")
-	s = c.openStore("postgres", "confirm="+value, 2)
+	s = c.openStore("postgres", "confirm="+value+", postgres.example.test/unconfirmed confirm=no", 2)
 	holder, standby = c.inSync(s.volume())
 	for _, m := range c.running() {
 		s.stored(m, "")

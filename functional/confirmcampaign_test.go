@@ -22,13 +22,14 @@ import (
 var (
 	confirmFaults   = flag.Int("confirm-faults", 0, "how many random faults to make; with -for, at most so many")
 	confirmKinds    = flag.String("confirm-kinds", "", "a regular expression for faults, such as 'pause of the holder'")
-	confirmValue    = flag.String("confirm", always, "the value of confirm= under faults: always or replicated")
+	confirmValue    = flag.String("confirm", always, "the value of confirm= under faults: default, always or replicated")
 	confirmStores   = flag.String("confirm-stores", "", "the stores under faults, with their copies, as in "+allStores)
 	confirmMachines = flag.Int("confirm-machines", 0, "3 or 4; 0: as many as the faults need")
 )
 
 const (
 	always    = "always"
+	byDefault = "default" // the routes have no confirm=
 	allStores = "postgres=2,sqlite=3,files=2,keys=2,rename=3"
 	// holderFaults are the plain faults of a holder.
 	holderFaults = "^(power cut|partition|one-way partition|pause|drain) of the holder$"
@@ -39,7 +40,8 @@ const (
 // anything false. Without flags, it leaves the costly faults to the tests below.
 //
 // The clients log each confirmation. A long run has five stores, and makes power cuts, partitions,
-// pauses, drains, bursts, second deaths, and hung, full and reverted disks:
+// pauses, drains, bursts, second deaths, and hung, full and reverted disks. Every other fault comes
+// during a drain, a move, an update or a restore:
 //
 //	make soak TESTS=TestNoConfirmedWriteIsLost
 //
@@ -55,6 +57,11 @@ func TestNoConfirmedWriteIsLost(t *testing.T) {
 		c.stores = cmp.Or(*confirmStores, "postgres=2,keys=2,rename=3")
 	}
 	c.run(t)
+}
+
+func TestConfirmedWritesOutlastCutsInOperations(t *testing.T) {
+	const kinds = "^power cut of the holder during"
+	confirmCampaign{name: "operations", value: always, kinds: kinds, stores: "files=2"}.run(t)
 }
 
 func TestConfirmedWritesOutlastBursts(t *testing.T) {
@@ -82,21 +89,22 @@ func TestConfirmedWritesOutlastTwoDeaths(t *testing.T) {
 }
 
 // TestWritesAreLostWithoutConfirmation is the control of TestNoConfirmedWriteIsLost. Its routes
-// lack confirm=, so it must find losses.
+// have confirm=no, so it must find losses.
 func TestWritesAreLostWithoutConfirmation(t *testing.T) {
-	control := confirmCampaign{name: "control", kinds: holderFaults, stores: "postgres=2,keys=2,rename=3", count: 25}
+	control := confirmCampaign{name: "control", value: "no", kinds: holderFaults, count: 25}
+	control.stores = "postgres=2,keys=2,rename=3"
 	if control.run(t) == 0 {
-		t.Error("nothing was lost without the option, so these faults prove nothing")
+		t.Error("nothing was lost with confirm=no, so these faults prove nothing")
 	}
 }
 
 // confirmCampaign is a row of faults in one lab.
 type confirmCampaign struct {
 	name     string
-	value    string // of confirm=; empty: the routes lack the option
+	value    string // of confirm=, or byDefault
 	kinds    string // a regular expression for the faults
 	stores   string // like allStores
-	count    int    // 0: each fault once, or until -for is over
+	count    int    // 0: as many as it has kinds of faults, or until -for is over
 	machines int    // 0: as many as the faults need
 }
 
@@ -105,7 +113,7 @@ func (p confirmCampaign) choose() (faults []confirmFault, machines int) {
 	kinds := regexp.MustCompile(p.kinds)
 	machines = max(p.machines, 3)
 	for _, f := range allConfirmFaults() {
-		lacksOption := f.needsAlways && p.value != always
+		lacksOption := f.needsAlways && !isStrict(p.value)
 		lacksWorker := f.needsWorker && p.machines == 3
 		if !kinds.MatchString(f.String()) || lacksOption || lacksWorker {
 			continue
@@ -129,6 +137,48 @@ func shuffled(faults []confirmFault, random *rand.Rand) (row []confirmFault) {
 	return row
 }
 
+// faultDeck deals faults without end. It is empty if the campaign has none of its sort.
+type faultDeck struct {
+	faults, row []confirmFault
+	dealt       int
+}
+
+// deal also says whether the fault has come before.
+func (d *faultDeck) deal(random *rand.Rand) (_ confirmFault, isRepeated bool) {
+	if d.dealt == len(d.row) {
+		d.row = append(d.row, shuffled(d.faults, random)...)
+	}
+	d.dealt++
+	return d.row[d.dealt-1], d.dealt > len(d.faults)
+}
+
+// faultDealer lets half of the faults interrupt an operation, if the campaign has both sorts.
+type faultDealer struct {
+	plain, during faultDeck
+	made          int
+	interrupted   int // a fault that came too late for its operation does not count
+}
+
+func newFaultDealer(faults []confirmFault) *faultDealer {
+	d := &faultDealer{}
+	for _, f := range faults {
+		deck := &d.plain
+		if f.during != nil {
+			deck = &d.during
+		}
+		deck.faults = append(deck.faults, f)
+	}
+	return d
+}
+
+func (d *faultDealer) nextDeck() *faultDeck {
+	isDue := 2*d.interrupted <= d.made
+	if len(d.plain.faults) == 0 || isDue && len(d.during.faults) > 0 {
+		return &d.during
+	}
+	return &d.plain
+}
+
 // run returns how many confirmed orders were lost. A loss ends it while its traces are fresh.
 func (p confirmCampaign) run(t *testing.T) (lost int) {
 	faults, machines := p.choose()
@@ -140,24 +190,26 @@ func (p confirmCampaign) run(t *testing.T) (lost int) {
 	stores := p.openStores(c)
 	defer c.sampleSideBySide(regularsOf(stores)...)()
 	begun := time.Now()
-	made := 0
+	dealer := newFaultDealer(faults)
 	defer func() { // also after a round that never ends
 		if t.Failed() {
 			t.Log(c.try("status"), c.try("events"))
 		}
 		c.check(c.lab.Heal()) // a hung disk would hold up the collection of evidence
-		t.Logf("%d faults in %v: %s, %d lost", made, time.Since(begun).Round(time.Second), totalsOf(stores), lost)
+		t.Logf("%d faults in %v, %d of them during an operation: %s, %d lost",
+			dealer.made, time.Since(begun).Round(time.Second), dealer.interrupted, totalsOf(stores), lost)
 	}()
 	random := rand.New(rand.NewPCG(*seed, 0))
 	goesOn := beginCampaign(cmp.Or(p.count, len(faults)))
-	isComplete := func() bool { return !goesOn(made) || p.count > 0 && made == p.count }
-	for row := []confirmFault(nil); !isComplete() && lost == 0; made++ {
-		if made == len(row) {
-			row = append(row, shuffled(faults, random)...)
+	isComplete := func() bool { return !goesOn(dealer.made) || p.count > 0 && dealer.made == p.count }
+	for ; !isComplete() && lost == 0; dealer.made++ {
+		fault, isRepeated := dealer.nextDeck().deal(random)
+		r := &confirmRound{cluster: c, stores: stores, random: random, fault: fault}
+		r.endsEarly = isRepeated && random.IntN(2) == 0
+		lost += r.run(dealer.made + 1)
+		if r.interrupts {
+			dealer.interrupted++
 		}
-		r := &confirmRound{cluster: c, stores: stores, random: random, fault: row[made]}
-		r.endsEarly = made >= len(faults) && random.IntN(2) == 0
-		lost += r.run(made + 1)
 	}
 	for _, s := range stores {
 		lost += len(s.findLost(s.kept, s.stored("m1", "")))
@@ -167,12 +219,15 @@ func (p confirmCampaign) run(t *testing.T) (lost int) {
 
 func totalsOf(stores []*watchedStore) string {
 	var events, refused, kept int
+	var paused time.Duration
 	for _, s := range stores {
+		paused = max(paused, s.longestPause)
 		events += s.eventCount
 		refused += s.refusedCount
 		kept += len(s.kept)
 	}
-	return fmt.Sprintf("%d events and %d refusals checked, %d confirmed orders kept", events, refused, kept)
+	return fmt.Sprintf("the longest pause was %.1f s, %d events and %d refusals checked, %d confirmed orders kept",
+		paused.Seconds(), events, refused, kept)
 }
 
 func (p confirmCampaign) openStores(c *cluster) (stores []*watchedStore) {
@@ -184,7 +239,7 @@ func (p confirmCampaign) openStores(c *cluster) (stores []*watchedStore) {
 	c.pushStore(base)
 	c.ctl("ingress", "enable", "--machines", strings.Join(c.running(), ","))
 	option := ""
-	if p.value != "" {
+	if p.value != byDefault {
 		option = "confirm=" + p.value
 	}
 	for store := range strings.SplitSeq(p.stores, ",") {

@@ -17,13 +17,14 @@ var confirmEvents = flag.Bool("confirm-events", false, "also log the volumes' ev
 // judgeEvents compares the round's events about a store with what was done, and what its customers saw.
 func (r *confirmRound) judgeEvents(s *watchedStore, formerHolder string, lost []customers.Order, stored []string) {
 	facts := customers.Facts{
-		Always: s.value == always, From: formerHolder, To: s.holder,
+		Always: isStrict(s.value), From: formerHolder, To: s.holder,
 		Killed: r.killed, Reverted: r.reverted, Lost: len(lost),
 	}
 	if strings.HasPrefix(r.fault.kind, "hung") {
 		facts.Hung = r.victim
 	}
-	facts.MayLackEvent = len(r.killed) > 1 || r.fault.kind == "full disk"
+	mayKillEvent := len(r.killed) > 1 || len(r.killed) > 0 && r.fault.during != nil
+	facts.MayLackEvent = mayKillEvent || r.fault.kind == "full disk"
 	if s.name != "keys" { // there, a retry can be answered long after its write
 		facts.Gone = customers.Span(slices.Concat(lost, unconfirmedAndGone(s.recent, stored)))
 	}

@@ -17,9 +17,15 @@ type confirmFault struct {
 	make        func(*confirmRound) // also ends the fault
 	needsAlways bool                // confirm=replicated may lose writes in it, or need a person
 	needsWorker bool                // a fourth machine, which is no member of etcd
+	during      *confirmOperation   // nil: no operator's command is under way
 }
 
-func (f confirmFault) String() string { return f.kind + " of the " + f.role }
+func (f confirmFault) String() string {
+	if f.during != nil {
+		return f.kind + " of the " + f.role + " during " + f.during.name
+	}
+	return f.kind + " of the " + f.role
+}
 
 // roleWeights say how often a fault hits the holder, a standby, a mere ingress and the leader.
 type roleWeights [4]int
@@ -37,10 +43,23 @@ func allConfirmFaults() (all []confirmFault) {
 		}
 	}
 	often := roleWeights{7, 3, 2, 2}
-	add("power cut", often, confirmFault{make: (*round).powerCut})
-	add("partition", often, untilHealed(func(l *lab.Lab, m string) error { return l.Partition(m) }))
+	cut := confirmFault{make: (*round).powerCut}
+	partition := untilHealed(func(l *lab.Lab, m string) error { return l.Partition(m) })
+	paused := untilHealed((*lab.Lab).Pause)
+	add("power cut", often, cut)
+	add("partition", often, partition)
 	add("one-way partition", often, untilHealed(func(l *lab.Lab, m string) error { return l.PartitionOneWay(m) }))
-	add("pause", often, untilHealed((*lab.Lab).Pause))
+	add("pause", often, paused)
+	for _, o := range allConfirmOperations() {
+		during := func(f confirmFault) confirmFault {
+			f.during = o
+			f.needsAlways = true
+			return f
+		}
+		add("power cut", roleWeights{3, 2, 1, 1}, during(cut))
+		add("partition", roleWeights{2, 1, 0, 1}, during(partition))
+		add("pause", roleWeights{1, 1}, during(paused))
+	}
 	add("drain", often, confirmFault{make: (*round).drain})
 	add("power cut on a slow link", roleWeights{2}, confirmFault{make: (*round).powerCutOnSlowLinks})
 	for _, b := range bursts {

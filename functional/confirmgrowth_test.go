@@ -23,10 +23,9 @@ func (c *cluster) prepareStores() {
 	c.ctl("ingress", "enable")
 }
 
-// filesProject is a store of files with two copies, and no exempt path.
+// filesProject is a store of files with two copies.
 func filesProject(option string) string {
-	project := strings.Replace(storeProject, ", KIND.example.test/unconfirmed confirm=no", "", 1)
-	return strings.NewReplacer("KIND", "files", "OPTION", option, "COPIES", "2").Replace(project)
+	return strings.NewReplacer("KIND", "files", "OPTION", option, "COPIES", "2").Replace(storeProject)
 }
 
 // TestAlwaysWaitsForASecondMachine has a deployer use the option on one machine.

@@ -14,7 +14,7 @@ import (
 // watchedStore is a store with all that its customers have seen.
 type watchedStore struct {
 	orderStore
-	value    string // of confirm=; empty: it may lose orders
+	value    string // of confirm=, or byDefault
 	copies   int
 	holder   string
 	standbys []string
@@ -23,7 +23,11 @@ type watchedStore struct {
 	kept     []customers.Order           // confirmed in earlier rounds, and found then
 
 	eventCount, refusedCount int
+	longestPause             time.Duration
 }
+
+// isStrict says that an order is confirmed only once it is on two machines.
+func isStrict(value string) bool { return value == always || value == byDefault }
 
 // settle waits until the store has all its copies, and notes where they are.
 func (s *watchedStore) settle() { s.holder, s.standbys = s.allInSync(s.volume(), s.copies) }
@@ -49,6 +53,9 @@ type confirmRound struct {
 	begun, hit time.Time // when the customers came, and the fault
 	killed     []string
 	reverted   string
+	drained    string             // by the fault's operation
+	restore    *customers.Restore // of the target, if that is the operation
+	interrupts bool               // the operation was under way when the fault came
 	lasted     string
 	events     string // as JSON lines, once the round is over
 }
@@ -67,9 +74,14 @@ func (r *confirmRound) run(number int) (lost int) {
 	}
 	r.begin()
 	pause(r.cluster, r.upTo(time.Second))
+	finishOperation := func() {}
+	if r.fault.during != nil {
+		finishOperation = r.beginOperation(r.fault.during)
+	}
 	r.hit = time.Now()
 	r.fault.make(r)
 	r.awaitAllOrders()
+	finishOperation()
 	r.awaitRejoined()
 	for _, s := range r.stores { // a standby returns under load
 		r.allInSync(s.volume(), s.copies)
@@ -173,9 +185,18 @@ func (c *cluster) deleteKeptWrites() {
 // "files m1+m2>m2": the holder and the standbys before the fault, and the holder after it.
 func (r *confirmRound) judge(s *watchedStore) (outcome string, lostCount int) {
 	stored := s.stored(r.victim, fmt.Sprint(r.begun.UnixMilli()))
+	paused := customers.LongestPause(s.recent)
+	s.longestPause = max(s.longestPause, paused)
+	if r.restore != nil && s == r.target {
+		remaining, err := r.restore.Remaining(s.recent, stored)
+		if err != nil {
+			r.Errorf("%s: %v", s.name, err)
+		}
+		s.recent = remaining
+	}
 	lost := s.findLost(s.recent, stored)
 	s.kept = append(s.kept, customers.Kept(s.recent, stored)...)
-	if err := customers.CheckRefusals(s.recent, stored); err != nil && s.value == always {
+	if err := customers.CheckRefusals(s.recent, stored); err != nil && isStrict(s.value) {
 		r.Errorf("%s: %v", s.name, err)
 	}
 	failed := customers.Failed(s.recent)
@@ -192,17 +213,17 @@ func (r *confirmRound) judge(s *watchedStore) (outcome string, lostCount int) {
 	s.settle()
 	r.judgeEvents(s, before[0], lost, stored)
 	return fmt.Sprintf("%s %s>%s paused %.1f s, %d confirmed, failed %s, %d lost",
-		s.name, strings.Join(before, "+"), s.holder, customers.LongestPause(s.recent).Seconds(),
+		s.name, strings.Join(before, "+"), s.holder, paused.Seconds(),
 		len(s.recent)-len(failed), strings.TrimPrefix(fmt.Sprint(byStatus), "map"), len(lost)), len(lost)
 }
 
 // isPartingDrain says that a drain can move the store's database from under its running web server.
-func isPartingDrain(s *watchedStore) bool { return s.name == "keys" && s.value != always }
+func isPartingDrain(s *watchedStore) bool { return s.name == "keys" && !isStrict(s.value) }
 
-// findLost fails the test for a loss, unless the routes lack the option.
+// findLost fails the test for a loss, unless the routes have confirm=no.
 func (s *watchedStore) findLost(orders []customers.Order, stored []string) []customers.Order {
 	lost := customers.Lost(orders, stored)
-	if len(lost) > 0 && s.value != "" {
+	if len(lost) > 0 && s.value != "no" {
 		s.Errorf("%s lacks %d confirmed orders, from\n%v to\n%v", s.name, len(lost), lost[0], lost[len(lost)-1])
 	}
 	return lost

@@ -16,7 +16,6 @@ import (
 
 	"github.com/clusterd/clusterd/functional/acks"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
 var (
@@ -189,15 +188,8 @@ func (r *trialRound) awaitControlRole() {
 
 // awaitCalm waits until no operation or release is under way.
 func (r *trialRound) awaitCalm() {
-	r.eventually("all operations have ended", recoveryLimit, func() (string, bool) {
-		var all []volumeop.Operation
-		r.read(&all, "volume", "operations", "-o", "json")
-		return fmt.Sprintf("%+v", all), !slices.ContainsFunc(all, func(o volumeop.Operation) bool { return !o.Ended() })
-	})
-	r.eventually("the release has ended", recoveryLimit, func() (string, bool) {
-		seen := r.try("history", "--set", r.name)
-		return seen.String(), seen.code == 0 && !strings.Contains(seen.stdout, "in progress") && !strings.Contains(seen.stdout, "rolling back")
-	})
+	r.awaitOperations()
+	r.awaitReleaseOf(r.name)
 }
 
 // command runs clusterctl beside the next blow. Without one it must succeed, unless it is killed.

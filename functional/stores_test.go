@@ -39,7 +39,7 @@ kill -INT $postgres
 wait $postgres
 `
 
-// storeProject is an application of one unit. The answers below /unconfirmed never wait.
+// storeProject is an application of one unit.
 const storeProject = `name: KIND
 services:
   store:
@@ -49,7 +49,7 @@ services:
     environment: {PGHOST: /tmp, PGUSER: postgres}
     healthcheck: {test: "busybox nc 127.0.0.1 8080 </dev/null", interval: 1s, start_period: 2m}
     volumes: ["data:/data"]
-    x-cluster: {Route: [KIND.example.test OPTION, KIND.example.test/unconfirmed confirm=no], RoutePort: 8080}
+    x-cluster: {Route: [KIND.example.test OPTION], RoutePort: 8080}
 volumes:
   data:
     x-cluster: {Copies: COPIES}
@@ -101,6 +101,7 @@ func (c *cluster) pushStore(base v1.Image) {
 type orderStore struct {
 	*cluster
 	name, url, rootPEM string
+	project            string // its compose file, if openStore has written that
 }
 
 func (c *cluster) orderStore(name string) orderStore {
@@ -116,7 +117,9 @@ func (c *cluster) openStore(kind, option string, copies int) orderStore {
 	}
 	project = strings.NewReplacer("KIND", kind, "OPTION", option, "COPIES", fmt.Sprint(copies)).Replace(project)
 	c.ctl("apply", "--yes", c.dir(map[string]string{"compose.yaml": project}))
-	return c.orderStore(kind)
+	s := c.orderStore(kind)
+	s.project = project
+	return s
 }
 
 // volume is that of a storeProject.

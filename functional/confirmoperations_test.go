@@ -1,0 +1,150 @@
+package functional
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/customers"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+)
+
+// confirmOperation is an operator's command for a round's target, which a fault interrupts.
+type confirmOperation struct {
+	name    string
+	command func(*confirmRound) []string
+	end     func(*confirmRound) // runs after the command and the fault; it may be nil
+	// window is how long after the command's start a fault may come. It shrinks if the command ends first.
+	window time.Duration
+}
+
+// commandStart is about how long clusterctl needs to make its request.
+const commandStart = 200 * time.Millisecond
+
+func allConfirmOperations() []*confirmOperation {
+	type round = confirmRound
+	return []*confirmOperation{
+		{name: "a drain", command: (*round).drainCommand, end: (*round).endDrain, window: 3 * time.Second},
+		{name: "a move", command: (*round).moveCommand, window: 2 * time.Second},
+		{name: "an update", command: (*round).updateCommand, end: (*round).awaitRelease, window: 6 * time.Second},
+		{name: "a restore", command: (*round).restoreCommand, end: (*round).endRestore, window: 3 * time.Second},
+	}
+}
+
+// beginOperation starts the command, and returns at the moment for the fault. finish waits for the
+// operation's end. The command may fail, since the fault can hit what it needs.
+func (r *confirmRound) beginOperation(o *confirmOperation) (finish func()) {
+	args := o.command(r)
+	spared := slices.DeleteFunc(r.running(), func(m string) bool { return m == r.victim })
+	operator := r.with(r.bin, spared[0])
+	begun := time.Now()
+	ended := make(chan struct{})
+	var outcome result
+	go func() {
+		defer close(ended)
+		outcome = operator.try(args...)
+	}()
+	select {
+	case <-time.After(commandStart + r.upTo(o.window)):
+		r.interrupts = true
+		r.lasted = fmt.Sprintf(" after %.1f s", time.Since(begun).Seconds())
+	case <-ended:
+		o.window = max(time.Since(begun)-commandStart, commandStart)
+		r.lasted = " (too late)"
+		if outcome.code != 0 {
+			r.Fatalf("without a fault, %v: %v", args, outcome)
+		}
+	}
+	return func() {
+		select {
+		case <-ended:
+		case <-time.After(recoveryLimit):
+			r.Fatalf("%v has not ended %v after the fault", args, recoveryLimit)
+		}
+		if outcome.code != 0 {
+			r.Logf("%v: %v", args, outcome)
+		}
+		if o.end != nil {
+			o.end(r)
+		}
+	}
+}
+
+// drainCommand drains the holder, or a standby that is about to fail.
+func (r *confirmRound) drainCommand() []string {
+	r.drained = r.target.holder
+	if r.fault.role == "standby" && r.random.IntN(2) == 0 {
+		r.drained = r.victim
+	}
+	// Of three machines, only one may be left for copies until the victim returns.
+	r.endsEarly = r.endsEarly || r.drained != r.victim && len(r.running()) == 3
+	return []string{"machine", "drain", r.drained}
+}
+
+func (r *confirmRound) endDrain() {
+	r.eventually("the drain is ended", recoveryLimit, func() (string, bool) {
+		seen := r.try("machine", "restore", r.drained)
+		return seen.String(), seen.code == 0
+	})
+}
+
+func (r *confirmRound) moveCommand() []string {
+	others := slices.DeleteFunc(r.running(), func(m string) bool { return m == r.target.holder })
+	return []string{"volume", "move", r.target.volume(), others[r.random.IntN(len(others))]}
+}
+
+// updateCommand gives each service of the store a new version.
+func (r *confirmRound) updateCommand() []string {
+	version := fmt.Sprintf("    labels: {version: '%d'}\n    restart:", r.begun.Unix())
+	project := strings.ReplaceAll(r.target.project, "    restart:", version)
+	return []string{"apply", "--yes", r.dir(map[string]string{"compose.yaml": project})}
+}
+
+func (r *confirmRound) awaitRelease() { r.awaitReleaseOf(r.target.name) }
+
+// restoreCommand takes a snapshot, and lets orders be confirmed that its restore must undo.
+func (r *confirmRound) restoreCommand() []string {
+	r.restore = &customers.Restore{SnapshotAsked: time.Now()}
+	snapshot := strings.Fields(r.ctl("volume", "snapshot", r.target.volume()))[1]
+	r.restore.SnapshotTaken = time.Now()
+	r.awaitOrders(1, crowdsOf([]*watchedStore{r.target}, "")...)
+	r.restore.Asked = time.Now()
+	args := []string{"volume", "restore", "--stop", "--at", snapshot, r.target.volume()}
+	if r.target.name == "keys" {
+		args = append(args, "keys_keys")
+	}
+	return args
+}
+
+// endRestore asks the cluster for the outcome, which a command that was cut off does not know.
+func (r *confirmRound) endRestore() {
+	hasRestored := func(o volumeop.Operation) bool { return o.Begun.After(r.restore.Asked) && o.Phase == volumeop.Done }
+	r.restore.Succeeded = slices.ContainsFunc(r.awaitOperations(), hasRestored)
+	r.restore.Ended = time.Now()
+}
+
+// awaitOperations returns the operations on volumes once all have ended.
+func (c *cluster) awaitOperations() (all []volumeop.Operation) {
+	c.eventually("all operations have ended", recoveryLimit, func() (string, bool) {
+		seen := c.try("volume", "operations", "-o", "json")
+		if seen.code != 0 {
+			return seen.String(), false
+		}
+		all = nil
+		c.check(json.Unmarshal([]byte(seen.stdout), &all))
+		isUnderWay := func(o volumeop.Operation) bool { return !o.Ended() }
+		return seen.stdout, !slices.ContainsFunc(all, isUnderWay)
+	})
+	return all
+}
+
+// awaitReleaseOf waits until no release of a set is under way.
+func (c *cluster) awaitReleaseOf(set string) {
+	c.eventually("the release has ended", recoveryLimit, func() (string, bool) {
+		seen := c.try("history", "--set", set)
+		isUnderWay := strings.Contains(seen.stdout, "in progress") || strings.Contains(seen.stdout, "rolling back")
+		return seen.String(), seen.code == 0 && !isUnderWay
+	})
+}
