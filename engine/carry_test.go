@@ -138,7 +138,6 @@ func TestRefusalOfADirectoryEndsWithItsMove(t *testing.T) {
 		{a, "b.service StateDirectory=b Requires=a.service"},
 	} {
 		for name, steps := range map[string][]string{
-			"a failover":          {"dies m1\nconfirmed m1"},
 			"a removal":           {"dies m1\nremoved m1"},
 			"another drain":       {"restore m1", "drain m1"},
 			"a drain of the next": {"machine m3", "drain m3"},

@@ -128,6 +128,7 @@ func (x *index) judgeMachine(m *state.Machine, now time.Time) {
 func sameMachine(a, b placement.Machine) bool {
 	return a.Hostname == b.Hostname && a.State == b.State && a.Why == b.Why && a.Cordoned == b.Cordoned &&
 		a.Ingress == b.Ingress && a.ProxyPorts == b.ProxyPorts && slices.Equal(a.Addresses, b.Addresses) &&
+		a.CarriesLittle == b.CarriesLittle &&
 		a.Outdated == b.Outdated && slices.Equal(a.RunsOn, b.RunsOn) && slices.Equal(a.Ended, b.Ended) &&
 		maps.Equal(a.Links, b.Links) && slices.Equal(a.Avoids, b.Avoids) &&
 		a.ProxyDown == b.ProxyDown && a.ServesWorse == b.ServesWorse && slices.Equal(a.NoCarrier, b.NoCarrier) &&
@@ -201,7 +202,7 @@ func (x *index) outlives(m *state.Machine, now time.Time) bool {
 	}
 	for name := range x.Cluster.Units(m.ID) {
 		_, isRead := x.Cluster.Standing(name) // the first list leaves some units to the first sync
-		if isRead && x.Cluster.Unit(name).Options.Fencing == unit.FencingNone {
+		if isRead && x.Cluster.FencingOf(name) == unit.FencingNone {
 			continue
 		}
 		if !m.Removed {

@@ -35,9 +35,9 @@ func TestSuccessorGetsTheDirectory(t *testing.T) {
 			want: "m1/b.service m1/load.service []",
 		},
 		{
-			name: "another successor keeps it", before: stopped,
+			name: "it waits if another successor keeps it", before: stopped,
 			then: b + "MachineID=m2\nunit c.service launched StateDirectory=d MachineID=m1",
-			want: "m1/c.service m1/load.service m2/b.service []",
+			want: "m1/c.service m1/load.service []",
 		},
 	} {
 		c := newCarrying(t, twoCurrent, "a.service StateDirectory=d", "load.service")

@@ -47,6 +47,7 @@ var (
 func lifeAnd(more ...appStep) []appStep {
 	return slices.Concat([]appStep{
 		deployStep,
+		{"reboot without copies", (*appTrial).rebootWithoutCopies},
 		protectStep,
 		{"crash", (*appTrial).crash},
 		{"update", (*appTrial).update},

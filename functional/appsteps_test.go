@@ -208,6 +208,12 @@ func (a *appTrial) reboot() {
 	a.awaitStandbys()
 }
 
+// rebootWithoutCopies comes before the application has any option for its data.
+func (a *appTrial) rebootWithoutCopies() {
+	a.rebootAndWait(a.victim())
+	a.awaitRejoined()
+}
+
 // powerCut keeps the service's machine off until the application works without it.
 func (a *appTrial) powerCut() {
 	victim := a.victim()

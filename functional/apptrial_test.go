@@ -24,7 +24,7 @@ import (
 	"github.com/clusterd/clusterd/functional/needs"
 )
 
-var appSteps = flag.String("app-steps", "", "a regular expression for the steps of TestApp… after the first two")
+var appSteps = flag.String("app-steps", "", "a regular expression for the steps of TestApp… besides the deployment with copies")
 
 const (
 	appSiteAddress = "10.77.0.100"
@@ -78,7 +78,7 @@ func (app application) goesThrough(t *testing.T, steps []appStep) {
 	a.lastWrite.Store(new(error))
 	chosen := regexp.MustCompile(*appSteps)
 	for i, step := range steps {
-		if i >= 2 && !chosen.MatchString(step.name) {
+		if i > 0 && step.name != protectStep.name && !chosen.MatchString(step.name) {
 			continue
 		}
 		t.Logf("step: %s", step.name)

@@ -66,20 +66,21 @@ func TestDataIsNeverLeftInSilence(t *testing.T) {
 			return text, true
 		})
 	}
-	shows("started with an empty /var/lib/uploads", "its data stayed on m4")
-	c.adviceEnds("started with an empty", "clusterctl volume acknowledge /var/lib/uploads")
-	if plan := c.ctl("machine", "remove", "--dry-run", "m4"); !strings.Contains(plan, "would be lost") || !strings.Contains(plan, "Unit pg.service would move from m4") {
+	shows("its data (/var/lib/uploads) is on m4")
+	plan := c.ctl("machine", "remove", "--dry-run", "m4")
+	if !strings.Contains(plan, "would be lost") || !strings.Contains(plan, "volume promote books") {
 		t.Errorf("the dry run says:\n%s", plan)
 	}
 	c.ctl("machine", "remove", "--yes", "m4")
+	shows("waits for its data", "volume books", "was lost when m4 was removed")
+	c.adviceEnds("directory /var/lib/uploads was lost", "clusterctl volume promote /var/lib/uploads")
+	c.ctl("volume", "promote", "--yes", "books")
 	if on := c.becomeActive("pg.service", "dump.service"); on["pg.service"].Machine != on["dump.service"].Machine {
 		t.Errorf("the units of one volume are on two machines: %v", on)
 	}
-	shows("started empty on", "volume books", "was lost when m4 was removed")
 	c.refused(4, []string{"nothing to acknowledge about /var/lib/uploads;"}, "volume", "acknowledge", "/var/lib/uploads/")
 	c.refused(4, []string{"nothing to acknowledge about other"}, "volume", "acknowledge", "other")
-	c.ctl("volume", "acknowledge", "books")
 	if left := c.ctl("volume", "problems"); left != "" {
-		t.Errorf("acknowledged problems are still listed:\n%s", left)
+		t.Errorf("problems that were given up are still listed:\n%s", left)
 	}
 }

@@ -56,6 +56,8 @@ func TestUnitsFindPathsAndDevices(t *testing.T) {
 	}
 	says("its data (/srv/films) is on m4, which is dead", "status", "cinema")
 	c.ctl("machine", "remove", "--yes", "m4")
+	says("was lost when m4 was removed", "status", "cinema")
+	c.ctl("volume", "promote", "--yes", "/srv/films")
 	says("original", "exec", "cinema", "cat", "/films/list")
 }
 

@@ -157,7 +157,6 @@ func TestRestoreFromTheLaptopEndsWithoutABackup(t *testing.T) {
 		r := f.tries("clusterctl is-active uploads-web")
 		return r.String(), r.code == 0
 	})
-	f.types("clusterctl volume acknowledge uploads_pages")
 	f.answers(restore, 0, "nothing is restored")
 }
 

@@ -104,32 +104,3 @@ func (c *cluster) drainsWithoutRoom() {
 	c.wantSeenBy("named@1.service", "cat $STATE_DIRECTORY/row", "3")
 	c.must("m2", "umount", "/var/lib/named")
 }
-
-// TestStateDirectoryIsRegainedAfterAFailover follows the advice of status. A plain move back would put
-// the files from after the failover in the place of the old ones.
-func TestStateDirectoryIsRegainedAfterAFailover(t *testing.T) {
-	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: "stateback", Machines: 2})
-	start := func(options string) (warnings string) {
-		t.Helper()
-		r := c.try("start", "--replace", c.file("notes.service", diary("DynamicUser=yes\nStateDirectory=notes", options)))
-		if r.code != 0 {
-			t.Fatalf("start with %q: %v", options, r)
-		}
-		return r.stderr
-	}
-	start("Prefer=hostname=m2")
-	c.seenBy("notes.service", "echo 1 >/var/lib/notes/row; sync /var/lib/notes/row")
-	c.check(c.lab.Kill("m2"))
-	c.comesToHaveProblem("send the unit back with MachineID=m2 (for a StateDirectory=, also Data=fresh")
-	c.check(c.lab.Start(c.Context(), "m2"))
-	c.awaitAlive()
-	start("MachineID=m2\nData=fresh")
-	c.wantSeenBy("notes.service", "cat /var/lib/notes/row", "1")
-	if warnings := start(""); !strings.Contains(warnings, "clusterctl restart notes.service") {
-		t.Errorf("no advice to restart in %q", warnings)
-	}
-	c.ctl("restart", "notes")
-	c.ctl("move", "notes", "m1")
-	c.wantSeenBy("notes.service", "cat /var/lib/notes/row", "1")
-}

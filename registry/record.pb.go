@@ -2714,12 +2714,15 @@ func (x *Assignment) GetSparesRun() bool {
 	return false
 }
 
-// Carry names the directories of StateDirectory= that a planned move takes along. The unit's file is
-// written only once they have arrived.
+// Carry names the local data that a unit waits for on its new machine. The unit's file is written only
+// once that has arrived, or is known to be in order.
 type Carry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`                                                                      // that has them
-	Used          map[string]int64       `protobuf:"bytes,2,rep,name=used,proto3" json:"used,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by path: used_unix_ms of the record there, which tells one move from the next
+	Used          map[string]int64       `protobuf:"bytes,2,rep,name=used,proto3" json:"used,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // to be fetched, by path or volume: used_unix_ms of the record there, which tells one move from the next
+	Empty         []string               `protobuf:"bytes,3,rep,name=empty,proto3" json:"empty,omitempty"`                                                                          // directories that the former machine has yet to find empty after the unit's stop
+	Filled        string                 `protobuf:"bytes,4,opt,name=filled,proto3" json:"filled,omitempty"`                                                                        // one of those that has files after all, so that the unit can't come
+	OnNetwork     []string               `protobuf:"bytes,5,rep,name=on_network,json=onNetwork,proto3" json:"on_network,omitempty"`                                                 // directories that must be on a network file system here, too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2764,6 +2767,27 @@ func (x *Carry) GetMachine() string {
 func (x *Carry) GetUsed() map[string]int64 {
 	if x != nil {
 		return x.Used
+	}
+	return nil
+}
+
+func (x *Carry) GetEmpty() []string {
+	if x != nil {
+		return x.Empty
+	}
+	return nil
+}
+
+func (x *Carry) GetFilled() string {
+	if x != nil {
+		return x.Filled
+	}
+	return ""
+}
+
+func (x *Carry) GetOnNetwork() []string {
+	if x != nil {
+		return x.OnNetwork
 	}
 	return nil
 }
@@ -3352,7 +3376,9 @@ type Volume struct {
 	Units            []string               `protobuf:"bytes,2,rep,name=units,proto3" json:"units,omitempty"`                                                    // that used it, the latest first, bounded
 	SizeBytes        uint64                 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`                          // when it was last looked at
 	UsedUnixMs       int64                  `protobuf:"varint,4,opt,name=used_unix_ms,json=usedUnixMs,proto3" json:"used_unix_ms,omitempty"`                     // when a unit last began to use it
-	BeganEmptyUnixMs int64                  `protobuf:"varint,5,opt,name=began_empty_unix_ms,json=beganEmptyUnixMs,proto3" json:"began_empty_unix_ms,omitempty"` // when a unit found it missing or empty; 0: none did, or that is not known
+	BeganEmptyUnixMs int64                  `protobuf:"varint,5,opt,name=began_empty_unix_ms,json=beganEmptyUnixMs,proto3" json:"began_empty_unix_ms,omitempty"` // when a unit's start made the volume; 0: none did, or that is not known
+	Empty            bool                   `protobuf:"varint,6,opt,name=empty,proto3" json:"empty,omitempty"`                                                   // of a local directory: it had no files when it was last looked at
+	OnNetwork        bool                   `protobuf:"varint,7,opt,name=on_network,json=onNetwork,proto3" json:"on_network,omitempty"`                          // of a directory: it is on a network file system
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -3422,8 +3448,22 @@ func (x *Volume) GetBeganEmptyUnixMs() int64 {
 	return 0
 }
 
+func (x *Volume) GetEmpty() bool {
+	if x != nil {
+		return x.Empty
+	}
+	return false
+}
+
+func (x *Volume) GetOnNetwork() bool {
+	if x != nil {
+		return x.OnNetwork
+	}
+	return false
+}
+
 // Loss is kept under losses/<machine>: the data that was given up when the machine was
-// removed. An entry stays until an operator acknowledges it.
+// removed. Its units wait until it is restored, or an operator deletes the entry.
 type Loss struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
@@ -4924,10 +4964,14 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x92\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xdf\x01\n" +
 	"\x05Carry\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x126\n" +
-	"\x04used\x18\x02 \x03(\v2\".clusterd.registry.Carry.UsedEntryR\x04used\x1a7\n" +
+	"\x04used\x18\x02 \x03(\v2\".clusterd.registry.Carry.UsedEntryR\x04used\x12\x14\n" +
+	"\x05empty\x18\x03 \x03(\tR\x05empty\x12\x16\n" +
+	"\x06filled\x18\x04 \x01(\tR\x06filled\x12\x1d\n" +
+	"\n" +
+	"on_network\x18\x05 \x03(\tR\tonNetwork\x1a7\n" +
 	"\tUsedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa2\x01\n" +
@@ -5010,7 +5054,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\n" +
 	"PortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xa8\x01\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xdd\x01\n" +
 	"\x06Volume\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05units\x18\x02 \x03(\tR\x05units\x12\x1d\n" +
@@ -5018,7 +5062,10 @@ const file_registry_record_proto_rawDesc = "" +
 	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12 \n" +
 	"\fused_unix_ms\x18\x04 \x01(\x03R\n" +
 	"usedUnixMs\x12-\n" +
-	"\x13began_empty_unix_ms\x18\x05 \x01(\x03R\x10beganEmptyUnixMs\"Y\n" +
+	"\x13began_empty_unix_ms\x18\x05 \x01(\x03R\x10beganEmptyUnixMs\x12\x14\n" +
+	"\x05empty\x18\x06 \x01(\bR\x05empty\x12\x1d\n" +
+	"\n" +
+	"on_network\x18\a \x01(\bR\tonNetwork\"Y\n" +
 	"\x04Loss\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x127\n" +
 	"\avolumes\x18\x02 \x03(\v2\x1d.clusterd.registry.LostVolumeR\avolumes\"\xbb\x01\n" +

@@ -47,7 +47,14 @@ func (r *optionReader) fencing(text string, a assignment) {
 		r.fail(a.Line, fmt.Sprintf("%s=%s is not a kind of fencing", a.key, excerpt(text)), "write none, lease or manual")
 		return
 	}
-	if r.Fencing = kind; kind == FencingNone {
+	r.Fencing = kind
+	r.DeclinesFencing = kind == FencingNone
+	if kind == FencingNone {
 		r.use("Fencing").line = 0 // which any unit may say
 	}
+}
+
+func (r *optionReader) resetFencing() {
+	r.Fencing = fencingDefault(r.unit)
+	r.DeclinesFencing = false
 }

@@ -41,7 +41,7 @@ var optionKeys = sync.OnceValue(func() optionTable {
 			each((*optionReader).replaces), func(r *optionReader) { r.Replaces = nil }),
 		field("Fencing", option.OneWord, option.Restarts, "lease",
 			"Keeps a second copy of the unit from running, even during a network partition. For paused and cloned machines, see [fencing](fencing.md).",
-			each((*optionReader).fencing), func(r *optionReader) { r.Fencing = fencingDefault(r.unit) }),
+			each((*optionReader).fencing), (*optionReader).resetFencing),
 		field("Spread", option.List, option.NoRestart, "rack",
 			"Spreads the instances of a template over the values of this metadata key.",
 			each((*optionReader).spread), func(r *optionReader) { r.Spread = nil }),

@@ -53,6 +53,8 @@ type Options struct {
 	// Fencing says what has to be certain about a lost machine before the unit
 	// starts elsewhere.
 	Fencing Fencing
+	// DeclinesFencing says that the file has Fencing=none, so that no fencing is implied.
+	DeclinesFencing bool
 	// Fresh lets the unit start on another machine than the one that has its volumes,
 	// with empty ones, as Data=fresh asks.
 	Fresh bool

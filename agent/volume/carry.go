@@ -15,10 +15,14 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	calls "github.com/clusterd/clusterd/registry/calls/carry"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // giveDirectory carries out a step on the machine that a unit has left.
 func (s *Store) giveDirectory(ctx context.Context, volume string, r request, w io.Writer) error {
+	if implicit.Is(volume) {
+		return s.giveImageVolume(ctx, volume, r.Step, w)
+	}
 	if r.Step == calls.Discard {
 		return s.discardDirectory(volume, w)
 	}
@@ -75,6 +79,9 @@ func isData(e os.DirEntry) bool { return e.Name() != "lost+found" }
 
 // receiveDirectory puts a directory in place on a unit's new machine. An error is worth another attempt.
 func (s *Store) receiveDirectory(ctx context.Context, in carry.Delivery, archive io.Reader) (carry.Receipt, error) {
+	if implicit.Is(in.Volume) {
+		return s.receiveImageVolume(ctx, in.Volume, archive)
+	}
 	if _, notOnlyDirectory := s.StateDirs.Find(in.Volume); notOnlyDirectory != nil {
 		dir, _ := s.StateDirs.Resolve(in.Volume) // a link that leads nowhere is refused below
 		if entries, _ := os.ReadDir(dir); slices.ContainsFunc(entries, isData) {
@@ -92,6 +99,11 @@ func (s *Store) receiveDirectory(ctx context.Context, in carry.Delivery, archive
 	kept, err := s.StateDirs.Install(in.Mount, in.Bytes-givesWay, func(dir string) error {
 		return s.extract(ctx, dir, archive, false)
 	})
+	return receiptOf(ctx, kept, err)
+}
+
+// receiptOf makes a refusal of an error, unless another attempt may succeed.
+func receiptOf(ctx context.Context, kept []string, err error) (carry.Receipt, error) {
 	isCut := errors.Is(err, errIncomplete) || errors.Is(err, io.ErrUnexpectedEOF) || ctx.Err() != nil
 	if err != nil && !isCut {
 		return carry.Receipt{Refusal: err.Error()}, nil
@@ -101,9 +113,10 @@ func (s *Store) receiveDirectory(ctx context.Context, in carry.Delivery, archive
 
 // GiveDirectory carries out a step on the machine that a unit has left.
 func (o Outside) GiveDirectory(ctx context.Context, in calls.Request, w io.Writer) error {
-	volume := unit.StateVolume(in.Directory)
-	if dir, _ := unit.StateDirectoryOf(volume); dir != in.Directory || !store.ValidName(volume) {
-		return fmt.Errorf("%q is no StateDirectory=", in.Directory)
+	volume := in.Volume()
+	dir, _ := unit.StateDirectoryOf(volume)
+	if dir != in.Directory && !implicit.Is(in.Directory) || !store.ValidName(volume) {
+		return fmt.Errorf("%q is neither a StateDirectory= nor an image's volume", in.Directory)
 	}
 	defer o.tell()
 	return o.run(ctx, "give", volume, request{Step: in.Step, Within: in.Within}, w)

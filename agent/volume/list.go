@@ -3,6 +3,7 @@ package volume
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"runtime"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/diskroom"
+	"github.com/clusterd/clusterd/agent/hook/probe"
 	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/volume/statedir"
@@ -29,6 +31,7 @@ type Store struct {
 	Disks diskroom.Client
 
 	dir     *store.Dir
+	finder  *probe.Finder
 	changed chan struct{}
 	locked  chan struct{}
 
@@ -38,7 +41,10 @@ type Store struct {
 
 // New returns the Store of the volumes that are kept in dir.
 func New(dir *store.Dir) *Store {
-	return &Store{dir: dir, changed: make(chan struct{}, 1), locked: make(chan struct{}, 1), receiving: map[string]int{}}
+	return &Store{
+		dir: dir, finder: probe.NewFinder("", nil, slog.New(slog.DiscardHandler)), // it logs only about devices
+		changed: make(chan struct{}, 1), locked: make(chan struct{}, 1), receiving: map[string]int{},
+	}
 }
 
 // Changed receives a value whenever this package has added or removed a volume.

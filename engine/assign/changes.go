@@ -316,7 +316,8 @@ func (as *Assigner) unneeded(u *state.Unit, id registry.MachineID, d placement.D
 		return false
 	}
 	pooled := len(u.Assigned.At(d.On[0]).GetPooled()) > 0
-	if o := as.Cluster.Unit(u.Name).Options; pooled || o.Fencing > unit.FencingNone || len(o.Addresses()) > 0 {
+	isFenced := as.Cluster.FencingOf(u.Name) > unit.FencingNone
+	if o := as.Cluster.Unit(u.Name).Options; pooled || isFenced || len(o.Addresses()) > 0 {
 		return true // its new machine waits until it is gone here
 	}
 	return (ordered || as.Files.Alike(u.Observed.At(id).File, u.Record.File)) && as.confirmed(u, d.On[0])

@@ -117,10 +117,12 @@ func (as *Assigner) heldText(u *state.Unit) string {
 	}
 	name := as.Machines.Entry(m.ID).Name()
 	confirm := "once that machine is off, confirm it: clusterctl machine confirm-dead " + name
-	kind := as.Cluster.Unit(u.Name).Options.Fencing
+	kind := as.Cluster.FencingOf(u.Name)
 	switch {
 	case len(m.RunsOn) > 0 && as.Volumes.Waits(u.Name) != "":
 		return as.Volumes.Waits(u.Name)
+	case kind != as.Cluster.Unit(u.Name).Options.Fencing:
+		return fmt.Sprintf("%s %s, and may still write to the unit's network file system; %s", name, m.Why, confirm)
 	case kind == unit.FencingManual:
 		return fmt.Sprintf("%s %s, and may still run it; %s", name, m.Why, confirm)
 	case kind == unit.FencingNone:

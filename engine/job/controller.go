@@ -100,13 +100,13 @@ func (js *Controller) AwaitsEnd(u *state.Unit, d placement.Decision) bool {
 	if a := u.Assigned.At(d.On[0]); a.GetTarget() == registry.Target_LAUNCHED {
 		return false
 	}
-	options := js.Cluster.Unit(u.Name).Options
+	fencing := js.Cluster.FencingOf(u.Name)
 	for id := range u.Assigned.All() {
-		if id != d.On[0] && js.Machines.MayRun(id, u.Name, options.Fencing) {
-			return !options.Global && (options.Fencing > unit.FencingNone || u.IsTimer() || js.Files.IsJob(u))
+		if id != d.On[0] && js.Machines.MayRun(id, u.Name, fencing) {
+			return !js.Cluster.IsGlobal(u.Name) && (fencing > unit.FencingNone || u.IsTimer() || js.Files.IsJob(u))
 		}
 	}
-	return js.Machines.RunsApart(u, d.On[0], options.Fencing)
+	return js.Machines.RunsApart(u, d.On[0], fencing)
 }
 
 // runEnded says whether a machine has reported the end of a unit's run for its present

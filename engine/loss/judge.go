@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // judgement is the state of one call of Judge.
@@ -239,6 +240,8 @@ func (j *judgement) judgeStranded(u placement.Unit, on registry.MachineID, refus
 	switch volume, replicated := j.c.OnlyOn(u.Name, j.lost); {
 	case replicated && len(j.datasets[volume].GetStandbys()) > 0:
 		why, subject = notInSync, volume
+	case unit.IsDirectory(volume) || implicit.IsOf(volume, string(u.Name)):
+		why = onlyCopy
 	case volume != "":
 		why, subject = onlyCopy, volume
 	case u.Options.MachineID != "":

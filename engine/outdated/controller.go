@@ -36,6 +36,7 @@ func New(s *state.State, rollouts Rollouts) *Controller {
 func (oc *Controller) Attach(h *controller.Hooks) {
 	h.Watch(registry.FloorKey, oc.applyFloor)
 	h.DescribeMachine.Add(oc.describeMachine)
+	h.DescribeMachine.Add(describePrevious)
 	h.DescribeUnit.Add(oc.describeUnit)
 }
 

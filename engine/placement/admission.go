@@ -29,7 +29,7 @@ func (c *Cluster) notAdmitted(u *member, e *excess) verdict {
 	v := verdict{off: u.placed(nil), refusals: c.refusedEverywhere(e)}
 	if len(v.off) > 0 {
 		v.reason = e.String()
-		v.holds = slices.ContainsFunc(v.off, func(m *machine) bool { return m.registered && m.holds(u) })
+		v.holds = slices.ContainsFunc(v.off, func(m *machine) bool { return m.registered && c.holds(m, u) })
 	}
 	if u.more != nil && u.more.moveTo != "" {
 		u.more.declined = []string{e.String()}

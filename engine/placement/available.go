@@ -160,7 +160,7 @@ func (c *Cluster) decideMove(u *member, placed []*machine) (v verdict, granted b
 		u.more.declined = []string{"the machine is not registered"}
 	case len(placed) == 1 && placed[0] == m:
 		return v, false
-	case len(placed) == 1 && placed[0].holds(u):
+	case len(placed) == 1 && c.holds(placed[0], u):
 		u.more.declined = []string{fmt.Sprintf("%s %s, and may still run it", c.name(placed[0]), placed[0].Why)}
 	default:
 		for _, p := range c.refuse(u, m, false) {

@@ -7,49 +7,132 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/updateorder"
+	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
-// A StateDirectory= follows its unit whenever the machine that has it is not lost. Placement only says
-// so; the new machine fetches it before the unit's file is written.
+// In a planned move, a unit's new machine fetches or checks its local data before it writes the unit's
+// file. Placement only says which data that is; see localdata.go for the rules.
 
-// Carry returns the directories that a unit is to fetch on a machine; nil if there are none.
+// Carry returns what a unit that comes to a machine has to wait for there; nil if there is nothing.
 func (c *Cluster) Carry(name unit.Name, to registry.MachineID) *registry.Carry {
 	u := c.units.get(name)
 	m := c.machines[to]
 	if u == nil || m == nil {
 		return nil
 	}
-	var order *registry.Carry
+	order := &registry.Carry{}
 	for _, v := range c.carried(u, m) {
-		if order == nil {
-			order = &registry.Carry{Machine: string(v.on), Used: map[string]int64{}}
+		order.Machine = string(v.on)
+		if order.Used == nil {
+			order.Used = map[string]int64{}
 		}
 		order.Used[v.Name] = v.Used
 	}
+	for _, l := range c.fates(u, m) {
+		switch {
+		case l.on == to:
+		case l.fate == mustBeEmpty && !c.followsPrimary(u):
+			order.Machine = string(l.on)
+			order.Empty = append(order.Empty, l.Name)
+		case l.fate == isOnNetwork && !c.followsPrimary(u):
+			order.OnNetwork = append(order.OnNetwork, l.Name)
+		}
+	}
+	return nilIfDone(order)
+}
+
+// RestOfCarry returns the part of an earlier result of [Cluster.Carry] that is not done yet. The death of
+// the former machine ends nothing: the unit waits for its data.
+func (c *Cluster) RestOfCarry(name unit.Name, to registry.MachineID, order *registry.Carry) *registry.Carry {
+	u := c.units.get(name)
+	m := c.machines[to]
+	if order == nil || u == nil || m == nil {
+		return nil
+	}
+	if _, isLost := c.lossOf(u); isLost {
+		return order
+	}
+	rest := &registry.Carry{Machine: order.Machine}
+	if len(c.carried(u, m)) > 0 {
+		rest.Used = order.Used
+	}
+	for _, l := range c.fates(u, m) {
+		isAround := func(outer string) bool { return isWithin(l.Name, outer) }
+		switch {
+		case l.on == to || l.fate == staysBehind:
+		case slices.Contains(order.OnNetwork, l.Name):
+			rest.OnNetwork = append(rest.OnNetwork, l.Name)
+		case string(l.on) != order.Machine:
+		case slices.Contains(order.Empty, l.Name):
+			rest.Empty = append(rest.Empty, l.Name)
+			if !l.Empty {
+				rest.Filled = l.Name
+			}
+		case slices.ContainsFunc(slices.Collect(maps.Keys(order.Used)), isAround):
+			rest.Used = order.Used
+		}
+	}
+	return nilIfDone(rest)
+}
+
+func nilIfDone(order *registry.Carry) *registry.Carry {
+	if len(order.Used)+len(order.Empty)+len(order.OnNetwork) == 0 {
+		return nil
+	}
+	slices.Sort(order.Empty)
+	slices.Sort(order.OnNetwork)
 	return order
 }
 
-// carried returns the directories that a unit fetches on a machine. All are on one other machine.
-//
-// A unit that writes inside the directory of a tied unit fetches that one, too. If it started first, the
-// outer directory could not be put in place any more.
-func (c *Cluster) carried(u *member, to *machine) []*volume {
-	found := c.ownCarried(u, to)
+// StopsBeforeMove says that a unit has data which a second instance on another machine would lack, or
+// would write to at the same time.
+func (c *Cluster) StopsBeforeMove(name unit.Name) bool {
+	u := c.units.get(name)
+	if u == nil {
+		return false
+	}
+	isLocal := func(l localCopy) bool { return l.fate != isOnNetwork }
+	return slices.ContainsFunc(c.fates(u, nil), isLocal) || c.fencingOf(u) != unit.FencingNone
+}
+
+// carried returns what a unit fetches on a machine. All of it is on one other machine.
+func (c *Cluster) carried(u *member, to *machine) (found []*volume) {
+	for _, v := range c.copiedAround(u, c.fates(u, to), to) {
+		if v.on != to.ID && !c.isOccupied(v, u, to) {
+			found = append(found, v)
+		}
+	}
+	return found
+}
+
+// isOccupied says that a copy of v would replace another unit's data on a machine.
+func (c *Cluster) isOccupied(v *volume, u *member, m *machine) bool {
+	return c.hasOtherUser(c.volumes.on[v.Name][m.ID], u)
+}
+
+// copiedAround returns those of a unit's own copies that a move takes along, and the directories of tied
+// units that have one of its own inside. The unit fetches those, too: if it started first, the outer
+// directory could not be put in place any more.
+func (c *Cluster) copiedAround(u *member, own []localCopy, to *machine) (found []*volume) {
+	for _, l := range own {
+		if l.fate == isCopied {
+			found = append(found, l.volume)
+		}
+	}
 	var paths []string
 	for name := range u.volumes() {
 		if strings.HasPrefix(name, "/var/lib/") {
 			paths = append(paths, name)
 		}
 	}
-	if len(paths) == 0 || u.startsBeforeStop() {
+	if len(paths) == 0 {
 		return found
 	}
 	for _, other := range c.reachable(u, c.tiedTo)[1:] {
-		for _, v := range c.ownCarried(other, to) {
+		for _, v := range c.localData(other, to) {
 			isAround := slices.ContainsFunc(paths, func(path string) bool { return isWithin(path, v.Name) })
-			isFromThere := len(found) == 0 || v.on == found[0].on
-			if isAround && isFromThere && !slices.Contains(found, v) {
+			isNew := !slices.Contains(found, v) && (len(found) == 0 || v.on == found[0].on)
+			if isAround && isNew && c.fateOf(v, other, v.on) == isCopied {
 				found = append(found, v)
 			}
 		}
@@ -58,64 +141,6 @@ func (c *Cluster) carried(u *member, to *machine) []*volume {
 }
 
 func isWithin(path, tree string) bool { return strings.HasPrefix(path+"/", tree+"/") }
-
-// startsBeforeStop says that a unit's old copy goes on writing until the new one serves.
-func (u *member) startsBeforeStop() bool {
-	order, isSet := unit.OptionValue(&u.class.options, updateorder.Key())
-	return isSet && order == updateorder.StartFirst
-}
-
-// ownCarried returns those of a unit's own directories that follow it to a machine.
-func (c *Cluster) ownCarried(u *member, to *machine) (found []*volume) {
-	if len(c.volumes.users[u.name])+len(c.predecessorsOf(u)) == 0 {
-		return nil
-	}
-	for _, written := range u.class.volumes {
-		name, _ := u.name.Expand(written) // it was tried before
-		if !u.class.isPossible(written) || u.counts(written, name) {
-			continue
-		}
-		dir, _ := unit.StateDirectoryOf(name)
-		v := c.lastDirectory(u, dir, to)
-		follows := v != nil && c.canFollow(v, u, to)
-		if follows && (len(found) == 0 || v.on == found[0].on) {
-			found = append(found, v)
-		}
-	}
-	return found
-}
-
-// lastDirectory returns the copy of a directory that a unit or its predecessor has used last. A record has
-// only the time of its last user. If that is another unit, the machine that u is leaving decides.
-func (c *Cluster) lastDirectory(u *member, dir string, to *machine) *volume {
-	if v := c.takenOverDirectory(u, dir); v != nil && c.isOnlySuccessor(u, dir) {
-		return v
-	}
-	used := c.volumes.users[u.name]
-	latest := c.latest(dir, maps.Keys(used))
-	if latest == nil || latest.Users[0] == u.name {
-		return latest
-	}
-	for s := range u.spots() {
-		if v := c.volumes.on[dir][s.m.ID]; s.m != to && used[v] && c.exists(v) {
-			return v
-		}
-	}
-	return latest
-}
-
-func (c *Cluster) canFollow(v *volume, u *member, to *machine) bool {
-	from := c.machines[v.on]
-	if from == to || from.State == Lost {
-		return false
-	}
-	// The operator moves a path of HostPath=.
-	covers := func(hostPath string) bool { return isWithin(v.Name, hostPath) }
-	if u.startsBeforeStop() || slices.ContainsFunc(u.class.options.HostPaths(), covers) {
-		return false
-	}
-	return !c.hasOtherUser(v, u) && !c.hasOtherUser(c.volumes.on[v.Name][to.ID], u)
-}
 
 // hasOtherUser says that a directory has the data of a unit which does not move with u.
 func (c *Cluster) hasOtherUser(v *volume, u *member) bool {
@@ -141,12 +166,12 @@ func (c *Cluster) movesWith(a, b *member) bool {
 	return follows(a, b) || follows(b, a) || slices.Contains(c.groupOf(a), b)
 }
 
-// AwaitedDirectory returns a directory of a machine that a unit has yet to fetch; empty if there is none.
+// AwaitedDirectory returns local data of a machine that a unit has yet to fetch; empty if there is none.
 func (c *Cluster) AwaitedDirectory(id registry.MachineID) string {
 	var awaited []string
 	for name, copies := range c.volumes.on {
 		v := copies[id]
-		if v == nil || !unit.IsDirectory(name) {
+		if v == nil || !unit.IsDirectory(name) && !implicit.Is(name) {
 			continue
 		}
 		for _, user := range v.Users {

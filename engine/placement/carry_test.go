@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/unit"
 )
 
 const (
@@ -38,27 +41,64 @@ func TestStateDirectoryAsAVolume(t *testing.T) {
 	})
 }
 
-func TestWhichDirectoriesFollow(t *testing.T) {
-	const drained = "machine m1\nmachine m2 drained\n"
-	const follows = "[/var/lib/db] []"
-	const stays = "[] [{/var/lib/db m2}]"
-	for _, row := range []struct {
-		name, given, want string
-	}{
-		{name: "in a drain", given: drained + dbOnSecond + stateOfDB, want: follows},
-		{name: "not in a failover", given: "machine m1\nmachine m2 lost\n" + dbOnSecond + stateOfDB, want: stays},
-		{name: "nor another path", given: drained + "unit db.service on m2 up has /var/lib/db\n" + stateOfDB, want: stays},
+func TestWhatAMoveDoesToLocalData(t *testing.T) {
+	const (
+		drained = "machine m1\nmachine m2 drained\n"
+		lost    = "machine m1\nmachine m2 lost\n"
+		plain   = "unit db.service on m2 up\n"
+		image   = "volume image-volume.db..data on m2 of db.service\n"
+		host    = "unit db.service on m2 up has /srv/db\nvolume /srv/db on m2 of db.service"
+		stays   = "m2"
+	)
+	for _, row := range []struct{ name, given, want string }{
+		{"a drain copies a state directory", drained + dbOnSecond + stateOfDB, "m1 [/var/lib/db] [] []"},
+		{"a failover waits for it", lost + dbOnSecond + stateOfDB, stays},
+		{"a drain copies an image's volume", drained + plain + image, "m1 [image-volume.db..data] [] []"},
+		{"a failover waits for it, whatever its size", lost + plain + image, stays},
+		{"a host path blocks a drain", drained + host, stays},
+		{"unless it is empty", drained + host + " is empty", "m1 [] [/srv/db] []"},
+		{"which no failover believes", lost + host + " is empty", stays},
+		{"a drain leaves a network file system", drained + host + " is nfs", "m1 [] [] [/srv/db]"},
+		{"a failover awaits the end of its only writer", lost + host + " is nfs", stays},
+		{"Data=fresh leaves all", lost + "unit db.service on m2 up fresh" + hasState + stateOfDB + image, "m1 [] [] []"},
+		{"a unit that has never started has nothing", lost + dbOnSecond, "m1 [] [] []"},
 		{
-			name:  "nor onto the data of another unit",
-			given: drained + dbOnSecond + stateOfDB + "unit a.service on m1 up" + hasState + "volume /var/lib/db on m1 of a.service",
-			want:  stays,
+			"no copy replaces the data of another unit",
+			drained + dbOnSecond + stateOfDB + "unit a.service on m1 up" + hasState + "volume /var/lib/db on m1 of a.service",
+			stays,
+		},
+		{
+			"nor takes it away",
+			drained + dbOnSecond + "unit a.service on m2 up" + hasState + "volume /var/lib/db on m2 of db.service of a.service",
+			stays,
 		},
 	} {
 		c := cluster(t, row.given)
-		carried := slices.Sorted(maps.Keys(c.Carry("db.service", "m1").GetUsed()))
-		left := c.leftDirectories(c.units.get("db.service"), []*machine{c.machines["m1"]})
-		if got := fmt.Sprint(carried, left); got != row.want {
-			t.Errorf("%s: carried and left are %s, want %s", row.name, got, row.want)
+		to := c.Plan([]unit.Name{"db.service"})[0].On[0]
+		got := string(to)
+		if order := c.Carry("db.service", to); to != stays {
+			got += fmt.Sprint(" ", slices.Sorted(maps.Keys(order.GetUsed())), order.GetEmpty(), order.GetOnNetwork())
+		}
+		if got != row.want {
+			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
+		}
+	}
+}
+
+func TestOnlyASingleWriterOnANetworkIsFenced(t *testing.T) {
+	const second = "unit web@2.service on m2 up has %s\n"
+	for _, row := range []struct {
+		name, path, others string
+		want               unit.Fencing
+	}{
+		{"one instance", "/mnt/web", "", unit.FencingManual},
+		{"two instances", "/mnt/web", second, unit.FencingNone},
+		{"each with its own directory", "/mnt/web/%i", second, unit.FencingManual},
+	} {
+		given := two + "unit web@1.service on m1 up has %s\n" + row.others +
+			"volume " + strings.ReplaceAll(row.path, "%i", "1") + " on m1 of web@1.service is nfs"
+		if got := cluster(t, strings.ReplaceAll(given, "%s", row.path)).FencingOf("web@1.service"); got != row.want {
+			t.Errorf("%s: got %v, want %v", row.name, got, row.want)
 		}
 	}
 }
@@ -68,8 +108,8 @@ func TestInnerDirectoryGoesWithTheOuter(t *testing.T) {
 		"volume /var/lib/db/sub on m2 of db.service\n"
 	for _, data := range []string{stateOfDB, "volume state.db on m1 of db.service\n"} {
 		c := cluster(t, "machine m1\nmachine m2 drained\n"+db+data)
-		if left := c.leftDirectories(c.units.get("db.service"), []*machine{c.machines["m1"]}); len(left) > 0 {
-			t.Errorf("with %s%v stays behind", data, left)
+		if to := c.Plan([]unit.Name{"db.service"})[0].On[0]; to != "m1" {
+			t.Errorf("with %sthe unit is on %s", data, to)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func (c *Cluster) waysBack(u *member) (homes []*machine) {
 		if len(c.refusingDirectory(other)) == 0 {
 			continue
 		}
-		for _, v := range c.directories(other) {
+		for _, v := range c.localData(other, nil) {
 			homes = append(homes, c.machines[v.on])
 		}
 	}
@@ -112,8 +112,8 @@ func (c *Cluster) CarryIsOver(name unit.Name) bool {
 		return false
 	}
 	c.settle()
-	canBeFetched := func(v *volume) bool { return c.machines[v.on].State != Lost }
-	if !slices.ContainsFunc(c.directories(u), canBeFetched) {
+	isInReach := func(v *volume) bool { return c.machines[v.on].State != Lost || v.OnNetwork }
+	if !slices.ContainsFunc(c.localData(u, nil), isInReach) {
 		return true
 	}
 	return !slices.ContainsFunc(c.reachable(u, c.tiedTo), c.isUnderWay)
@@ -126,7 +126,13 @@ func (c *Cluster) isUnderWay(u *member) bool {
 	if len(placed) != 1 || isAskedToMove {
 		return true
 	}
-	return c.hold(u, placed[0]) != stays || len(c.carried(u, placed[0])) > 0
+	return c.hold(u, placed[0]) != stays || c.awaitsData(u, placed[0])
+}
+
+// awaitsData says that some of a unit's local data is still known only on another machine.
+func (c *Cluster) awaitsData(u *member, m *machine) bool {
+	isElsewhere := func(l localCopy) bool { return l.on != m.ID && l.fate != staysBehind }
+	return len(c.carried(u, m)) > 0 || slices.ContainsFunc(c.fates(u, m), isElsewhere)
 }
 
 // Tied returns the units that have to be on one machine with a unit, directly or through others.

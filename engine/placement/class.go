@@ -74,6 +74,7 @@ func (w wants) key(to []byte) []byte {
 	o := &w.options
 	to = append(appendText(to, w.source), flag(o.Global), flag(o.Fresh), flag(o.NeedsIngress()), flag(w.fronts))
 	to = appendText(append(to, byte(o.Fencing), flag(w.unbounded.Memory), flag(w.unbounded.CPU)), w.set)
+	to = append(to, flag(o.DeclinesFencing))
 	to = appendInt(appendInt(to, w.systemd), o.Priority)
 	to = appendText(appendText(to, o.MachineID), string(w.replicaOf))
 	to = appendText(appendText(to, w.membership.Quorum.Set), w.membership.Quorum.Name)

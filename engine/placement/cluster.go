@@ -132,6 +132,8 @@ type Cluster struct {
 	stale                     map[*overlay]bool           // those with touched machines
 	networks                  map[unit.Network]Network
 
+	limitedCarriers int // see Machine.limitsCarrying
+
 	adrift int    // how many units are adrift; see member.adrift
 	trial  *trial // while Simulate lets things happen
 

@@ -3,7 +3,6 @@ package placement
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -18,11 +17,11 @@ const RuleData = "data"
 
 const reasonData = "its data is there"
 
-// A unit stays with its named volumes, unless it has Data=fresh. It only prefers the machine that
-// has its directories: they may be on a shared file system, or be the same on all machines. For
-// those of HostPath=, see hosts.go.
+// A unit stays with its data, unless it has Data=fresh. This file has the rule for named volumes, and adds
+// to it the directories that can't follow (localdata.go) and the data that is lost (lostdata.go). For the
+// paths of HostPath=, see hosts.go.
 
-// dataSite is where a unit's named volumes are.
+// dataSite is where a unit's data is.
 type dataSite struct {
 	copies   [][]*volume // for each volume that exists, as from Cluster.copies
 	machines []*machine  // that have a copy of each, the best first
@@ -45,8 +44,14 @@ func (c *Cluster) site(u *member) dataSite {
 	if len(site.copies) == 0 {
 		return c.unitedSite(u)
 	}
-	for _, v := range site.copies[0] {
-		if !slices.ContainsFunc(site.copies[1:], func(copies []*volume) bool { return copyOn(copies, v.on) == nil }) {
+	return c.siteOf(site.copies)
+}
+
+// siteOf finds the machines that have one of each list of copies.
+func (c *Cluster) siteOf(copies [][]*volume) dataSite {
+	site := dataSite{copies: copies}
+	for _, v := range copies[0] {
+		if !slices.ContainsFunc(copies[1:], func(others []*volume) bool { return copyOn(others, v.on) == nil }) {
 			site.machines = append(site.machines, c.machines[v.on])
 		}
 	}
@@ -72,6 +77,9 @@ func (c *Cluster) describeSite(site dataSite) string {
 				apart = copies[0]
 			}
 		}
+		if unit.IsDirectory(apart.Name) { // no command moves a directory
+			first, apart = apart, first
+		}
 		return fmt.Sprintf("its data is on several machines: %s; move it to one machine: clusterctl volume move %s %s",
 			strings.Join(names, ", "), apart.Name, c.name(c.machines[first.on]))
 	}
@@ -84,20 +92,6 @@ func (c *Cluster) describeSite(site dataSite) string {
 		names = append(names, phrase.SizeBound(size, true))
 	}
 	return "its data (" + strings.Join(names, ", ") + ") is on " + c.name(home)
-}
-
-// directories returns where a unit's directories are, for those that exist.
-func (c *Cluster) directories(u *member) []*volume {
-	if !c.mayHaveData(u) || len(c.volumes.on) == 0 {
-		return nil
-	}
-	var found []*volume
-	for name := range u.volumes() {
-		if unit.IsDirectory(name) {
-			found = append(found, c.copies(u, name, false)...)
-		}
-	}
-	return append(found, c.implicitVolumes(u)...)
 }
 
 func (c *Cluster) mayHaveData(u *member) bool {
@@ -115,31 +109,19 @@ func (c *Cluster) ImplicitVolumesOf(name unit.Name) (names []string) {
 	return slices.Compact(names)
 }
 
-// implicitVolumes returns the latest copies of the volumes that machines have made for a unit's
-// image. They count as directories, unless the unit's file names them.
-func (c *Cluster) implicitVolumes(u *member) (found []*volume) {
-	used := c.volumes.users[u.name]
-	for v := range used {
-		if u.class.options.Global || !implicit.Is(v.Name) {
-			continue
-		}
-		_, isNamed := maps.Collect(u.volumes())[v.Name]
-		if !isNamed && c.latest(v.Name, maps.Keys(used)) == v {
-			found = append(found, v)
-		}
-	}
-	slices.SortFunc(found, func(a, b *volume) int { return cmp.Or(byUse(a, b), cmp.Compare(a.Name, b.Name)) })
-	return found
-}
-
 // dataMachines returns the machines that a unit prefers for its data, the best first.
 func (c *Cluster) dataMachines(u *member) []*machine {
 	if !c.mayHaveData(u) {
 		return nil
 	}
 	machines := c.site(u).machines
-	for _, v := range c.directories(u) {
+	for _, v := range c.localData(u, nil) {
 		machines = append(machines, c.machines[v.on])
+	}
+	for name := range u.volumes() {
+		if v := c.inherited(u, name); v != nil && unit.IsDirectory(name) {
+			machines = append(machines, c.machines[v.on])
+		}
 	}
 	return machines
 }
@@ -147,18 +129,16 @@ func (c *Cluster) dataMachines(u *member) []*machine {
 // Directory is a directory of a machine that a unit writes to.
 type Directory struct{ Path, Hostname string }
 
-// leftDirectories returns the directories that stay behind when a unit goes to a machine.
+// leftDirectories returns the local data that stays behind when a unit follows its primary to a machine.
 func (c *Cluster) leftDirectories(u *member, to []*machine) []Directory {
 	if len(to) != 1 {
 		return nil
 	}
 	var left []Directory
-	carried := c.carried(u, to[0])
-	for _, v := range c.directories(u) {
-		isUnused := implicit.Is(v.Name) && (v.Bytes == 0 || u.class.options.Fresh)
-		follows := slices.ContainsFunc(carried, func(other *volume) bool { return isWithin(v.Name, other.Name) })
-		if v.on != to[0].ID && !isUnused && !follows {
-			left = append(left, Directory{v.Name, c.name(c.machines[v.on])})
+	for _, l := range c.fates(u, to[0]) {
+		isLeft := l.fate == staysBehind || l.fate == isCopied && c.isOccupied(l.volume, u, to[0])
+		if isLeft && l.on != to[0].ID && c.followsPrimary(u) {
+			left = append(left, Directory{l.Name, c.name(c.machines[l.on])})
 		}
 	}
 	return left
@@ -171,41 +151,75 @@ func (c *Cluster) startsEmpty(u *member) bool {
 	return u.class.options.Fresh || len(c.ties) > 0 && slices.ContainsFunc(c.requiring(u, nil), func(by *member) bool { return by.class.options.Fresh })
 }
 
-// bound is site for a unit that can't do without its data; false if it may go anywhere.
+// bound returns where the data is that a unit can neither take along nor do without; false if it may
+// go anywhere.
 func (c *Cluster) bound(u *member) (dataSite, bool) {
+	site, bound := c.boundToVolumes(u)
+	holding := c.holdingCopies(u)
+	if len(holding) == 0 {
+		return site, bound
+	}
+	for _, v := range holding {
+		site.copies = append(site.copies, []*volume{v})
+	}
+	return c.siteOf(site.copies), true
+}
+
+// boundToVolumes is bound for named volumes alone.
+func (c *Cluster) boundToVolumes(u *member) (dataSite, bool) {
 	site := c.site(u)
 	// A replicated .volume file starts only on its holder, whatever the units ask that require it.
 	isHeld := len(site.copies) > 0 && unit.MakesVolume(u.name) && c.volumes.held[site.copies[0][0].Name] != nil
 	return site, isHeld || len(site.copies) > 0 && !c.startsEmpty(u)
 }
 
-// IsDataLost says that a unit needs a volume that is not replicated, and only on lost machines.
+// IsDataLost says that a unit needs data that is not replicated, and only on lost or removed machines.
 func (c *Cluster) IsDataLost(name unit.Name) bool {
 	u := c.units.get(name)
 	if u == nil {
 		return false
+	}
+	if _, isLost := c.lossOf(u); isLost {
+		return true
 	}
 	mayServe := func(v *volume) bool { return c.machines[v.on].State != Lost || len(c.volumes.held[v.Name]) > 0 }
 	site, bound := c.bound(u)
 	return bound && slices.ContainsFunc(site.copies, func(copies []*volume) bool { return !slices.ContainsFunc(copies, mayServe) })
 }
 
-// hasData says whether u's data is on m, if there is any.
+// hasData says whether u would have all its data on m.
 func (c *Cluster) hasData(k *checks, u *member, m *machine) bool {
+	if l, isLost := c.lossOf(u); isLost {
+		return k.add(RuleData, l.refusal())
+	}
+	if path := c.occupied(u)[m]; path != "" && !k.add(registry.RuleNoData, occupiedText(path)) {
+		return false
+	}
 	site, bound := c.bound(u)
-	return !bound || k.withData || slices.Contains(site.machines, m) || k.add(RuleData, c.describeSite(site))
+	if k.withData { // its named volumes would come, and nothing else
+		isHere := !slices.ContainsFunc(c.holdingCopies(u), func(v *volume) bool { return v.on != m.ID })
+		bound = bound && !isHere
+	}
+	return !bound || slices.Contains(site.machines, m) || k.add(RuleData, c.describeSite(site))
 }
+
+func occupiedText(path string) string { return "has another unit's data in " + path }
 
 // keepsData is hasData for a machine that u is on. A unit that runs there has its data there: it
 // isn't stopped because of another copy. Only a new version that names a volume which the
-// machine hasn't got has to go.
+// machine hasn't got has to go. Local data expels no unit: it is on m, or the unit waits there for it.
 func (c *Cluster) keepsData(k *checks, u *member, m *machine) bool {
-	site, bound := c.bound(u)
-	if !bound {
+	if u.changed {
+		if l, isLost := c.lossOf(u); isLost {
+			return k.add(RuleData, l.refusal())
+		}
+	}
+	site, bound := c.boundToVolumes(u)
+	if !bound || k.withData || slices.Contains(site.machines, m) {
 		return true
 	}
 	if c.heldElsewhere(site, m) {
-		return c.hasData(k, u, m)
+		return k.add(RuleData, c.describeSite(site))
 	}
 	complete := !slices.ContainsFunc(site.copies, func(copies []*volume) bool { return c.volumes.on[copies[0].Name][m.ID] == nil })
 	runs := func(u *member) bool {
@@ -217,12 +231,18 @@ func (c *Cluster) keepsData(k *checks, u *member, m *machine) bool {
 	if (complete || !u.changed) && (runs(u) || len(c.ties) > 0 && slices.ContainsFunc(c.requiring(u, nil), runs)) {
 		return true
 	}
-	return c.hasData(k, u, m)
+	return k.add(RuleData, c.describeSite(site))
 }
 
 // toData limits the search to where the unit's data is. It returns false if no machine
 // qualifies.
 func (s *search) toData(u *member) bool {
+	if _, isLost := s.c.lossOf(u); isLost {
+		return false
+	}
+	for m := range s.c.occupied(u) {
+		s.own = append(s.own, m.slot)
+	}
 	site, bound := s.c.bound(u)
 	if !bound {
 		return true
@@ -237,6 +257,16 @@ func (s *search) toData(u *member) bool {
 
 // data adds the refusal of machines that don't have the unit's data.
 func (r *refusals) data() {
+	if l, isLost := r.c.lossOf(r.u); isLost {
+		r.add(RuleData, l.refusal(), r.ready)
+		r.noteHome(problem{RuleData, l.refusal()}, l.on, "")
+		return
+	}
+	for m, path := range r.c.occupied(r.u) {
+		if r.ready.has(m.slot) {
+			r.one(registry.RuleNoData, occupiedText(path), m)
+		}
+	}
 	site, bound := r.c.bound(r.u)
 	if !bound {
 		return
@@ -257,6 +287,9 @@ func (c *Cluster) explainData(said []Refusal) (text string, ok bool) {
 	i := slices.IndexFunc(said, func(r Refusal) bool { return r.Rule == RuleData })
 	if i < 0 {
 		return "", false
+	}
+	if said[i].Volume == "" { // it was lost with a removed machine
+		return said[i].Detail, true
 	}
 	home := said[i].Home
 	var why []string
@@ -287,7 +320,8 @@ func (c *Cluster) explainData(said []Refusal) (text string, ok bool) {
 	case c.machines[elsewhere] != nil && !unit.IsDirectory(volume):
 		text += "; to bring them together: clusterctl volume move " + volume + " " + c.name(c.machines[elsewhere])
 	case drained && unit.IsDirectory(said[i].Volume):
-		text += "; to move the unit: stop it, copy " + said[i].Volume + " to another machine, then clusterctl move UNIT MACHINE"
+		text += "; to move the unit: stop it, copy " + said[i].Volume + " to another machine, have that path in HostPath=, " +
+			"then clusterctl move UNIT MACHINE; if the files are disposable, set Data=fresh"
 	case drained:
 		text += "; to move the data: clusterctl volume move " + said[i].Volume + " MACHINE"
 	}

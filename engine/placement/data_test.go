@@ -23,6 +23,9 @@ func volumeOf(t testing.TB, words []string) (registry.MachineID, Volume) {
 			v.Bytes = number(t, words[1]) << 30
 		case "used":
 			v.Used = int64(number(t, words[1]))
+		case "is":
+			v.Empty = words[1] == "empty"
+			v.OnNetwork = words[1] == "nfs"
 		default:
 			t.Fatalf("no such volume: %s", words[0])
 		}
@@ -67,14 +70,6 @@ func TestStaysWithItsData(t *testing.T) {
 			want: "db.service on m2",
 		},
 		{
-			name: "but does not wait for that",
-			given: `machine m1
-				machine m2 lost
-				unit db.service
-				volume image-volume.db..data on m2 of db.service GiB 3`,
-			want: "db.service on m1",
-		},
-		{
 			name: "its machine is dead",
 			given: `machine m1 lost
 				machine m2
@@ -108,7 +103,7 @@ func TestStaysWithItsData(t *testing.T) {
 			want: "db.service [data m2; metadata m1] pin:data-lacks pgdata region=eu",
 		},
 		{
-			name: "a removed machine took its data along",
+			name: "the data of a removed machine that was given up holds no unit",
 			given: `machine m2
 				unit db.service has pgdata
 				volume pgdata on m1 of db.service`,

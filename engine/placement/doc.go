@@ -11,8 +11,8 @@
 // the smaller id. What fits where it is never moves. Units with a higher Priority= are decided
 // first; no unit is evicted because of it.
 //
-// A unit goes where its named volumes are; see data.go. It goes where machines have reported its
-// HostPath= and its devices; see probes.go and hosts.go. If only some machines have its program,
+// A unit goes where its data is, or takes it along; see data.go. It goes where machines have reported
+// its HostPath= and its devices; see probes.go and hosts.go. If only some machines have its program,
 // it goes there; see executables.go.
 //
 // Units that need each other on their machine, for example by Requires=, are a

@@ -50,7 +50,7 @@ func (c *Cluster) executableOn(u *member) *set {
 
 // bringsState says whether a unit's state directories would come with it to another machine.
 func (c *Cluster) bringsState(u *member) bool {
-	if _, bound := c.bound(u); bound {
+	if _, bound := c.boundToVolumes(u); bound {
 		return true
 	}
 	for s := range u.spots() {

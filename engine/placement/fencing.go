@@ -7,8 +7,25 @@ import (
 )
 
 // holds says that a unit which is on m stays there: m may still run it.
-func (m *machine) holds(u *member) bool {
-	return m.State == Held || m.State == Lost && m.MayOutlive(u.name, u.class.options.Fencing)
+func (c *Cluster) holds(m *machine, u *member) bool {
+	return m.State == Held || m.State == Lost && m.MayOutlive(u.name, c.fencingOf(u))
+}
+
+// FencingOf returns the fencing that is in force for a unit: that of its file, or else Fencing=manual for
+// the only writer of a directory on a network file system.
+func (c *Cluster) FencingOf(name unit.Name) unit.Fencing {
+	if u := c.units.get(name); u != nil {
+		return c.fencingOf(u)
+	}
+	return unit.FencingNone
+}
+
+func (c *Cluster) fencingOf(u *member) unit.Fencing {
+	o := &u.class.options
+	if o.Fencing == unit.FencingNone && !o.DeclinesFencing && c.isSoleWriterOnNetwork(u) {
+		return unit.FencingManual
+	}
+	return o.Fencing
 }
 
 // MayOutlive says that a unit with this fencing may still run on a lost machine.
@@ -29,7 +46,7 @@ func (c *Cluster) holdsAny(h home) bool {
 		return false
 	}
 	for _, u := range c.group {
-		if s := u.on(h.m); s != nil && !s.leaving && h.m.holds(u) {
+		if s := u.on(h.m); s != nil && !s.leaving && c.holds(h.m, u) {
 			return true
 		}
 	}
@@ -45,11 +62,17 @@ func (c *Cluster) AwaitsEnd(name unit.Name) (Machine, bool) {
 		return Machine{}, false
 	}
 	for s := range u.spots() {
-		if s.leaving || !s.m.registered || s.m.State != Lost {
+		if !s.m.registered || s.m.State != Lost {
+			continue
+		}
+		if s.leaving { // the machine was lost during a planned move
+			if c.fencingOf(u) == unit.FencingManual && c.holds(s.m, u) {
+				return s.m.Machine, true
+			}
 			continue
 		}
 		for _, other := range append(c.groupOf(u), u) {
-			if there := other.on(s.m); there != nil && !there.leaving && s.m.holds(other) {
+			if there := other.on(s.m); there != nil && !there.leaving && c.holds(s.m, other) {
 				return s.m.Machine, true
 			}
 		}

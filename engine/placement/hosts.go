@@ -106,7 +106,7 @@ func (c *Cluster) dataHosts(u *member, path string, p *probe) hosts {
 // usedOn returns the machines that hold a unit because it, or another unit, has used a path there.
 func (c *Cluster) usedOn(u *member, path string, p *probe) *set {
 	var on set
-	if !u.staysWith(path) {
+	if v := c.directoryOf(u, path, nil); !u.staysWith(path) || v != nil && v.OnNetwork {
 		return &on
 	}
 	if on = c.ownUse(u, path, p); on.n > 0 {

@@ -53,12 +53,18 @@ func (c *Cluster) anyClass(has func(*unit.Options) bool) bool {
 	return false
 }
 
-// OnlyOn returns a volume that a unit needs, and that no machine but the given ones could serve;
-// empty if there is none.
+// OnlyOn returns a volume or directory that a unit needs, and that no machine but the given ones could
+// serve; empty if there is none.
 func (c *Cluster) OnlyOn(name unit.Name, ids []registry.MachineID) (volumeName string, replicated bool) {
-	site, bound := c.bound(c.units.get(name))
+	u := c.units.get(name)
+	site, bound := c.boundToVolumes(u)
 	if !bound {
-		return "", false
+		site = dataSite{}
+	}
+	for _, l := range c.fates(u, nil) {
+		if l.fate != isOnNetwork && !c.followsPrimary(u) {
+			site.copies = append(site.copies, []*volume{l.volume})
+		}
 	}
 	remains := func(v *volume) bool {
 		return c.exists(v) && c.machines[v.on].State != Lost && !slices.Contains(ids, v.on)

@@ -51,6 +51,8 @@ type Machine struct {
 	Memory   uint64       // bytes; 0: not known, and then not counted
 	CPU      uint64       // thousandths; the same
 	Tasks    uint64       // the same
+	// CarriesLittle says that it can take part in the move of a StateDirectory=, but of no other local data.
+	CarriesLittle bool
 
 	ProxyPorts registry.IngressPorts // the same for all ingress machines
 }
@@ -140,11 +142,15 @@ func unregistered(id registry.MachineID) Machine {
 func (c *Cluster) SetMachine(to Machine) {
 	m := c.machine(to.ID)
 	c.note(m, false)
+	c.limitedCarriers += to.limitsCarrying() - m.limitsCarrying()
 	m.Machine, m.systemd, m.registered = to, registry.SystemdNumber(to.Systemd), true
 	c.resize(m)
 	c.room++
 	c.note(m, true)
 }
+
+// limitsCarrying is 1 for a machine that any move may have to ask, and that CarriesLittle.
+func (m *Machine) limitsCarrying() int { return int(flag(m.CarriesLittle && m.State != Lost)) }
 
 // Registered is the number of machines.
 func (c *Cluster) Registered() int {
@@ -167,6 +173,7 @@ func (c *Cluster) DropMachine(id registry.MachineID) {
 // unregister is the part of DropMachine that SetMachine undoes.
 func (c *Cluster) unregister(m *machine) {
 	c.note(m, false)
+	c.limitedCarriers -= m.limitsCarrying()
 	m.registered = false
 	m.Machine = unregistered(m.ID)
 	c.resize(m)

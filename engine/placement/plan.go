@@ -353,7 +353,7 @@ func (c *Cluster) hold(u *member, m *machine) int {
 	switch {
 	case !m.registered:
 		return misfits
-	case m.holds(u):
+	case c.holds(m, u):
 		return waits
 	case m.State == Lost:
 		return strands

@@ -19,7 +19,7 @@ type Refusal struct {
 	Machines []registry.MachineID // sorted
 	Missing  unit.Name            // of RuleMissing: the unit that they haven't got
 	Home     registry.MachineID   // of RuleData: the machine that has it; empty: several
-	Volume   string               // of RuleData: one that it has, or a path
+	Volume   string               // of RuleData: one that it has, or a path; empty: Home was removed
 	passing  bool                 // of RuleSetLimit: an update that is under way will free some of the limit
 	// KeepsLast says that the unit stays as the last instance that serves, or for its quorum. Rule
 	// doesn't always tell, because clusterctl waits only for RuleMinAvailable.

@@ -20,6 +20,14 @@ func (c *Cluster) HoldVolume(name string, on []registry.MachineID) {
 	}
 }
 
+// SetFailsOver says whether a replicated volume is to have a standby.
+func (c *Cluster) SetFailsOver(name string, failsOver bool) {
+	delete(c.volumes.failsOver, name)
+	if failsOver {
+		c.volumes.failsOver[name] = true
+	}
+}
+
 // heldCopy returns the copy of a replicated volume that units use; nil for other volumes. Only a
 // simulation takes for granted that a standby replaces a holder which is lost or drained.
 func (c *Cluster) heldCopy(name string) *volume {

@@ -152,6 +152,8 @@ type trial struct {
 	left     map[unit.Name][]Directory // by the unit's last move
 	onward   map[string]*volume        // where replicated volumes go from a standby that can't run their units
 	members  []unit.Name               // the added units that are members of stores
+
+	lost map[string]map[registry.MachineID]lostCopy // as it was; nil: the scenario has not changed it
 }
 
 // noteLeft keeps the directories that a move leaves behind. Outside a simulation t is nil.
@@ -196,6 +198,9 @@ func (t *trial) touch(u *member) {
 
 // undo makes all as it was.
 func (t *trial) undo() {
+	if t.lost != nil {
+		t.c.volumes.lost = t.lost
+	}
 	for _, was := range t.machines {
 		t.c.SetMachine(was)
 	}
@@ -281,6 +286,7 @@ func (t *trial) happen(s Scenario, todo map[unit.Name]bool) {
 	change(s.Forget, func(*Machine) {})
 	for _, id := range s.Forget {
 		if _, remembered := t.machines[id]; remembered {
+			t.loseData(id)
 			c.unregister(c.machines[id])
 		}
 	}

@@ -142,7 +142,7 @@ func (c *Cluster) anchors(h home) bool {
 	}
 	runs := h.active > 0 && h.m.State == Ready && c.keepsAll(h.m)
 	return runs && !slices.ContainsFunc(c.group, func(u *member) bool {
-		site, bound := c.bound(u)
+		site, bound := c.boundToVolumes(u)
 		return bound && c.heldElsewhere(site, h.m)
 	})
 }

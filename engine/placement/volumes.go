@@ -17,6 +17,8 @@ type Volume struct {
 	Users []unit.Name // that had it
 	Bytes uint64      // 0: not known
 	Used  int64       // when a unit last began to use it; only compared
+	// Of a directory: its machine has last seen no file in it; it is on a network file system.
+	Empty, OnNetwork bool
 }
 
 // volume is a Volume on its machine.
@@ -40,6 +42,9 @@ type volumes struct {
 	standbys map[registry.MachineID]map[string]bool // see SetStandby
 	united   map[string][]string                    // by name; see SetUnited
 
+	failsOver map[string]bool                            // by name; see SetFailsOver
+	lost      map[string]map[registry.MachineID]lostCopy // by name; see SetLoss
+
 	successions map[string]Succession // by set
 }
 
@@ -50,6 +55,8 @@ func newVolumes() volumes {
 		abandoned: map[string]map[*volume]bool{}, sharers: map[string]map[*member]bool{}, held: map[string][]*volume{},
 		back: map[string]registry.MachineID{}, restores: map[string]string{}, united: map[string][]string{},
 		successions: map[string]Succession{},
+		failsOver:   map[string]bool{},
+		lost:        map[string]map[registry.MachineID]lostCopy{},
 	}
 }
 
@@ -160,19 +167,18 @@ func (u *member) listed(all bool) iter.Seq2[string, bool] {
 }
 
 // VolumeUsers returns the units that a change of volumes of that name concerns: those that
-// had one, those that share it, and those that wait and want one.
+// had one, those that share it, and those that wait and want one. A directory concerns no unit
+// that is where it should be, except by HostPath=.
 func (c *Cluster) VolumeUsers(name string) []unit.Name {
 	var found []unit.Name
-	if unit.IsDirectory(name) { // it keeps only units with HostPath= off a machine
-		if users := c.probes.needed[name]; users != nil {
-			for _, u := range slices.SortedFunc(maps.Keys(users.staying), byName) {
-				found = append(found, u.name)
-			}
+	if !unit.IsDirectory(name) {
+		for _, v := range c.volumes.on[name] {
+			found = append(found, v.Users...)
 		}
-		return found
-	}
-	for _, v := range c.volumes.on[name] {
-		found = append(found, v.Users...)
+	} else if users := c.probes.needed[name]; users != nil {
+		for u := range users.staying {
+			found = append(found, u.name)
+		}
 	}
 	for u := range c.volumes.sharers[name] {
 		found = append(found, u.name)
@@ -324,12 +330,12 @@ func scattered(units map[*member]bool) bool {
 	return false
 }
 
-// UnmadeVolumes returns the named volumes of a unit that a machine has not reported.
+// UnmadeVolumes returns the named volumes and directories of a unit that a machine has not reported.
 func (c *Cluster) UnmadeVolumes(name unit.Name, id registry.MachineID) []string {
 	var unmade []string
 	if u := c.units.get(name); u != nil && len(u.class.volumes) > 0 && !c.startsEmpty(u) {
 		for volume := range u.volumes() {
-			if !unit.IsDirectory(volume) && c.volumes.on[volume][id] == nil {
+			if c.volumes.on[volume][id] == nil {
 				unmade = append(unmade, volume)
 			}
 		}
@@ -337,8 +343,8 @@ func (c *Cluster) UnmadeVolumes(name unit.Name, id registry.MachineID) []string 
 	return unmade
 }
 
-// MissingVolume returns a named volume that a unit or its group needs, and that no machine is known
-// to have; empty if there is none.
+// MissingVolume returns a named volume or directory that a unit or its group needs, and that no machine
+// is known to have; empty if there is none.
 func (c *Cluster) MissingVolume(name unit.Name) string {
 	u := c.units.get(name)
 	if u == nil {
@@ -346,7 +352,7 @@ func (c *Cluster) MissingVolume(name unit.Name) string {
 	}
 	for _, needy := range append(c.groupOf(u), u) {
 		for volume, shared := range needy.volumes() {
-			if !unit.IsDirectory(volume) && !c.startsEmpty(needy) && len(c.copies(needy, volume, shared)) == 0 {
+			if !c.startsEmpty(needy) && len(c.copies(needy, volume, shared)) == 0 {
 				return volume
 			}
 		}

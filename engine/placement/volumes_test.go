@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -189,31 +188,22 @@ func TestDirectories(t *testing.T) {
 			want: "web@2.service on m1",
 		},
 	})
-	c := cluster(t, `machine m1
-		machine m2 lost
-		unit db.service on m2 up has /srv/db
-		volume /srv/db on m2 of db.service`)
-	if moves := c.Simulate(Scenario{Lose: []registry.MachineID{"m2"}}).Moves; len(moves) != 1 || !slices.Equal(moves[0].DataLeft, []Directory{{"/srv/db", "m2"}}) {
-		t.Errorf("a simulation has the moves %+v, want one that leaves /srv/db on m2", moves)
-	}
-	d := c.Plan(all(c))[0]
-	if want := "m2 is dead; it leaves its data behind in /srv/db on m2"; len(d.On) != 1 || d.On[0] != "m1" || d.Reason != want {
-		t.Errorf("the unit of a dead machine goes to %v because %q, want m1 because %q", d.On, d.Reason, want)
-	}
 }
 
-func TestSimulatedRemovalGivesUpVolumes(t *testing.T) {
+func TestSimulatedRemovalLetsUnitsWait(t *testing.T) {
 	c := cluster(t, `machine m1
 		machine m2 lost
 		unit db.service on m2 up has books
 		unit dump.service has books
 		volume books on m2 of db.service`)
 	waiting := tell(c, c.Plan(all(c)))
-	var moves []string
-	for _, m := range c.Simulate(Scenario{Forget: []registry.MachineID{"m2"}}).Moves {
-		moves = append(moves, string(m.Unit)+" to "+string(m.To[0]))
+	var pending []string
+	for _, p := range c.Simulate(Scenario{Forget: []registry.MachineID{"m2"}}).Pending {
+		if strings.Contains(p.Text, "volume promote books") {
+			pending = append(pending, string(p.Unit))
+		}
 	}
-	if got, want := strings.Join(moves, ", "), "db.service to m1, dump.service to m1"; got != want {
+	if got, want := strings.Join(pending, ", "), "db.service, dump.service"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if got := tell(c, c.Plan(all(c))); got != waiting {

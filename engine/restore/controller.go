@@ -63,7 +63,7 @@ func (re *Controller) unheardFor(u *state.Unit) string {
 	if is.OnSeveral() || u.Finished() || len(re.onItsNetworks(&is, re.Machines.RunningUnclaimed(u))) > 0 {
 		return ""
 	}
-	fencing := is.Options.Fencing
+	fencing := re.Cluster.FencingOf(u.Name)
 	if target == registry.Target_GONE {
 		fencing = unit.FencingNone
 	}
@@ -72,22 +72,14 @@ func (re *Controller) unheardFor(u *state.Unit) string {
 			return fmt.Sprintf("%s %s, and may run it: the restored registry doesn't know; once that machine is off, confirm it: clusterctl machine confirm-dead %s", m.Name(), m.Known.Why, m.Name())
 		}
 	}
-	// A new unit may be one that the backup lacks. If it began empty, that would replace its copies.
-	// Without copies, it waits only until the silent machines are judged.
-	mayBeginEmpty := u.Created > re.RestoredAt &&
-		!slices.ContainsFunc(append(re.Cluster.Group(u.Name), u.Name), re.wouldBeginCopies)
 	if target == registry.Target_GONE {
 		return ""
 	}
-	// Its volume may have been made or moved since the backup, so only an operator can give it up.
+	// Its data may have been made or moved since the backup, and a new unit may be one that the backup
+	// lacks. So only an operator can give that data up.
 	missing := re.Cluster.MissingVolume(u.Name)
 	for _, id := range re.unheard {
-		m := re.Machines.ByID[id]
-		switch {
-		case missing == "" || m.Known.Sure >= unit.FencingManual:
-		case mayBeginEmpty && m.Known.State == placement.Held && !m.Braked:
-			return fmt.Sprintf("%s %s, and may have its volume %s: the restored registry doesn't know; the unit starts once that machine is back, or counts as dead", m.Name(), m.Known.Why, missing)
-		case !mayBeginEmpty:
+		if m := re.Machines.ByID[id]; missing != "" && m.Known.Sure < unit.FencingManual {
 			return fmt.Sprintf("%s %s, and may have its volume %s: the restored registry doesn't know; if that machine is permanently lost, and the unit may start empty: clusterctl machine remove %s", m.Name(), m.Known.Why, missing, m.Name())
 		}
 	}

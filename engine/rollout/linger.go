@@ -92,9 +92,9 @@ func (ss *standIns) mayRunTwice(name unit.Name) bool {
 		}
 	}
 	options := ss.Cluster.Unit(name).Options
-	if options.Quorum() != "" {
+	if options.Quorum() != "" || ss.Cluster.StopsBeforeMove(name) {
 		return false
 	}
 	order, _ := unit.OptionValue(&options, updateorder.Key())
-	return order != updateorder.StopFirst && options.Fencing == unit.FencingNone && len(options.Addresses()) == 0 && !ss.Files.IsJob(ss.Records.Unit(name))
+	return order != updateorder.StopFirst && len(options.Addresses()) == 0 && !ss.Files.IsJob(ss.Records.Unit(name))
 }

@@ -68,6 +68,9 @@ func (w *world) rename() {
 
 // opensVolume is told of each start.
 func (s *systemd) opensVolume(u unit.Name, r *running) {
+	if s.storage != nil {
+		s.storage.opens(s.machine, u)
+	}
 	if !strings.Contains(r.file, volumeName) {
 		return
 	}
@@ -121,6 +124,7 @@ func (v *volumes) List() (list []volumehook.Volume, _ error) {
 	return list, nil
 }
 
+func (*volumes) Inspect(string) (volumehook.Directory, bool)  { return volumehook.Directory{}, true }
 func (*volumes) Size(context.Context, string) (uint64, error) { return 1, nil }
 func (*volumes) Implicit(unit.Name) []string                  { return nil }
 func (*volumes) Changed() <-chan struct{}                     { return nil }

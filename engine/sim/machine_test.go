@@ -132,7 +132,7 @@ func (m *machine) start() {
 	if m.project != nil {
 		config.Checks = m.systemd.watchChecks
 	}
-	if m.hasData || m.ledgers != nil {
+	if m.hasData || m.ledgers != nil || m.storage != nil {
 		config.IsNsrun = func(string) bool { return true }
 	}
 	if m.ledgers != nil {
@@ -141,7 +141,7 @@ func (m *machine) start() {
 	if m.floats {
 		config.Machine.Addresses = []string{"192.0.2." + m.name[1:] + "/24"}
 	}
-	if m.years != nil {
+	if m.years != nil || m.storage != nil {
 		config.Reboot, config.Stopping = l.reboot, func(context.Context) bool { return c.stopping.Load() }
 	}
 	cmp.Or(m.release, version.Current).MarkMachine(config.Machine)
@@ -169,6 +169,8 @@ func (m *machine) start() {
 func (l *link) hooks(env hook.Env) (list hook.List) {
 	if l.ledgers != nil {
 		list = l.replicationHooks(env)
+	} else if l.storage != nil {
+		list = l.storage.hooks(env, l.machine)
 	} else if l.hasData {
 		list = hook.List{volumehook.New(env, &l.volumes)}
 	}

@@ -51,7 +51,8 @@ type world struct {
 
 	root     string // a directory for this world's files
 	book     book
-	years    *years                  // nil: machines don't change
+	years    *years // nil: machines don't change
+	storage  *storageStory
 	hasData  bool                    // machines have volumes
 	floats   bool                    // machines can have floating addresses and stand-ins
 	gapless  bool                    // no unit may be without an active copy

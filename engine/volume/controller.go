@@ -37,6 +37,8 @@ type Controller struct {
 
 	discarded map[string]discarded // by volume
 
+	carriers map[unit.Name][2]registry.MachineID // that wait for local data: the former machine, and the new one
+
 	rejudgeAt time.Time // zero: nothing has happened since all datasets were judged
 
 	stopping []string // the volumes that are being handed over, of those decided in this pass
@@ -65,13 +67,14 @@ func New(s *state.State) *Controller {
 		dirty:  map[string]bool{}, due: map[string]time.Time{},
 		moves: map[string]*registry.Operation{}, locked: map[string][]string{},
 		discarded: map[string]discarded{}, confirmers: map[unit.Name]confirmer{},
-		uniters: map[group.Application]int{},
+		uniters: map[group.Application]int{}, carriers: map[unit.Name][2]registry.MachineID{},
 	}
 }
 
 // Attach implements [controller.Controller].
 func (ds *Controller) Attach(h *controller.Hooks) {
 	h.Watch(registry.VolumesPrefix, ds.applyVolume)
+	h.Watch(registry.LossesPrefix, ds.applyLoss)
 	h.Watch(registry.VolumeSeriesPrefix, ds.applySeries)
 	h.Watch(registry.OperationsPrefix, ds.applyOperation)
 	h.Watch(registry.DatasetsPrefix, ds.apply)
@@ -147,8 +150,10 @@ func (ds *Controller) index(d *datasetEntry, by int) {
 	for _, volume := range d.rec.GetVolumes() {
 		if by > 0 {
 			ds.byVolume[volume] = d
+			ds.Cluster.SetFailsOver(volume, d.rec.Copies > 1)
 		} else if ds.byVolume[volume] == d { // else it has just joined another
 			delete(ds.byVolume, volume)
+			ds.Cluster.SetFailsOver(volume, false)
 			ds.Cluster.HoldVolume(volume, nil)
 		}
 		for _, id := range d.rec.Standbys {

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"maps"
 	"strings"
 
 	"github.com/clusterd/clusterd/engine/placement"
@@ -25,7 +26,8 @@ func (ds *Controller) applyVolume(rest string, e registry.Event) {
 	case rec == nil: // what can't be read leaves things as they were
 		return
 	default:
-		to := placement.Volume{Name: strings.Clone(volume), Bytes: rec.SizeBytes, Used: rec.UsedUnixMs}
+		to := placement.Volume{Name: strings.Clone(volume), Bytes: rec.SizeBytes, Used: rec.UsedUnixMs,
+			Empty: rec.Empty, OnNetwork: rec.OnNetwork}
 		for _, u := range rec.Units {
 			if !registry.IsSetAside(ds.Records, volume, unit.Name(u)) {
 				to.Users = append(to.Users, unit.Name(u))
@@ -36,6 +38,7 @@ func (ds *Controller) applyVolume(rest string, e registry.Event) {
 	if !ds.Listed {
 		return // all units are looked at after the first list
 	}
+	ds.markCarriers(registry.MachineID(id))
 	for _, name := range append(before, ds.Cluster.VolumeUsers(volume)...) {
 		if _, known := ds.Cluster.Standing(name); known {
 			ds.Queue.Dirty[name] = true
@@ -77,15 +80,42 @@ func (ds *Controller) GuardUnmadeVolumes(u *state.Unit, id registry.MachineID, c
 	}
 }
 
-// carryTo returns the directories that follow a unit to a machine. They are named only when the unit
-// arrives: later, the machine's own directories have what it has written since.
+// applyLoss tells placement what was lost with a removed machine. It is rare, so all units that wait
+// are decided again.
+func (ds *Controller) applyLoss(id string, e registry.Event) {
+	loss := state.ReadEvent[registry.Loss](ds.Records, e)
+	if loss == nil && !e.Deleted {
+		return // what can't be read leaves things as they were
+	}
+	ds.Cluster.SetLoss(registry.MachineID(strings.Clone(id)), loss)
+	ds.markCarriers(registry.MachineID(id))
+	maps.Copy(ds.Queue.Dirty, ds.Queue.Unplaced)
+}
+
+// carryTo returns the local data that a unit has to wait for on a machine. It is named only when the
+// unit arrives: later, the machine's own directories have what the unit has written since.
 func (ds *Controller) carryTo(name unit.Name, id registry.MachineID, want *registry.Assignment) *registry.Carry {
-	order := ds.Cluster.Carry(name, id)
-	if order == nil || want.Global {
+	if want.Global {
 		return nil
 	}
+	var order *registry.Carry
 	if has := ds.Records.Unit(name).Assigned.At(id); has.Live() {
-		return has.Carry
+		order = ds.Cluster.RestOfCarry(name, id, has.Carry)
+	} else {
+		order = ds.Cluster.Carry(name, id)
+	}
+	if order != nil {
+		ds.carriers[name] = [2]registry.MachineID{registry.MachineID(order.Machine), id}
 	}
 	return order
+}
+
+// markCarriers has the units decided again whose data is on its way from or to a machine.
+func (ds *Controller) markCarriers(id registry.MachineID) {
+	for name, ends := range ds.carriers {
+		if ends[0] == id || ends[1] == id {
+			ds.Queue.Mark(name)
+			delete(ds.carriers, name) // its next decision enters it again
+		}
+	}
 }

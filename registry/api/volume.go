@@ -212,9 +212,8 @@ func (v Volume) Called() string { return cmp.Or(v.Hostname, v.Machine.Short()) }
 
 // The kinds of a DataProblem.
 const (
-	DataLost       = "lost"        // it was given up with a machine that was removed
-	DataLeftBehind = "left-behind" // units moved, and their directory did not
-	DataDuplicate  = "duplicate"   // several machines have a volume that should exist once
+	DataLost      = "lost"      // it was on a machine that was removed, and its units wait
+	DataDuplicate = "duplicate" // several machines have a volume that should exist once
 )
 
 // DataProblem is a volume or a directory that needs attention until an operator acknowledges it.
@@ -222,11 +221,9 @@ type DataProblem struct {
 	Kind   string      `json:"kind"`
 	Volume string      `json:"volume"` // a name, or the absolute path of a directory
 	Units  []unit.Name `json:"units"`  // that it concerns
-	// On are the machines that have it now, the one that used it last first. It is empty when
-	// the units have not started since the loss.
+	// On are the machines that have a duplicate, the one that used it last first.
 	On    []MachineName `json:"on,omitempty"`
-	Empty bool          `json:"empty,omitempty"` // it is known to have been empty there at first
-	From  *MachineName  `json:"from,omitempty"`  // where the data is or was; nil for a duplicate
+	From  *MachineName  `json:"from,omitempty"`  // where the data was; nil for a duplicate
 	Bytes uint64        `json:"bytes,omitempty"` // that were lost; 0: not known
 	// Restore is the command that brings the volume back from its backup; empty: none is known.
 	Restore string `json:"restore,omitempty"`

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -46,6 +47,7 @@ func (p *Snapshot) DataProblems() []api.DataProblem { return p.dataProblems(anyN
 
 func (p *Snapshot) dataProblems(wanted func(name string) bool) []api.DataProblem {
 	var losses []datacheck.Loss
+	waiting := sync.OnceValue(p.dataAwaited)
 	for m := range registry.Under[registry.MachineID](p.View, registry.LossesPrefix) {
 		for _, v := range p.loss(m).Volumes {
 			if !wanted(v.Name) {
@@ -53,13 +55,34 @@ func (p *Snapshot) dataProblems(wanted func(name string) bool) []api.DataProblem
 			}
 			l := datacheck.Loss{Machine: m, Volume: v}
 			for _, name := range v.Units {
-				u := datacheck.User{Name: unit.Name(name), Needs: p.need(unit.Name(name), v.Name)}
-				l.Users = append(l.Users, p.implicitUser(u, v.Name, m))
+				l.Users = append(l.Users, p.dataUser(v.Name, unit.Name(name)))
 			}
+			l.Users = append(l.Users, heirs(l.Users, waiting()[v.Name])...)
 			losses = append(losses, l)
 		}
 	}
 	return datacheck.Problems(p.copies(wanted), losses)
+}
+
+// dataAwaited returns the units that are not where they should be, by the volumes and directories
+// that they name.
+func (p *Snapshot) dataAwaited() map[string][]datacheck.User {
+	users := map[string][]datacheck.User{}
+	for name := range registry.Under[unit.Name](p.View, registry.PendingPrefix) {
+		for volume, need := range p.needs(name) {
+			users[volume] = append(users[volume], datacheck.User{Name: name, Needs: need})
+		}
+	}
+	return users
+}
+
+// heirs returns those of some waiting units that would get a copy which they have never used: they
+// share it, or its users are gone.
+func heirs(users, waiting []datacheck.User) []datacheck.User {
+	isOwned := slices.ContainsFunc(users, func(u datacheck.User) bool { return u.Needs != datacheck.Former })
+	return slices.DeleteFunc(slices.Clone(waiting), func(u datacheck.User) bool {
+		return slices.Contains(users, u) || unit.MakesVolume(u.Name) || isOwned && u.Needs != datacheck.Sharing
+	})
 }
 
 // loss is what was given up with a machine. It is empty if the record is missing or unreadable.
@@ -89,7 +112,7 @@ func (p *Snapshot) copies(wanted func(name string) bool) []datacheck.Copy {
 			named, acknowledged = p.dataNamedOn(on), p.settings(on).GetAcknowledged()
 		}
 		c := datacheck.Copy{Name: name, Machine: api.MachineName{Machine: on, Hostname: info.Record.GetHostname()},
-			Bytes: v.SizeBytes, Used: v.UsedUnixMs, BeganEmpty: v.BeganEmptyUnixMs}
+			Bytes: v.SizeBytes, Used: v.UsedUnixMs, OnNetwork: v.OnNetwork}
 		if of, ok := acknowledged[name]; ok {
 			c.Acknowledged = of == v.BeganEmptyUnixMs
 		}
@@ -99,10 +122,9 @@ func (p *Snapshot) copies(wanted func(name string) bool) []datacheck.Copy {
 				users = append(users, unit.Name(user))
 			}
 		}
-		for i, user := range users {
+		for _, user := range users {
 			if !unit.MakesVolume(user) { // the units that require it say what they need
-				u := datacheck.User{Name: user, Needs: p.need(user, name), Here: i < len(named[name])}
-				c.Users = append(c.Users, p.implicitUser(u, name, on))
+				c.Users = append(c.Users, p.dataUser(name, user))
 			}
 		}
 		all = append(all, c)
@@ -128,8 +150,6 @@ func (p *Snapshot) dataNamedOn(m registry.MachineID) map[string][]unit.Name {
 	}
 	return named
 }
-
-func (p *Snapshot) need(name unit.Name, volume string) datacheck.Need { return p.needs(name)[volume] }
 
 // needs returns the volumes and directories of a unit's present file, with those of the .volume
 // files that it uses.

@@ -27,20 +27,19 @@ func implicitUnit(view registry.View, volume string) unit.Name {
 	return name
 }
 
-// implicitUser corrects the user of a volume on m, if that is the unit's implicit volume.
-func (p *Snapshot) implicitUser(u datacheck.User, volume string, m registry.MachineID) datacheck.User {
-	if u.Needs != datacheck.Former || implicitUnit(p.View, volume) != u.Name {
+// dataUser says how much a unit needs a volume or directory, which may be its implicit volume.
+func (p *Snapshot) dataUser(volume string, name unit.Name) datacheck.User {
+	u := datacheck.User{Name: name, Needs: p.needs(name)[volume]}
+	if u.Needs != datacheck.Former || implicitUnit(p.View, volume) != name {
 		return u
 	}
-	record := registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.Name))
+	record := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))
 	if record == nil || record.Target == registry.Target_GONE {
 		return u
 	}
 	u.Needs = datacheck.Own
-	if about := p.aboutNow(u.Name); about.Global || about.fresh {
+	if about := p.aboutNow(name); about.Global || about.fresh {
 		u.Needs = datacheck.Any
 	}
-	assigned := registry.Lookup[registry.Assignment](p.View, registry.AssignmentKey(m, u.Name))
-	u.Here = assigned != nil && assigned.Target != registry.Target_GONE
 	return u
 }

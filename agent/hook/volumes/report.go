@@ -16,13 +16,17 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // note records that a unit has volumes, and since when it last does; zero: it isn't known.
 func (h *Hook) note(u unit.Name, names []string, used time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.noteLocked(u, names, used)
+}
+
+func (h *Hook) noteLocked(u unit.Name, names []string, used time.Time) {
+	h.inspectSoonLocked(names)
 	for _, name := range names {
 		if unit.IsDirectory(name) { // they aren't measured: one may be a whole file server
 			if !slices.Contains(h.named[u], name) {
@@ -39,13 +43,14 @@ func (h *Hook) note(u unit.Name, names []string, used time.Time) {
 	hook.Signal(h.wake)
 }
 
-// measureSoon schedules a look at the sizes of a unit's volumes.
+// measureSoon schedules a look at the sizes of a unit's volumes, and at its directories.
 func (h *Hook) measureSoon(names []string) {
 	if len(names) == 0 {
 		return
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.inspectSoonLocked(names)
 	for _, name := range names {
 		if !unit.IsDirectory(name) {
 			h.measure[name] = time.Now()
@@ -112,19 +117,26 @@ func (h *Hook) reportOnce(ctx context.Context) error {
 // Run keeps the records until ctx ends.
 func (h *Hook) Run(ctx context.Context) {
 	pauses := backoff.Backoff{First: retryFirst, Max: retryMax, NoJitter: true}
+	isOnlyInspection := false // directories are looked at far more often than volumes need to be listed
 	for ctx.Err() == nil {
 		err := h.read(ctx)
+		var next time.Duration
 		if err == nil {
-			h.scan()
+			next = h.inspectDue(ctx)
+			if !isOnlyInspection {
+				h.scan()
+			}
 			err = h.flush(ctx)
 		}
-		var next time.Duration
+		isOnlyInspection = false
 		if err != nil {
 			h.env.Log.Debug("volumes not reported", "error", err)
 			next = pauses.Next()
 		} else {
 			pauses.Reset()
-			next = h.measureDue(ctx)
+			measure := h.measureDue(ctx)
+			isOnlyInspection = next < measure
+			next = min(next, measure)
 		}
 		select {
 		case <-ctx.Done():
@@ -133,6 +145,7 @@ func (h *Hook) Run(ctx context.Context) {
 		case <-time.After(next):
 			continue
 		}
+		isOnlyInspection = false
 		backoff.Sleep(ctx, coalesce)
 		hook.Clear(h.here.Changed(), h.wake)
 	}
@@ -166,6 +179,7 @@ func (h *Hook) read(ctx context.Context) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.written = map[string][]byte{}
+	h.stored = h.written
 	if h.known == nil {
 		h.known = map[string]*registry.Volume{}
 	}
@@ -182,8 +196,11 @@ func (h *Hook) read(ctx context.Context) error {
 			}
 			was.BeganEmptyUnixMs = cmp.Or(was.BeganEmptyUnixMs, now.BeganEmptyUnixMs)
 			was.SizeBytes = cmp.Or(now.SizeBytes, was.SizeBytes) // the last measurement may not be stored yet
+			was.Empty = now.Empty
+			was.OnNetwork = was.OnNetwork || now.OnNetwork
 		}
 		h.known[name] = was
+		h.inspectSoonLocked([]string{name})
 	}
 	return nil
 }
@@ -217,16 +234,9 @@ func (h *Hook) scan() {
 			h.known[v.Name].Units = nil
 		}
 	}
-	for _, directories := range h.named {
-		for _, name := range directories {
-			here[name] = true
-		}
-	}
 	for name := range h.known {
-		if unit.IsDirectory(name) && here[unit.StateVolume(name)] { // the volume has its data now
-			here[name] = false
-		} else if unit.IsDirectory(name) && !here[name] {
-			here[name] = !h.isEmpty(name)
+		if unit.IsDirectory(name) {
+			here[name] = !here[unit.StateVolume(name)] // or else the volume has its data now
 		} else if err != nil {
 			continue
 		}
@@ -312,9 +322,6 @@ func (h *Hook) measureDue(ctx context.Context) time.Duration {
 		size, err := h.here.Size(ctx, name)
 		h.mu.Lock()
 		h.measure[name] = time.Now().Add(min(max(sizeShare*time.Since(began), sizeOften), sizeSeldom))
-		if size == 0 && implicit.Is(name) { // status misses it after a failover only if it is known to have data
-			h.measure[name] = time.Now().Add(sizeAfterStart)
-		}
 		switch v := h.known[name]; {
 		case v == nil:
 			delete(h.measure, name)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/agent/hook/probe"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
@@ -22,6 +21,8 @@ type Store interface {
 	Size(ctx context.Context, name string) (uint64, error)
 	// Implicit returns those that nsrun has made for a unit's image; see package implicit.
 	Implicit(u unit.Name) []string
+	// Inspect looks at a directory of the machine. It returns false if its file system does not answer.
+	Inspect(dir string) (_ Directory, isKnown bool)
 	// Changed receives a value when a volume came or went by something other than a unit's start.
 	Changed() <-chan struct{}
 }
@@ -50,18 +51,21 @@ const (
 // Hook keeps the registry's records of this machine's volumes. Make it with New.
 type Hook struct {
 	hook.Nop
-	env    hook.Env
-	here   Store
-	finder *probe.Finder
-	wake   chan struct{}
-	turn   chan struct{} // full while a goroutine writes
+	env  hook.Env
+	here Store
+	wake chan struct{}
+	turn chan struct{} // full while a goroutine writes
 
 	mu      sync.Mutex
 	known   map[string]*registry.Volume // what is to be reported; nil until the registry was read
-	written map[string][]byte           // what the registry has
+	written map[string][]byte           // what the registry has; nil if it has to be read
+	stored  map[string][]byte           // written, which also outlasts that
 	coming  map[string]time.Time        // volumes that a start makes, since when
 	measure map[string]time.Time        // when their sizes are to be looked at
 	named   map[unit.Name][]string      // the directories of the units that are here
+	inspect map[string]time.Time        // when directories are to be looked at
+
+	hasAdopted bool // named is complete
 }
 
 var _ hook.Reporter = (*Hook)(nil)
@@ -69,8 +73,9 @@ var _ hook.Reporter = (*Hook)(nil)
 // New returns the hook.
 func New(env hook.Env, here Store) *Hook {
 	return &Hook{
-		env: env, here: here, finder: probe.NewFinder("", nil, env.Log), wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+		env: env, here: here, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 		coming: map[string]time.Time{}, measure: map[string]time.Time{}, named: map[unit.Name][]string{},
+		inspect: map[string]time.Time{},
 	}
 }
 
@@ -78,10 +83,9 @@ func New(env hook.Env, here Store) *Hook {
 func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 	switch e {
 	case hook.Writing:
-		h.noteArrival(u)
 		h.noteDirectories(u.Name, h.volumesOf(u))
 	case hook.Starting:
-		return h.reportStart(ctx, u.Name, h.volumesOf(u))
+		return h.reportStart(ctx, u.Name, h.volumesOf(u), u.Carries)
 	case hook.Triggered: // the agent can't hold such a start back, so the report follows it
 		if names := h.volumesOf(u); len(names) > 0 {
 			h.note(u.Name, names, time.Now())
@@ -130,10 +134,14 @@ func (h *Hook) Adopt(units iter.Seq[hook.Unit]) {
 	for u := range units {
 		h.note(u.Name, slices.DeleteFunc(h.volumesOf(u), unmade), time.Time{})
 	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.hasAdopted = true
+	h.signal()
 }
 
 // volumesOf are the volumes that a unit has by its file on this machine, where nsrun keeps them,
-// and the directories whose data it would miss on another machine.
+// and the directories that it writes to.
 func (h *Hook) volumesOf(of hook.Unit) []string {
 	u, f := of.Name, of.File
 	if f == nil {
@@ -144,7 +152,7 @@ func (h *Hook) volumesOf(of hook.Unit) []string {
 		names = f.OwnStateVolumes(u)
 	}
 	o, err := f.Options(u)
-	if err == nil && !o.Global && !o.Fresh {
+	if err == nil && !o.Global { // Data=fresh can be dropped without a restart, and this file stays then
 		names = append(names, f.Directories(u)...)
 	}
 	for i, name := range names {
@@ -175,5 +183,9 @@ func runsNsrun(f *unit.File, isNsrun func(string) bool) bool {
 // standsForDirectory says that this machine has a volume in the place of a StateDirectory=.
 func (h *Hook) standsForDirectory(volume string) bool {
 	_, isState := unit.StateDirectoryOf(volume)
-	return isState && len(h.unknown([]string{volume})) == 0
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return isState && h.known[volume] != nil
 }
+
+func (h *Hook) signal() { hook.Signal(h.wake) }

@@ -3,9 +3,9 @@ package volumes
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/unit"
 )
 
 const me = registry.MachineID("11111111111111111111111111111111")
@@ -20,7 +21,8 @@ const me = registry.MachineID("11111111111111111111111111111111")
 // noVolumes is a machine without any.
 type noVolumes struct{ Store }
 
-func (noVolumes) List() ([]Volume, error) { return nil, nil }
+func (noVolumes) List() ([]Volume, error)          { return nil, nil }
+func (noVolumes) Inspect(string) (Directory, bool) { return Directory{}, true }
 
 func newHook(store registry.Store) *Hook {
 	return New(hook.Env{Store: store, Machine: me, Log: slog.New(slog.DiscardHandler)}, noVolumes{})
@@ -64,7 +66,7 @@ func TestNewVolumeIsReportedBeforeTheStart(t *testing.T) {
 	k := hookWith(t, store, registry.Target_LAUNCHED)
 	starts := func(volume string, answer error) error {
 		store.err = answer
-		return k.reportStart(t.Context(), "db.service", []string{volume})
+		return k.reportStart(t.Context(), "db.service", []string{volume}, false)
 	}
 	if err := starts("pgdata", registry.ErrNoAnswer); !errors.Is(err, registry.ErrNoAnswer) {
 		t.Errorf("a first start without a registry: %v", err)
@@ -80,11 +82,27 @@ func TestNewVolumeIsReportedBeforeTheStart(t *testing.T) {
 	}
 }
 
-func TestStateDirectoryIsReportedBeforeTheStart(t *testing.T) {
-	store := mem.New(mem.Options{})
-	err := hookWith(t, store, registry.Target_LAUNCHED).reportStart(t.Context(), "db.service", []string{"/var/lib/db"})
-	if v := volumeRecord(t, store, "/var/lib/db"); err != nil || v.GetUsedUnixMs() == 0 {
-		t.Errorf("got %v, and the record %v", err, v)
+func TestDirectoryIsReportedBeforeTheStart(t *testing.T) {
+	store := &failing{Store: mem.New(mem.Options{})}
+	h := hookWith(t, store, registry.Target_LAUNCHED)
+	if err := h.read(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, row := range []struct {
+		name               string
+		answer             error
+		isArrival, isStart bool
+	}{
+		{name: "a first start without a registry", answer: registry.ErrNoAnswer},
+		{name: "a first start", isStart: true},
+		{name: "a return without a registry", answer: registry.ErrNoAnswer, isArrival: true},
+		{name: "a later start without a registry", answer: registry.ErrNoAnswer, isStart: true},
+	} {
+		store.err = row.answer
+		err := h.reportStart(t.Context(), "db.service", []string{"/srv/db"}, row.isArrival)
+		if v := volumeRecord(t, store, "/srv/db"); (err == nil) != row.isStart || row.isStart && v == nil {
+			t.Errorf("%s: got %v, and the record %v", row.name, err, v)
+		}
 	}
 }
 
@@ -116,35 +134,80 @@ func TestFirstReportWaitsForARestoredRegistry(t *testing.T) {
 
 func TestUnitThatHasMovedMakesNoVolume(t *testing.T) {
 	store := mem.New(mem.Options{})
-	err := hookWith(t, store, registry.Target_GONE).reportStart(t.Context(), "db.service", []string{"pgdata"})
+	err := hookWith(t, store, registry.Target_GONE).reportStart(t.Context(), "db.service", []string{"pgdata"}, false)
 	if v := volumeRecord(t, store, "pgdata"); !errors.Is(err, errReassigned) || v != nil {
 		t.Errorf("got %v, and the record %v", err, v)
 	}
 }
 
-func TestEmptyDirectoriesAreReported(t *testing.T) {
-	root, store := t.TempDir(), mem.New(mem.Options{})
-	for _, dir := range []string{"empty", "formatted/lost+found", "full/x"} {
-		if err := os.MkdirAll(filepath.Join(root, dir), 0o700); err != nil {
-			t.Fatal(err)
+// directories is a machine whose directories are as a test says.
+type directories struct {
+	noVolumes
+	now *Directory
+}
+
+func (d directories) Inspect(string) (Directory, bool) { return *d.now, true }
+
+func TestUnitIsTakenOffADirectoryThatItHasLeftEmpty(t *testing.T) {
+	const path = "/srv/files"
+	empty := Directory{IsEmpty: true}
+	for _, row := range []struct {
+		name            string
+		atStart, atStop Directory
+		others          []unit.Name
+		want            string
+	}{
+		{name: "still empty", atStart: empty, atStop: empty, want: "no record"},
+		{name: "written at the stop", atStart: empty, want: "[db.service] false false"},
+		{name: "emptied", atStop: empty, want: "no record"},
+		{name: "used by another unit", atStart: empty, atStop: empty, others: []unit.Name{"a.service"},
+			want: "[a.service] true false"},
+		{name: "on a network", atStop: Directory{IsEmpty: true, IsOnNetwork: true}, want: "[db.service] false true"},
+	} {
+		store := mem.New(mem.Options{})
+		h := newHook(store)
+		h.here = directories{now: &row.atStart}
+		h.Adopt(slices.Values([]hook.Unit{}))
+		report := func() *registry.Volume {
+			h.inspectDue(t.Context())
+			if err := h.flush(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			return volumeRecord(t, store, path)
+		}
+		for _, name := range append(row.others, "db.service") {
+			h.noteDirectories(name, []string{path})
+		}
+		if v := report(); !slices.Contains(v.GetUnits(), "db.service") || v.Empty != row.atStart.IsEmpty {
+			t.Errorf("%s: at the start, the record is %v", row.name, v)
+		}
+		h.here = directories{now: &row.atStop}
+		h.left("db.service")
+		got := "no record"
+		if v := report(); v != nil {
+			got = fmt.Sprint(v.Units, v.Empty, v.OnNetwork)
+		}
+		if got != row.want {
+			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
 		}
 	}
-	k := hookWith(t, store, registry.Target_LOADED)
-	for name, empty := range map[string]bool{"missing": true, "empty": true, "formatted": true, "full": false} {
-		path := filepath.Join(root, name)
-		k.noteDirectories("db.service", []string{path})
-		k.scan()
-		if err := k.flush(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if v := volumeRecord(t, store, path); len(v.GetUnits()) != 1 || (v.BeganEmptyUnixMs != 0) != empty {
-			t.Errorf("%s is reported as %v", name, v)
-		}
-		k.left("db.service")
-		k.scan()
-		if err := k.flush(t.Context()); err != nil || (volumeRecord(t, store, path) == nil) != empty {
-			t.Errorf("once its unit has left, %s is reported as %v, %v", name, volumeRecord(t, store, path), err)
-		}
+}
+
+// The directory may be on a disk that the machine has yet to mount.
+func TestUnitThatIsAssignedKeepsItsDirectoryThroughABoot(t *testing.T) {
+	const path = "/srv/files"
+	store := mem.New(mem.Options{})
+	before := hookWith(t, store, registry.Target_LAUNCHED)
+	if err := before.reportStart(t.Context(), "db.service", []string{path}, false); err != nil {
+		t.Fatal(err)
+	}
+	h := newHook(store)
+	h.here = directories{now: &Directory{IsEmpty: true}}
+	h.ReportFirst(t.Context())
+	h.Adopt(slices.Values([]hook.Unit{}))
+	h.inspectDue(t.Context())
+	if err := h.flush(t.Context()); err != nil || len(volumeRecord(t, store, path).GetUnits()) != 1 {
+		t.Errorf("got %v, and the record %v", err, volumeRecord(t, store, path))
 	}
 }
 

@@ -52,25 +52,40 @@ var errWritten = errors.New("a program has written to it")
 // RenewImplicit removes an implicit volume that has only the files of another image, so that the
 // start fills it again. The error says why the files of that image stay.
 func (d *Dir) RenewImplicit(name string, layers []string) error {
-	data, err := kvfile.ReadFile(d.shippedFile(name))
+	before, err := d.readShipped(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	}
-	var before shipped
-	if err == nil {
-		err = kvfile.Decode(data, before.fields)
 	}
 	if err != nil || slices.Equal(before.layers, layers) {
 		return err
 	}
-	now, err := summarize(d.VolumeDir(name), before.size)
-	if err != nil {
+	if err := before.check(d.VolumeDir(name)); err != nil {
 		return err
 	}
-	if now.sum != before.sum {
+	return d.RemoveVolume(name)
+}
+
+// IsAsShipped says that an implicit volume is known to have nothing but the files of an image.
+func (d *Dir) IsAsShipped(name string) bool {
+	before, err := d.readShipped(name)
+	return err == nil && before.check(d.VolumeDir(name)) == nil
+}
+
+func (d *Dir) readShipped(name string) (s shipped, err error) {
+	data, err := kvfile.ReadFile(d.shippedFile(name))
+	if err == nil {
+		err = kvfile.Decode(data, s.fields)
+	}
+	return s, err
+}
+
+// check returns an error unless dir still has the recorded content.
+func (s *shipped) check(dir string) error {
+	now, err := summarize(dir, s.size)
+	if err == nil && now.sum != s.sum {
 		return errWritten
 	}
-	return d.RemoveVolume(name)
+	return err
 }
 
 // summarize hashes names and contents. Owners and modes don't count, since many entry scripts set

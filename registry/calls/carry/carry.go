@@ -1,4 +1,5 @@
-// Package carry declares the calls by which a StateDirectory= follows its unit in a planned move.
+// Package carry declares the calls by which a StateDirectory= or an image's volume follows its unit in a
+// planned move.
 //
 // The unit's new machine asks a control machine, which checks the assignment and passes the request on
 // to the former machine. Package agent/hook/volumes/carry directs the steps.
@@ -22,11 +23,19 @@ var (
 type Request struct {
 	Step      Step               `json:"step"`
 	Unit      unit.Name          `json:"unit"`
-	Directory string             `json:"directory"`
+	Directory string             `json:"directory"` // or the name of an image's volume
 	From      registry.MachineID `json:"from"`
 	Used      int64              `json:"used"` // as in registry.Carry
 	// Within is a directory around this one that the new machine has fetched already.
 	Within string `json:"within,omitempty"`
+}
+
+// Volume returns the name that the directory has, or would have, as a volume.
+func (r Request) Volume() string {
+	if unit.IsDirectory(r.Directory) {
+		return unit.StateVolume(r.Directory)
+	}
+	return r.Directory
 }
 
 // Step says what the former machine is to do.
@@ -42,7 +51,7 @@ const (
 // Survey is what the former machine has.
 type Survey struct {
 	// Exists is false if there is nothing to fetch: the machine has no such directory, has sent it
-	// as a part of Request.Within, or is dead.
+	// as a part of Request.Within, or has only an image's files in it.
 	Exists    bool  `json:"exists"`
 	Bytes     int64 `json:"bytes"`
 	IsPrivate bool  `json:"private,omitempty"` // its unit has had DynamicUser=

@@ -14,7 +14,6 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // Problem is what a person should look at, and the command to begin with.
@@ -413,36 +412,21 @@ func OfData(p api.DataProblem) Problem {
 	if p.From != nil {
 		from = cmp.Or(p.From.Hostname, p.From.Machine.Short())
 	}
-	acknowledge := "clusterctl volume acknowledge " + phrase.ShellWord(p.Volume)
-	t := Problem{About: phrase.SomeOf(units), Bad: true, Subject: fmt.Sprint("data ", p.Kind, " ", p.Volume, " ", from)}
-	switch {
-	case p.Kind == api.DataDuplicate:
-		return Problem{About: "volume " + p.Volume, Subject: t.Subject,
+	name := phrase.ShellWord(p.Volume)
+	subject := fmt.Sprint("data ", p.Kind, " ", p.Volume, " ", from)
+	if p.Kind == api.DataDuplicate {
+		return Problem{About: "volume " + p.Volume, Subject: subject,
 			What: fmt.Sprintf("exists on %d machines (%s), each with its own data; it is named by %s", len(on), phrase.SomeOf(on), phrase.SomeOf(units)),
-			Next: "compare them in clusterctl volume list, and remove all but one with clusterctl volume rm " + phrase.ShellWord(p.Volume) +
-				" --machine MACHINE; or keep all: " + acknowledge}
-	case p.Kind == api.DataLeftBehind && implicit.Is(p.Volume):
-		t.What = fmt.Sprintf("runs on %s without the data of its image's VOLUME: %s stayed on %s", on[0], p.Volume, from)
-		t.Next = "send the unit back with MachineID=" + from + ", or set Data=fresh if that is a cache; then: " + acknowledge
-		return t
-	case p.Kind == api.DataLeftBehind:
-		t.What = fmt.Sprintf("started with an empty %s on %s: its data stayed on %s", p.Volume, on[0], from)
-		t.Next = "copy the data, or send the unit back with MachineID=" + from
-		if strings.HasPrefix(p.Volume, "/var/lib/") {
-			t.Next += " (for a StateDirectory=, also Data=fresh during that move, or the new files go along)"
-		}
-		t.Next += "; then: " + acknowledge
-		return t
-	case len(on) == 0:
-		t.What = "will start empty"
-	case p.Empty:
-		t.What = "started empty on " + on[0]
-	default:
-		t.What = "started on " + on[0] + " without its newest data"
+			Next: "compare them in clusterctl volume list, and remove all but one with clusterctl volume rm " + name +
+				" --machine MACHINE; or keep all: clusterctl volume acknowledge " + name}
 	}
-	t.What += fmt.Sprintf(": %s was lost when %s was removed", dataText(p), from)
-	t.Next = "restore the data from a backup, or accept the loss; then: " + acknowledge
-	return t
+	restore := "import an archive with clusterctl volume import " + name + " FILE --machine MACHINE, or start without the data"
+	if unit.IsDirectory(p.Volume) {
+		restore = "if you have the files, put them on a machine, and name the path in HostPath=; to start with or without them"
+	}
+	return Problem{About: phrase.SomeOf(units), Bad: true, Subject: subject,
+		What: fmt.Sprintf("waits for its data: %s was lost when %s was removed", dataText(p), from),
+		Next: restore + ": clusterctl volume promote " + name}
 }
 
 // dataText names a volume or directory, with its size if that is known.

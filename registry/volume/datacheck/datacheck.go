@@ -7,7 +7,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // Copy is a volume or a directory on one machine.
@@ -16,8 +15,8 @@ type Copy struct {
 	Machine      api.MachineName
 	Users        []User // the units that had it, or are on its machine and name it
 	Bytes        uint64
-	Used         int64 // as in registry.Volume, like BeganEmpty
-	BeganEmpty   int64
+	Used         int64 // as in registry.Volume, like OnNetwork
+	OnNetwork    bool
 	Acknowledged bool
 }
 
@@ -25,7 +24,6 @@ type Copy struct {
 type User struct {
 	Name  unit.Name
 	Needs Need
-	Here  bool // it is assigned to the machine of the copy
 }
 
 // Need is how much a unit depends on one copy.
@@ -42,15 +40,11 @@ const (
 type Loss struct {
 	Machine registry.MachineID
 	Volume  *registry.LostVolume
-	Users   []User
+	Users   []User // those that had it, and those that wait and name it
 }
 
 func (c Copy) usedBy(name unit.Name) bool {
 	return slices.ContainsFunc(c.Users, func(u User) bool { return u.Name == name })
-}
-
-func (c Copy) sharesUser(users []User) bool {
-	return slices.ContainsFunc(users, func(u User) bool { return c.usedBy(u.Name) })
 }
 
 // dependents returns the users that need a particular copy.
@@ -87,92 +81,26 @@ func Problems(copies []Copy, losses []Loss) []api.DataProblem {
 		}
 	}
 	for name, g := range groups {
-		if unit.IsDirectory(name) {
-			all = append(all, leftBehind(g)...)
-		} else if p, ok := duplicate(g); ok {
+		if p, ok := duplicate(g); ok && !unit.IsDirectory(name) {
 			all = append(all, p)
-		} else if implicit.Is(name) {
-			all = append(all, implicitLeftBehind(g)...)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b api.DataProblem) int { return cmp.Compare(a.Volume, b.Volume) })
 	return all
 }
 
-// lost says what became of the units whose data was given up. others are the copies of that name.
+// lost says which units wait for data that was on a removed machine. others are the copies of that name.
 func lost(l Loss, others []Copy) (api.DataProblem, bool) {
 	v := l.Volume
-	p := api.DataProblem{Kind: api.DataLost, Volume: v.Name, Units: dependents(l.Users), Bytes: v.SizeBytes,
-		From: &api.MachineName{Machine: l.Machine, Hostname: v.Hostname}}
-	renamed := len(p.Units) == 0
-	i := slices.IndexFunc(others, func(c Copy) bool { return c.sharesUser(l.Users) || renamed && c.BeganEmpty > v.UsedUnixMs })
-	if i < 0 {
-		return p, !renamed
-	}
-	next := others[i]
-	p.On, p.Empty = []api.MachineName{next.Machine}, next.BeganEmpty > v.UsedUnixMs
-	if renamed {
-		p.Units = dependents(next.Users)
-	}
-	intact := !p.Empty && (next.Machine.Machine == l.Machine || unit.IsDirectory(v.Name)) // it is back, or was shared
-	return p, len(p.Units) > 0 && !intact
-}
-
-// leftBehind finds the units that began with an empty directory though they had it on another machine.
-func leftBehind(copies []Copy) (found []api.DataProblem) {
-	// Only a copy that some unit has left can be a predecessor. There are few, also where
-	// thousands of machines have the directory.
-	left := slices.DeleteFunc(slices.Clone(copies), func(c Copy) bool {
-		return !slices.ContainsFunc(c.Users, func(u User) bool { return !u.Here })
+	waiting := slices.DeleteFunc(slices.Clone(l.Users), func(u User) bool {
+		return slices.ContainsFunc(others, func(c Copy) bool {
+			isItsCopy := u.Needs == Sharing || c.usedBy(u.Name)
+			return isItsCopy && v.IsReplacedBy(c.Machine.Machine == l.Machine, c.Used)
+		})
 	})
-	for _, c := range copies {
-		if from, units := predecessor(c, left); len(units) > 0 && !c.Acknowledged {
-			found = append(found, api.DataProblem{Kind: api.DataLeftBehind, Volume: c.Name, Units: units, Empty: true,
-				On: []api.MachineName{c.Machine}, From: &from.Machine})
-		}
-	}
-	return found
-}
-
-// implicitLeftBehind finds a unit that runs with one copy of an implicit volume while another has data.
-// That includes its return to a machine on which it finds older data.
-func implicitLeftBehind(copies []Copy) []api.DataProblem {
-	isInUse := func(c Copy) bool {
-		return slices.ContainsFunc(c.Users, func(u User) bool { return u.Here && u.Needs == Own })
-	}
-	here := slices.IndexFunc(copies, isInUse)
-	left := slices.IndexFunc(copies, func(c Copy) bool { return c.Bytes > 0 && !isInUse(c) })
-	if here < 0 || left < 0 || copies[here].Acknowledged {
-		return nil
-	}
-	c := copies[here]
-	return []api.DataProblem{{Kind: api.DataLeftBehind, Volume: c.Name, Units: dependents(c.Users),
-		On: []api.MachineName{c.Machine}, From: &copies[left].Machine}}
-}
-
-// predecessor returns the directory that units had before they began c empty, and those units.
-func predecessor(c Copy, copies []Copy) (Copy, []unit.Name) {
-	if c.BeganEmpty == 0 {
-		return Copy{}, nil
-	}
-	here := slices.DeleteFunc(slices.Clone(c.Users), func(u User) bool { return !u.Here })
-	for _, old := range copies {
-		if old.BeganEmpty >= c.BeganEmpty {
-			continue
-		}
-		units := slices.DeleteFunc(dependents(here), func(name unit.Name) bool { return !old.usedBy(name) && !old.renamedTo(name) })
-		if len(units) > 0 {
-			return old, units
-		}
-	}
-	return Copy{}, nil
-}
-
-// renamedTo says whether a unit may be one of a copy's users under a new name.
-func (c Copy) renamedTo(name unit.Name) bool {
-	instance, _ := name.Instance()
-	same := func(u User) bool { of, _ := u.Name.Instance(); return of == instance }
-	return slices.ContainsFunc(c.Users, same) && c.abandoned()
+	p := api.DataProblem{Kind: api.DataLost, Volume: v.Name, Units: dependents(waiting), Bytes: v.SizeBytes,
+		From: &api.MachineName{Machine: l.Machine, Hostname: v.Hostname}}
+	return p, len(p.Units) > 0
 }
 
 // abandoned says that no unit which had the copy still names it.
@@ -198,7 +126,7 @@ func duplicate(copies []Copy) (api.DataProblem, bool) {
 }
 
 // Lost returns the copies on a machine that units would miss without it, each with only those units.
-// The newest volume of a name also counts if its units are gone: one may return under another name.
+// The newest copy of a name also counts if its units are gone: one may return under another name.
 func Lost(copies []Copy, m registry.MachineID) []Copy {
 	var all []Copy
 	for _, g := range byName(copies) {
@@ -207,22 +135,15 @@ func Lost(copies []Copy, m registry.MachineID) []Copy {
 			continue
 		}
 		c := g[i]
-		if implicit.Is(c.Name) && c.Bytes == 0 { // many programs never write to their image's VOLUME
+		if c.OnNetwork {
 			continue
 		}
-		if i == 0 && !unit.IsDirectory(c.Name) && c.abandoned() {
+		if i == 0 && c.abandoned() {
 			all = append(all, c)
 			continue
 		}
 		c.Users = slices.DeleteFunc(slices.Clone(c.Users), func(u User) bool {
-			// A directory that began empty does not replace this one.
-			replaces := func(newer Copy) bool {
-				if implicit.Is(c.Name) && u.Needs == Own {
-					return newer.Acknowledged
-				}
-				return newer.usedBy(u.Name) && (!unit.IsDirectory(c.Name) || newer.BeganEmpty <= c.BeganEmpty || newer.Acknowledged)
-			}
-			return u.Needs < Own || slices.ContainsFunc(g[:i], replaces)
+			return u.Needs < Own || slices.ContainsFunc(g[:i], func(newer Copy) bool { return newer.usedBy(u.Name) })
 		})
 		if len(c.Users) > 0 {
 			all = append(all, c)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/volume/statedir"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -54,6 +55,8 @@ type Config struct {
 	Ask func(ctx context.Context, in carry.Request, w io.Writer) error
 	// Receive unpacks a tar archive. An error is worth another attempt.
 	Receive func(ctx context.Context, in Delivery, archive io.Reader) (Receipt, error)
+	// Inspect is that of [volumes.Store].
+	Inspect func(dir string) (_ volumes.Directory, isKnown bool)
 }
 
 // Hook is made by New. It must come before the hook that reports directories.
@@ -112,6 +115,9 @@ func (h *Hook) fetchAll(ctx context.Context, u hook.Unit) error {
 	if err != nil {
 		return fmt.Errorf("its assignment: %w", err)
 	}
+	if err := h.check(a.Carry); err != nil {
+		return err
+	}
 	dirs := slices.Sorted(maps.Keys(a.Carry.GetUsed())) // an outer one comes first
 	for _, dir := range dirs {
 		in := carry.Request{Unit: u.Name, Directory: dir, From: registry.MachineID(a.Carry.Machine), Used: a.Carry.Used[dir]}
@@ -123,6 +129,30 @@ func (h *Hook) fetchAll(ctx context.Context, u hook.Unit) error {
 		}
 	}
 	return nil
+}
+
+// check returns an error while the directories that are not fetched keep the unit from starting.
+func (h *Hook) check(order *registry.Carry) error {
+	for _, dir := range order.GetOnNetwork() {
+		found, isKnown := h.Inspect(dir)
+		if !isKnown {
+			return fmt.Errorf("the file system of %s, which does not answer", dir)
+		}
+		if !found.IsOnNetwork {
+			return refusal("has no network file system at " + dir + ", as the unit's former machine has; mount it, and restart the unit")
+		}
+	}
+	if dir := order.GetFilled(); dir != "" {
+		return refusal("can't take " + dir + " from the unit's former machine: it has files now, which no move copies")
+	}
+	if dirs := order.GetEmpty(); len(dirs) > 0 {
+		return fmt.Errorf("its former machine to stop it, and to find %s empty", dirs[0])
+	}
+	return nil
+}
+
+func refusal(why string) error {
+	return &hook.Refusal{Reason: registry.RefusalReason(registry.RuleNoData, why)}
 }
 
 // takeTurn lets one of the units that share a directory go on.
@@ -142,7 +172,7 @@ func (h *Hook) takeTurn(ctx context.Context, dir string) (done func(), err error
 }
 
 func (h *Hook) fetch(ctx context.Context, in carry.Request, u hook.Unit) error {
-	volume := unit.StateVolume(in.Directory)
+	volume := in.Volume()
 	done, err := h.takeTurn(ctx, in.Directory)
 	if err != nil {
 		return err
@@ -167,8 +197,7 @@ func (h *Hook) fetch(ctx context.Context, in carry.Request, u hook.Unit) error {
 		receipt, err = h.transfer(ctx, in, Delivery{place, survey.Bytes})
 	}
 	if receipt.Refusal != "" {
-		why := "can't take " + in.Directory + " from the unit's former machine: " + receipt.Refusal
-		return &hook.Refusal{Reason: registry.RefusalReason(registry.RuleNoData, why)}
+		return refusal("can't take " + in.Directory + " from the unit's former machine: " + receipt.Refusal)
 	}
 	if err == nil {
 		err = h.writeNote(file, note)

@@ -148,8 +148,8 @@ func newMachineRemove(p *cli.Program) *cobra.Command {
 		Short: "Remove permanently lost machines from the cluster",
 		Long: `Remove permanently lost machines from the cluster.
 
-Their units move to other machines; those with named volumes start there with empty ones, as the
-data is lost to the cluster. status shows such units until clusterctl volume acknowledge.
+Their units move to other machines. A unit whose only data was there waits until you restore that
+data, or give it up with clusterctl volume promote.
 A removed machine can come back with clusterd join TOKEN.
 Drain a machine that is alive first, and stop its clusterd; with --force it is removed anyway, and
 its units keep running there while they also start elsewhere. A control machine always needs --force
@@ -197,7 +197,7 @@ func (r *removal) preview(cmd *cobra.Command, client *api.Client, _ []string, ma
 	}
 	for _, m := range machines {
 		if lost := lostDataAndImages(ctx, client, prospect, m); lost != "" {
-			fmt.Fprintf(r.Stdout, "The data on %s would be lost, and its units would start elsewhere without it: %s\n", output.MachineName(m), lost)
+			fmt.Fprintf(r.Stdout, "The data on %s would be lost, and its units would wait for a restore: %s\n", output.MachineName(m), lost)
 		}
 	}
 	reportMachines(r.Program, "remove", machines...)
@@ -280,7 +280,7 @@ func (r *removal) agreeToLose(ctx context.Context, m api.Machine, lost string) e
 	if lost == "" {
 		return nil
 	}
-	r.Note("clusterctl: note: the data on %s is lost, and its units start elsewhere without it: %s", output.MachineName(m), lost)
+	r.Note("clusterctl: note: the data on %s is lost, and its units wait until you restore it, or give it up with clusterctl volume promote: %s", output.MachineName(m), lost)
 	if r.yes || !output.IsTerminal(os.Stdin) {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -128,7 +129,8 @@ stopped first. The same goes for a holder whose disk was reverted,
 if clusterctl status asks you to choose.
 
 If no copy is left, or a new volume holds its units because its name has backups, they start without
-the data. To get it back instead, use clusterctl restore.`,
+the data. To get it back instead, use clusterctl restore. The same goes for a volume or a directory,
+given by its path, that was lost with a removed machine.`,
 		Example: "  clusterctl volume promote pgdata --yes",
 		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
 	}
@@ -136,15 +138,22 @@ the data. To get it back instead, use clusterctl restore.`,
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		const verb = "volume promote"
 		ctx := cmd.Context()
+		wasLost, err := giveUpLost(ctx, p, client, path.Clean(args[0]), *yes)
+		if err != nil {
+			return err
+		}
 		all, err := currentVolumes(ctx, client, verb, args)
+		var v api.Volume
+		if err == nil {
+			v, err = findVolume(all, verb, args[0], "", "")
+		}
+		if wasLost && promoteQuestion(v) == "" { // a volume in a pool has a record that may wait, too
+			return nil
+		}
 		if err != nil {
 			return err
 		}
-		v, err := findVolume(all, verb, args[0], "", "")
-		if err != nil {
-			return err
-		}
-		if question := promoteQuestion(v); question != "" && !*yes {
+		if question := promoteQuestion(v); question != "" && !*yes && !wasLost {
 			if err := p.Confirm(ctx, verb, question); err != nil {
 				return err
 			}

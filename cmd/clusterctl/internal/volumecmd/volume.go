@@ -244,11 +244,10 @@ func newVolumeRemove(p *cli.Program) *cobra.Command {
 func newVolumeProblems(p *cli.Program) *cobra.Command {
 	return &cobra.Command{
 		Use:   "problems",
-		Short: "List lost data, directories that stayed behind, and duplicate volumes",
+		Short: "List lost data, and duplicate volumes",
 		Long: `List all problems with units' data, of which status shows only the first:
 
-  - a volume or directory was lost when its machine was removed
-  - a unit moved, and found an empty directory in place of the one that it had written to
+  - a volume or directory was lost when its machine was removed, so that its units wait
   - several machines have a volume whose name should mean one volume
   - a replicated volume lacks a holder or a current standby, or has writes that were set aside
 
@@ -278,8 +277,8 @@ func newVolumeAcknowledge(p *cli.Program) *cobra.Command {
 		Use:   "acknowledge VOLUME|PATH...",
 		Short: "Acknowledge lost data or a duplicate volume",
 		Long: `Take the problems of volumes or directories off the list that status and volume problems show.
-No data is changed, and no unit is started or stopped.`,
-		Example: "  clusterctl volume acknowledge pgdata\n  clusterctl volume acknowledge /srv/uploads",
+No data is changed. Units that have waited for lost data start without it, as after volume promote.`,
+		Example: "  clusterctl volume acknowledge pgdata",
 		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 			for i, name := range args {

@@ -13,6 +13,7 @@ import (
 func (d *daemon) carryHook(env hook.Env) *carry.Hook {
 	return carry.New(env, carry.Config{
 		NotesDir: filepath.Join(d.DataDir, "carried"), Ask: d.askCarry, Receive: d.volumes.ReceiveDirectory,
+		Inspect: d.volumes.Inspect,
 	})
 }
 

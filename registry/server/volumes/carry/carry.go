@@ -6,7 +6,6 @@ package carry
 
 import (
 	"context"
-	"encoding/json"
 	"io"
 	"slices"
 
@@ -47,11 +46,6 @@ func (h handlers) relay(r *handler.Request, in carry.Request) error {
 	if err := check(p, caller, in); err != nil {
 		return err
 	}
-	if in.Step == carry.Measure && isGone(p, in.From) { // it is a failover now
-		return r.Stream(func(_ context.Context, out io.Writer) (int, error) {
-			return 0, json.NewEncoder(out).Encode(carry.Survey{})
-		})
-	}
 	client, err := h.Peer(p, in.From)
 	if err != nil {
 		return err
@@ -62,10 +56,6 @@ func (h handlers) relay(r *handler.Request, in carry.Request) error {
 	})
 }
 
-func isGone(p *status.Snapshot, m registry.MachineID) bool {
-	info := p.Machine(m)
-	return info.Record == nil || info.State == api.StateDead
-}
 
 // check says why a machine may not ask for a step.
 func check(p *status.Snapshot, caller registry.MachineID, in carry.Request) error {
@@ -78,9 +68,6 @@ func check(p *status.Snapshot, caller registry.MachineID, in carry.Request) erro
 		_, isNamed := a.Carry.GetUsed()[in.Directory]
 		if !isNamed || a.Carry.Machine != string(in.From) {
 			return api.Refused("fetch %s: it is not to follow %s from machine %s", in.Directory, in.Unit, in.From.Short())
-		}
-		if isGone(p, in.From) {
-			return nil
 		}
 		return checkLeft(p, in)
 	}

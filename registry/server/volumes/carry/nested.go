@@ -49,10 +49,12 @@ func checkLeft(p *status.Snapshot, in carry.Request) error {
 	for _, user := range usersWithin(p.View, in) {
 		a := assignment(user)
 		name := unit.Name(user)
-		if a == nil || a.Global || name == in.Unit {
+		// The former machine knows by itself whether the unit has left a directory, but not a volume.
+		if a == nil || a.Global || name == in.Unit && unit.IsDirectory(in.Directory) {
 			continue
 		}
-		if a.Target == registry.Target_GONE || follows(name, in.Unit) || follows(in.Unit, name) {
+		moves := a.Target == registry.Target_GONE || name == in.Unit
+		if moves || follows(name, in.Unit) || follows(in.Unit, name) {
 			return api.Conflict("%s has not left yet", name)
 		}
 	}

@@ -1,0 +1,156 @@
+package functional
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+
+	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
+)
+
+// localDataFiles have each kind of storage, and no option about data. HOME stands for the last machine.
+const localDataFiles = `
+-- kinds/named.container --
+[Container]
+Image=busybox
+Volume=notes:/data
+IDLE
+-- kinds/image.container --
+[Container]
+Image=store:1
+IDLE
+-- kinds/host.container --
+[Container]
+Image=busybox
+Volume=/var/notes:/data
+IDLE
+-- kinds/state.service --
+[Service]
+StateDirectory=notes
+ExecStart=/bin/sleep infinity
+PLACE
+-- kinds/unwritten.service --
+[Service]
+ExecStartPre=/bin/mkdir -p /var/none
+ExecStart=/bin/sleep infinity
+PLACE
+-- kinds/late.service --
+[Service]
+ExecStartPre=/bin/mkdir -p /var/late
+ExecStart=/bin/sleep infinity
+ExecStop=/bin/sh -c 'test ! -e /run/saves || echo late >/var/late/row'
+PLACE
+-- kinds/stateless.service --
+[Service]
+ExecStart=/bin/sleep infinity
+PLACE
+-- shared.service --
+[Service]
+ReadWritePaths=-/var/share
+ExecStart=/bin/sh -c 'hostname >>/var/share/starts; exec sleep infinity'
+PLACE
+-- functions --
+quiet() { command clusterctl "$@" 2>/dev/null; }
+on() { m=$1; shift; clusterctl lab shell $m -- sh -c "$*"; }
+file() { [ $1 = state ] && echo /var/lib/notes/row || echo /data/row; }
+writes() { for u in named image host state; do clusterctl exec $u -- sh -c "echo $u >$(file $u); sync $(file $u) $(dirname $(file $u))" || return; done; }
+rows() { echo $(for u in ${@:-named image host state}; do quiet exec $u -- cat $(file $u); done); }
+where() { echo $(for u; do quiet list-units --no-legend --fields hostname,active $u.service; done); }
+serves() { on m1 'mkdir /var/export; ufw allow 2222; systemd-run systemd-socket-activate -l 2222 -a --inetd /usr/lib/openssh/sftp-server'; }
+mounts() { on $1 'mkdir -p /var/share; mknod /dev/fuse c 10 229; systemd-run -p Type=forking sshfs -o directport=2222 m1:/var/export /var/share'; }
+`
+
+const allRows = "^named image host state\n$"
+
+// TestUnitsStayWithEachKindOfStorage reboots, drains and removes the machine of units without options.
+func TestUnitsStayWithEachKindOfStorage(t *testing.T) {
+	needs.Program(t, "sshfs", "sshfs")
+	needs.Program(t, "/usr/lib/openssh/sftp-server", "openssh-sftp-server")
+	for machines, rest := range map[int][]typed{1: localDataOnOne, 2: localDataOnTwo, 3: localDataOnThree} {
+		t.Run(fmt.Sprint(machines), func(t *testing.T) {
+			takeTurn(t)
+			c := ownCluster(t, servers(lab.Options{Name: fmt.Sprint("kinds", machines), Machines: machines}))
+			c.pushImageWithVolume("library/store:1")
+			files := strings.NewReplacer("IDLE", "Exec=sleep infinity\nStopSignal=SIGKILL\nPLACE").Replace(localDataFiles)
+			place := fmt.Sprintf("[X-Cluster]\nUpdateSettle=1\nPrefer=hostname=m%d", machines)
+			first := []typed{
+				{"units start", fmt.Sprintf("on m%d mkdir /var/notes && clusterctl apply -y kinds", machines), atOnce, 0, ""},
+				{"", "writes && serves", atOnce, 0, ""},
+			}
+			c.types(strings.ReplaceAll(files, "PLACE", place), slices.Concat(first, rest))
+		})
+	}
+}
+
+var localDataOnOne = []typed{
+	{"a share is used", "mounts m1 && clusterctl start shared.service", atOnce, 0, ""},
+	{"", "on m1 cat /var/export/starts", soon, 0, "^m1\n$"},
+	{"", "clusterctl destroy shared", atOnce, 0, ""},
+	{"a power cut loses nothing", "clusterctl lab kill m1 && clusterctl lab start m1", atOnce, 0, ""},
+	{"", "rows", failover, 0, allRows},
+}
+
+var localDataOnTwo = []typed{
+	{"a plain reboot moves only the stateless unit", "on m2 systemctl poweroff --no-block", atOnce, 0, ""},
+	{"", "where stateless", failover, 0, "^m1 active\n$"},
+	{"", "clusterctl explain state", soon, 6, `its data \(/var/lib/notes\) is on m2`},
+	{"", "on m1 'cd /var; ls -d lib/notes notes none lib/nsrun/volumes/* 2>/dev/null; true'", atOnce, 0, "^$"},
+	{"", "clusterctl lab start m2", soon, 0, ""},
+	{"", "rows", failover, 0, allRows},
+
+	{"a machine without the share gets no unit of it", "mounts m2 && clusterctl start shared.service", atOnce, 0, ""},
+	{"", "clusterctl move shared m1", atOnce, 1, "no network file system at /var/share"},
+	{"", "where shared", soon, 0, "^m2 active\n$"},
+	{"", "mounts m1 && clusterctl restart shared", atOnce, 0, ""},
+
+	{"a drain takes along what it can", "on m2 touch /run/saves; clusterctl machine drain m2", atOnce, 6,
+		"host.service can't leave.*late.service can't leave.*named.service can't leave"},
+	{"", "where image state unwritten shared host late", soon, 0, "^(m1 active ){4}m2 active m2 active\n$"},
+	{"", "rows", atOnce, 0, allRows},
+	{"", "on m2 'cat /var/late/row; ls /var/lib/nsrun/volumes'", soon, 0, "^late\nnotes\n$"},
+}
+
+var localDataOnThree = []typed{
+	{"the status names what would wait", "clusterctl simulate --lose m3", soon, 6, "data of.*host.*image"},
+	{"", "mounts m2 && mounts m3 && clusterctl start shared.service", atOnce, 0, ""},
+	{"a partition starts no second writer", "clusterctl lab partition m3", atOnce, 0, ""},
+	{"", "where stateless", failover, 0, "m[12] active"},
+	{"", "clusterctl list-units shared.service", soon, 0, "may still write to the unit's network file system"},
+	{"", "clusterctl lab heal m3", atOnce, 0, ""},
+	{"", "rows", failover, 0, allRows},
+
+	{"the share's unit moves once its machine is off", "clusterctl lab kill m3", atOnce, 0, ""},
+	{"", "clusterctl machine confirm-dead --yes m3", failover, 0, ""},
+	{"", "on m1 cat /var/export/starts", failover, 0, "^m3\nm2\n$"},
+
+	{"a removal starts nothing empty", "clusterctl machine remove --yes m3", failover, 0, "its units wait"},
+	{"", "quiet volume problems | grep -c 'waits for its data'", soon, 0, "^6\n$"},
+	{"", "clusterctl explain image", soon, 6, "volume promote image-volume.image..data"},
+	{"", "quiet list-units --fields unit,active | grep -c ' active'", atOnce, 0, "^2\n$"},
+	{"until the data is given up", "clusterctl volume promote --yes /var/lib/notes/", atOnce, 0, "given up"},
+	{"", "where state", soon, 0, "m[12] active"},
+	{"or restored", "echo named >row; tar cf a.tar row; quiet volume import notes a.tar --machine m2", atOnce, 0, ""},
+	{"", "rows named", soon, 0, "^named\n$"},
+	{"", "quiet volume problems | grep -c 'waits for its data'", soon, 0, "^4\n$"},
+}
+
+// pushImageWithVolume pushes busybox with VOLUME /data.
+func (c *cluster) pushImageWithVolume(names ...string) {
+	c.Helper()
+	image, err := lab.Busybox(c.Context())
+	c.check(err)
+	image, err = mutate.Config(image, v1.Config{
+		Env: []string{"PATH=/bin:/usr/bin"}, Volumes: map[string]struct{}{"/data/": {}},
+	})
+	c.check(err)
+	images := map[string]v1.Image{}
+	for _, name := range names {
+		images[name] = image
+	}
+	c.check(c.lab.Push(c.Context(), images))
+}
