@@ -85,6 +85,17 @@ func heirs(users, waiting []datacheck.User) []datacheck.User {
 	})
 }
 
+// LossesOf returns the entries that record a volume as lost with a removed machine, for
+// [Snapshot.PlanAcknowledgement].
+func (p *Snapshot) LossesOf(volume string) (found []api.DataProblem) {
+	for m := range registry.Under[registry.MachineID](p.View, registry.LossesPrefix) {
+		if slices.ContainsFunc(p.loss(m).Volumes, func(v *registry.LostVolume) bool { return v.Name == volume }) {
+			found = append(found, api.DataProblem{Kind: api.DataLost, Volume: volume, From: &api.MachineName{Machine: m}})
+		}
+	}
+	return found
+}
+
 // loss is what was given up with a machine. It is empty if the record is missing or unreadable.
 func (p *Snapshot) loss(m registry.MachineID) *registry.Loss {
 	return cmp.Or(registry.Lookup[registry.Loss](p.View, registry.LossKey(m)), &registry.Loss{})

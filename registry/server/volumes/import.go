@@ -77,6 +77,20 @@ func (h handlers) sendArchive(ctx context.Context, client *api.Client, v api.Vol
 	if !pooled && !h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), true, handler.WriteWait) {
 		return api.NoAnswer("the data is on %s, but that machine has not reported the volume yet; before you start a unit with it, see clusterctl volume list", v.Called())
 	}
+	return h.forgetLosses(ctx, v.Name)
+}
+
+// forgetLosses lets the units start that have waited for a volume since its machine was removed.
+func (h handlers) forgetLosses(ctx context.Context, volume string) error {
+	p, err := h.whole.Fresh(ctx)
+	if err != nil {
+		return err
+	}
+	for _, loss := range p.LossesOf(volume) {
+		if err := h.acknowledge(ctx, loss); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

@@ -148,14 +148,10 @@ func (k *planner) callOffRescue(part *registry.OperationPart) {
 
 // forgetLoss acknowledges one of a part's volumes that was given up with a removed machine.
 func (k *planner) forgetLoss(part *registry.OperationPart) {
-	for m, rec := range registry.Under[registry.MachineID](k.p.View, registry.LossesPrefix) {
-		loss, _ := registry.Decode[registry.Loss](rec) // one that can't be read is not reported either
-		for _, v := range loss.GetVolumes() {
-			if slices.Contains(part.Volumes, v.Name) {
-				problem := api.DataProblem{Kind: api.DataLost, Volume: v.Name, From: &api.MachineName{Machine: m}}
-				k.step.Guards, k.step.Ops, _ = k.p.PlanAcknowledgement(problem) // only other kinds can fail
-				return
-			}
+	for _, volume := range part.Volumes {
+		if losses := k.p.LossesOf(volume); len(losses) > 0 {
+			k.step.Guards, k.step.Ops, _ = k.p.PlanAcknowledgement(losses[0]) // only other kinds can fail
+			return
 		}
 	}
 }
