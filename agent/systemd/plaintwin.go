@@ -57,7 +57,8 @@ func (t *Twin) AsPlain(ctx context.Context) (*Plain, error) {
 	}
 	var variables []string
 	for _, kind := range []struct{ name, root string }{
-		{"State", "/var/lib"}, {"Cache", "/var/cache"}, {"Logs", "/var/log"}, {"Runtime", "/run"}, {"Configuration", "/etc"},
+		{"State", "/var/lib"}, {"Cache", "/var/cache"}, {"Logs", "/var/log"},
+		{"Runtime", "/run"}, {"Configuration", "/etc"},
 	} {
 		var dirs []string
 		err = errors.Join(err, read(kind.name+"Directory", &dirs))
@@ -105,7 +106,8 @@ func (p *Plain) Start(ctx context.Context, name, owner string, replaced []Replac
 	var binds []bind
 	temporary := []struct{ Path, Options string }{{"/dev/shm", "mode=1777"}}
 	for _, r := range replaced {
-		argv := verbatim.Command("chown", "-hR", fmt.Sprint("--from=+", r.OwnerID), "--reference=/run/"+reference, r.Source)
+		from := fmt.Sprint("--from=+", r.OwnerID)
+		argv := verbatim.Command("chown", "-hR", from, "--reference=/run/"+reference, r.Source)
 		chowns = append(chowns, flagged{argv[0], argv, []string{"privileged"}})
 		binds = append(binds, bind{Source: r.Source, Target: r.Target})
 		if parent, _, isPrivate := strings.Cut(r.Target, "/private/"); isPrivate { // only root may enter the real one

@@ -42,7 +42,8 @@ func newLastBackupRig(t *testing.T) *lastBackupRig {
 	t.Cleanup(running.Wait)
 	_, _, tcp := serve(t, t.Context(), &running, Config{
 		Version: "test", Cluster: testCluster, Machine: machineB,
-		Credentials: r.credentials(pki.Machine, string(machineB)), Keeper: api.Within("keeper", http.HandlerFunc(keeper)),
+		Credentials: r.credentials(pki.Machine, string(machineB)),
+		Keeper: api.Within("keeper", http.HandlerFunc(keeper)),
 	})
 	r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "beta", Api: tcp})
 	r.alive(machineB)

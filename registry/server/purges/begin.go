@@ -155,7 +155,8 @@ func (out *proposal) noteVolumes(p *status.Snapshot, doomed *registry.SetContent
 		}
 		out.volumes = append(out.volumes, v)
 		if v.Backup != nil {
-			out.Keeps = append(out.Keeps, setpurge.Item{Kind: setpurge.Backups, Name: v.Name, Why: "they stay in their repository"})
+			backups := setpurge.Item{Kind: setpurge.Backups, Name: v.Name, Why: "they stay in their repository"}
+			out.Keeps = append(out.Keeps, backups)
 		}
 	}
 }

@@ -51,7 +51,8 @@ type removal struct {
 
 func (r *removal) findBackedUp(all []api.Volume) {
 	if !r.allowNoBackup {
-		r.backedUp = slices.DeleteFunc(WithBackups(all), func(name string) bool { return !slices.Contains(r.names, name) })
+		stays := func(name string) bool { return !slices.Contains(r.names, name) }
+		r.backedUp = slices.DeleteFunc(WithBackups(all), stays)
 	}
 }
 
