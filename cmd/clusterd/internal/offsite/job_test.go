@@ -206,3 +206,17 @@ func TestClustersThatShareARepository(t *testing.T) {
 		s.fails(s.restore("0000"), "0 backups")
 	})
 }
+
+func TestJobNamesWhatItSends(t *testing.T) {
+	onSite(t, func(s *site) {
+		var sent []string
+		s.job.Progress = func(what string) { sent = append(sent, what) }
+		for range 2 { // the second backup finds the image stored
+			must(s.T, s.backUp(s.image("example.test/web", "whole")))
+		}
+		want := []string{"image 1 of 1, example.test/web", "the cluster store", "the cluster store"}
+		if !slices.Equal(sent, want) {
+			s.Errorf("got %q, want %q", sent, want)
+		}
+	})
+}
