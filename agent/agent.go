@@ -62,6 +62,8 @@ type Config struct {
 	Version func(ctx context.Context) (string, error)
 	// LastFinished says when a job last succeeded here; nil: one whose start got no answer runs again.
 	LastFinished func(context.Context, unit.Name) (time.Time, error)
+	// ExitedByItself says whether a service's last run has ended well, and without a stop; nil: it never has.
+	ExitedByItself func(context.Context, unit.Name) bool
 	// Fence ends units with Fencing=lease when the cluster can't be reached; nil: this
 	// machine can't have such units.
 	Fence *fence.Switch
@@ -156,6 +158,7 @@ type managed struct {
 	routing    routing
 	pod        podState
 	grace      grace
+	exit       *exitCheck // nil: its last end was not looked at
 }
 
 // New returns an Agent over what an earlier one left in RunDir.
@@ -205,7 +208,7 @@ func New(c Config) (*Agent, error) {
 	a.presence.staleness = staleness{ttl: c.LeaseTTL, renewed: time.Now()}
 	a.executor = &executor{
 		Config: &a.Config, ledger: l, fencing: a.presence.fence, staleness: &a.presence.staleness,
-		hooks: a.hooks, schedules: schedules, withdrawFirst: a.withdrawFirst,
+		hooks: a.hooks, schedules: schedules, withdrawFirst: a.withdrawFirst, showProgress: hookAgent{a}.ShowProgress,
 	}
 	a.timers = &timers{Config: &a.Config, ledger: l, fencing: a.presence.fence, schedules: schedules, units: a.units, byService: map[unit.Name]unit.Name{}}
 	a.rebooter = &rebooter{Config: &a.Config, orders: make(chan bool, 1), withdrawAll: a.withdrawAll}
@@ -425,6 +428,7 @@ func (a *Agent) watchManager(ctx context.Context) {
 					a.noteStatus(u, m, s)
 					a.noteTriggered(ctx, u, m, s)
 					m.state.Status = s
+					exitFinder{a}.check(ctx, u, m)
 					a.publish(u, m)
 					a.publishTimers(u)
 				}

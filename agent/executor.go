@@ -28,6 +28,8 @@ type executor struct {
 	schedules *schedule.Tracker
 	// withdrawFirst makes a Stop or Restart withdraw the units that it stops.
 	withdrawFirst func(context.Context, *withdrawal, *Request)
+	// showProgress reports what a unit's steps wait for.
+	showProgress func(context.Context, unit.Name, registry.Reason)
 }
 
 // task is one unit's plan, and what came of it.
@@ -38,6 +40,7 @@ type task struct {
 	failure    registry.Reason // why the unit itself failed
 	worked     bool            // a stop found that its run had ended well
 	withdrawal withdrawal
+	endHold    func() // lets the jobs of a HoldRuns start again; nil: there was none
 }
 
 // carryOut runs one unit's steps in order. Units go side by side, so that a
@@ -89,7 +92,14 @@ func (x *executor) do(ctx context.Context, t *task, s Action) error {
 		x.Log.Info("step", "unit", u, "machine", x.ID, "step", s.String(), "reason", s.Reason)
 	}
 	switch s.Verb {
+	case HoldRuns:
+		return x.holdRuns(ctx, t, s)
+	case AwaitRuns:
+		return x.awaitRuns(ctx, t, s)
 	case Start, Restart:
+		if t.endHold != nil {
+			t.endHold()
+		}
 		return x.start(ctx, t, s, e)
 	case Stop:
 		return x.stop(ctx, t, s, e)

@@ -199,8 +199,8 @@ func (a *Agent) handleAssignment(e registry.Event) {
 		Secrets: hook.RevisionsOf(r.Secrets), Reload: r.ReloadGeneration, TimerMoves: r.TimerMoves,
 		Images: digestList(r.Images), Origin: registry.Origin(r.Origin),
 		Pooled: strings.Join(r.Pooled, " "), Fenced: r.Fenced,
-		Carries: r.Carry != nil,
-		Held:    r.Order != nil && r.Order.ClearedFor != a.Incarnation,
+		Carries: r.Carry != nil, SparesRun: r.SparesRun,
+		Held: r.Order != nil && r.Order.ClearedFor != a.Incarnation,
 
 		KeptHostName: r.KeptHostName, Recreate: r.RecreateGeneration,
 		StopSnapshot: r.StopSnapshot, VolumeSeries: r.VolumeSeries,

@@ -78,6 +78,7 @@ func (a *Agent) needs(ctx context.Context, u unit.Name, m *managed, has Observed
 		permit.Binding = bound
 	}
 	n := Needs{Hooks: hooks.Steps, Fenced: permit, Service: a.timers.serviceToStop(u, m)}
+	n.Runs = runFinder{a}.endangeredBy(u, draft, n.Service)
 	if Fresh(*m.want, has) {
 		n.Schedule = a.timers.planStart(u, *m.want, target.File)
 	}

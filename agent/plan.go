@@ -34,6 +34,8 @@ type Needs struct {
 	Schedule *schedule.Start
 	// Service is the unit that a moving timer is to stop; empty: none.
 	Service unit.Name
+	// Runs are the jobs whose runs the unit's steps could end; see [Desired.SparesRun].
+	Runs []unit.Name
 }
 
 // Desired is what the cluster wants of one unit here.
@@ -53,6 +55,8 @@ type Desired struct {
 	Reload uint64
 	// TimerMoves says, with GONE, that the unit is a timer that goes on elsewhere.
 	TimerMoves bool
+	// SparesRun says that a job's run under way is to finish first.
+	SparesRun bool
 	// Images has the digests that the unit's images are to have, as digestList writes
 	// them; empty while they are not known. A change of them alone needs no step: they
 	// count from the next start.
@@ -160,6 +164,8 @@ func running(active string) bool {
 type Verb string
 
 const (
+	HoldRuns    Verb = "hold-runs"    // keep jobs from starting, until the step's context ends
+	AwaitRuns   Verb = "await-runs"   // until none of these jobs is at work
 	Stop        Verb = "stop"         // and wait until that is done
 	ResetFailed Verb = "reset-failed" // so that a failed unit can be unloaded
 	Verify      Verb = "verify"       // that this machine's systemd accepts the file as it is, unless the same version did
@@ -198,6 +204,8 @@ type Action struct {
 	// AskResult says, for a Stop, to find out whether the unit's last start had ended well
 	// before: a job that has done its work isn't run again where it goes.
 	AskResult bool
+	// Runs are the jobs of a HoldRuns or AwaitRuns.
+	Runs []unit.Name
 	// Worked says, for a Gone, that this was known when it was planned.
 	Worked bool
 }
@@ -262,6 +270,7 @@ func planUnit(name unit.Name, want Desired, has Observed, needs Needs) []Action 
 	p := planner{name: name, want: want, has: has, needs: needs}
 	p.plan()
 	p.prepare()
+	p.spareRuns()
 	return p.steps
 }
 

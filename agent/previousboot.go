@@ -11,6 +11,11 @@ import (
 type unitRun struct {
 	generation uint64
 	file       unit.Hash
+	exited     bool // see [registry.Observed.Exited]
+}
+
+func (r unitRun) isOf(want Desired) bool {
+	return r.generation == want.Generation && r.file == want.File
 }
 
 // readPreviousBoot reads what this machine told the cluster of its units before it was rebooted:
@@ -41,7 +46,7 @@ func (a *Agent) restorePreviousBoot(past map[unit.Name]*registry.Observed) {
 		}
 		a.timers.schedules.Rebooted(u, o)
 		if !o.Gone && o.Active == "inactive" && o.Reason == "" && (o.Result == "" || o.Result == "success") {
-			a.finishedBeforeBoot[u] = unitRun{o.Generation, unit.Hash(o.File)}
+			a.finishedBeforeBoot[u] = unitRun{o.Generation, unit.Hash(o.File), o.Exited}
 		}
 	}
 }
@@ -50,7 +55,12 @@ func (a *Agent) restorePreviousBoot(past map[unit.Name]*registry.Observed) {
 // is only loaded. It returns false while the file that says whether it is a job is fetched.
 func (a *Agent) wantedNow(u unit.Name, m *managed) (Desired, bool) {
 	want := *m.want
-	if want.Target != registry.Target_LAUNCHED || a.finishedBeforeBoot[u] != (unitRun{want.Generation, want.File}) {
+	before := a.finishedBeforeBoot[u]
+	if want.Target != registry.Target_LAUNCHED || !before.isOf(want) {
+		return want, true
+	}
+	if before.exited {
+		want.Target = registry.Target_LOADED
 		return want, true
 	}
 	src, err := a.files.wanted(m)
@@ -60,7 +70,7 @@ func (a *Agent) wantedNow(u unit.Name, m *managed) (Desired, bool) {
 	if src == nil {
 		return want, false
 	}
-	if f, err := unit.Parse(string(u), src); err == nil && f.IsJob() {
+	if l, err := load(u, want, src); err == nil && l.File.IsJob() {
 		want.Target = registry.Target_LOADED
 	}
 	return want, true

@@ -117,6 +117,9 @@ func (a *Agent) round(ctx context.Context) {
 		if t := a.plan(ctx, u, m); t != nil {
 			work[u] = t
 		}
+		if work[u] == nil {
+			exitFinder{a}.check(ctx, u, m)
+		}
 		a.publish(u, m)
 		a.guardTimer(ctx, u)
 		a.recheckTaken(ctx, u, m)
@@ -238,6 +241,7 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		v.reason = registry.ReadReason(e.ReasonKind, "", e.Reason) // systemd has not managed to start it since then
 	}
 	if o := report(u, v, a.Incarnation); o != nil {
+		o.Exited = exitFinder{a}.hasExited(u, m)
 		m.timings.annotate(o, v.status, time.Now())
 		hook.Each(a.hooks, func(h hook.Annotator) { h.Annotate(u, o) })
 		// A start is waited for until its end; what happens on the way to it can
@@ -306,6 +310,9 @@ func (a *Agent) begin(ctx context.Context, m *managed, t *task, barrier *barrier
 	m.working, m.cancel, m.planned = true, cancel, *m.want
 	e, _ := a.ledger.get(u)
 	m.doneBefore = e.Done
+	if indexOf(t.steps, Start, Restart) >= 0 {
+		m.exit = nil
+	}
 	if Fresh(*m.want, Observed{File: m.hash, Done: e.Done, Outlived: e.Outlived}) {
 		t.confirm = stepToConfirm(t.steps, m.state.Active == "active" || m.state.Active == "reloading")
 	}

@@ -52,7 +52,16 @@ func (t *timers) planStart(u unit.Name, want Desired, f *unit.File) *schedule.St
 	if u.Type() != "timer" || f == nil || want.Target != registry.Target_LAUNCHED {
 		return nil
 	}
-	return t.schedules.Plan(u, f.Timer(u), want.Generation, time.Now())
+	now := time.Now()
+	if start := t.schedules.Plan(u, f.Timer(u), want.Generation, now); start != nil {
+		return start
+	}
+	m := t.units[u]
+	was, err := unit.Parse(string(u), m.source)
+	if err != nil || m.source == nil {
+		return nil
+	}
+	return schedule.Reschedule(was.Timer(u), f.Timer(u), m.state.NextTrigger, now)
 }
 
 // serviceToStop is the service of a timer that moves away, if that service runs here only when
@@ -117,6 +126,8 @@ func (t *timers) observation(u unit.Name, m *managed) schedule.Observation {
 	}
 	if f, err := unit.Parse(string(u), m.source); err == nil && m.source != nil {
 		s.Service, _ = f.Activated(u)
+		s.Schedule = f.Timer(u).Schedule
+		s.Due = micros(m.state.NextTrigger)
 	}
 	s.HeldBack = t.fencing != nil && s.Service != "" && t.fencing.HoldsBack(s.Service)
 	if service := t.units[s.Service]; service != nil {

@@ -51,6 +51,7 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 	outdatedMachines := outdated.New(s, rollouts)
 	stops := stoporder.New(s, handlers, standIns)
 	hostNames := hostnames.New(s)
+	jobs := job.New(s)
 	releases := release.New(s, volumes, rollouts)
 
 	x.versions, x.overlays = rollouts, overlays
@@ -59,7 +60,7 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 		Addresses: addresses, Volumes: volumes, Restore: restored, Refusals: x.refusals, Depends: dependencies,
 		Outdated:  outdatedMachines,
 		HostNames: hostNames, Watches: watch.New(s, releases),
-		Jobs: job.New(s), Images: image.New(s), // they read only the records of the unit that is decided
+		Jobs: jobs, Images: image.New(s),
 	}}
 
 	return phases{
@@ -76,7 +77,7 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 		// Their hooks don't depend on each other. Package assign has the order of its questions.
 		duringPlacement: []controller.Controller{
 			handlers, setlimit.New(s, handlers), standIns, overlays, guests, addresses, restored, dependencies,
-			outdatedMachines, stops, quorum.New(s, rollouts), hostNames, address.NewRanking(s),
+			outdatedMachines, stops, quorum.New(s, rollouts), hostNames, address.NewRanking(s), jobs,
 		},
 		afterPlacement: []controller.Decider{
 			// A standby must fit beside the units that were just placed.

@@ -5,6 +5,7 @@ import "testing"
 // TestFinishedJobIsOnlyLoaded follows a job from its run to other machines.
 func TestFinishedJobIsOnlyLoaded(t *testing.T) {
 	const job = "Type=oneshot"
+	const running = "unit a.service launched " + job + "\n assigned m1 a.service launched\n observed m1 a.service activating"
 	tests := []struct {
 		name  string
 		steps []step
@@ -47,9 +48,18 @@ func TestFinishedJobIsOnlyLoaded(t *testing.T) {
 			},
 		},
 		{
-			name: "one that is drained runs elsewhere once it is over there",
+			name: "a drain waits for its run",
 			steps: []step{
-				{given: "machine m1 drained\n unit a.service launched " + job + "\n assigned m1 a.service launched\n observed m1 a.service activating\n machine m2",
+				{given: "machine m1 drained\n machine m2\n" + running,
+					want: "put pending/a.service [min-available m1] it should leave m1, but the run of a.service has not ended yet"},
+				{given: "observed m1 a.service inactive",
+					want: "put units/a.service finished + put assignments/m1/a.service loaded g1"},
+			},
+		},
+		{
+			name: "after the drain's deadline, it runs elsewhere once it is over there",
+			steps: []step{
+				{given: "machine m1 drained overdue\n machine m2\n" + running,
 					want: "put assignments/m1/a.service gone g1"},
 				{},
 				{given: "observed m1 a.service inactive gone result=", want: "delete assignments/m1/a.service + delete observed/m1/a.service"},
@@ -59,7 +69,7 @@ func TestFinishedJobIsOnlyLoaded(t *testing.T) {
 		{
 			name: "unless it succeeded meanwhile",
 			steps: []step{
-				{given: "machine m1 drained\n unit a.service launched " + job + "\n assigned m1 a.service launched\n observed m1 a.service activating\n machine m2",
+				{given: "machine m1 drained overdue\n machine m2\n" + running,
 					want: "put assignments/m1/a.service gone g1"},
 				{given: "observed m1 a.service inactive gone", want: "put units/a.service finished"},
 				{want: "put assignments/m2/a.service loaded g1\n delete assignments/m1/a.service + delete observed/m1/a.service"},

@@ -90,7 +90,7 @@ func (x *index) syncUnit(u *state.Unit) {
 	if before.Launched != after.Launched || before.Active != after.Active {
 		maps.Copy(x.Queue.Dirty, x.Queue.Kept.Siblings(name)) // MinAvailable= may keep them for its sake
 	}
-	x.Queue.WakeKept(name, before.ReplicaOf != "" || after.ReplicaOf != "")
+	x.Queue.WakeKept(name, before.ReplicaOf != "" || after.ReplicaOf != "" || before.RunsJob)
 	x.hooks.UnitSynced.Call(u, after)
 	state.SetMember(x.Records.Unrecorded, name, u.Record == nil && !u.Nothing())
 	state.SetMember(x.Queue.Globals, name, after.Wanted && after.Options.Global)

@@ -25,7 +25,7 @@ import (
 // world is a registry built from sentences, one a line:
 //
 //	restored
-//	machine m1 [region=eu] [dead|unregistered] [cordoned] [drained] [wishes] [runs:252.1] [arch:arm64]
+//	machine m1 [region=eu] [dead|unregistered] [cordoned] [drained [overdue]] [wishes] [runs:252.1] [arch:arm64]
 //	  [fences] [previous|ancient] [GiB:4] [tasks:100]
 //	drain m1 | restore m1
 //	reboot m1 waiting
@@ -185,6 +185,8 @@ func (w *world) machine(name string, words []string) {
 			settings.Cordon = true
 		case word == "drained":
 			settings.Drain = true
+		case word == "overdue": // the deadline of its drain has passed
+			settings.DrainDeadlineUnixMs = 1
 		case word == "wishes": // to be rebooted, and may be
 			rec.RebootsNow = true
 		case strings.HasPrefix(word, "GiB:"):

@@ -70,7 +70,8 @@ func TestAppGitea(t *testing.T) {
 }
 
 func TestAppCelery(t *testing.T) {
-	application{name: "celery", service: "db", volume: "db", confirmed: true}.goesThrough(t, lifeAnd())
+	job := appStep{"deploy during a scheduled job", (*appTrial).deployDuringJob}
+	application{name: "celery", service: "db", volume: "db", confirmed: true}.goesThrough(t, lifeAnd(job))
 }
 
 func TestAppRabbitMQ(t *testing.T) {

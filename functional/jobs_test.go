@@ -66,7 +66,7 @@ func (c *cluster) ran(what, path string, times int) {
 // slowJob begins a job that ends only on m1, the machine that it goes to last.
 const slowJob = "[ $$(hostname) = m1 ] || sleep 600;"
 
-// jobsEnd waits for jobs that have left their notes: a drain before their end would repeat them.
+// jobsEnd waits for jobs that have left their notes: a power cut before their end would repeat them.
 func (c *cluster) jobsEnd(machine string, jobs ...string) {
 	c.Helper()
 	c.eventually(fmt.Sprint(jobs, " have ended"), soon, func() (string, bool) {
@@ -126,7 +126,7 @@ func (c *cluster) jobsRunOnce() {
 		return text, text == "begun"
 	})
 	c.ctl("machine", "restore", "m1")
-	c.try("machine", "drain", "m2")
+	c.try("machine", "drain", "--deadline", "1s", "m2")
 	c.eventually("it has run on m1", soon, func() (string, bool) {
 		n, lines := c.ranIn(cut)
 		return lines, n == 1
@@ -203,10 +203,11 @@ func (c *cluster) timersContinue() {
 	underWay("m3")
 	c.eventually("the quick jobs have run", soon, func() (string, bool) { return runs("m3"), runs("m3") == "daily once pulled" })
 	c.jobsEnd("m3", "ops-daily", "ops-once", "ops-pulled")
-	c.startYearlyTimer("ops-first", 6*time.Second, func() {}) // as a rule, it is due while its machine is dead
+	c.startYearlyTimer("ops-first", 10*time.Second, func() {}) // as a rule, it is due while its machine is dead
 	c.ctl("machine", "restore", "m2")
-	if r := c.try("machine", "drain", "m3"); r.code != 0 || !strings.Contains(r.stderr, "job of ops-cut.timer") {
-		c.Errorf("the drain does not succeed with a warning of the running job: %v", r)
+	r := c.try("machine", "drain", "--deadline", "4s", "m3")
+	if r.code != 124 || !strings.Contains(r.stderr, "the run of ops-") {
+		c.Errorf("the drain does not wait for the running jobs until its deadline: %v", r)
 	}
 	underWay("m2")
 	c.ctl("machine", "restore", "m1")

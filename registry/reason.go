@@ -12,12 +12,14 @@ const (
 	KindRestore    ReasonKind = "restore"    // a new volume has backups, and waits for a restore
 	KindRecovery   ReasonKind = "recovery"   // the cluster may have been recovered on a machine that is silent
 	KindWait       ReasonKind = "wait"       // the start waits for something else, such as a volume
+	KindRun        ReasonKind = "run"        // the change waits for the end of a job's run
 )
 
 // Reason is why a unit is not as its assignment asks. The zero value is no reason.
 type Reason struct {
 	Kind ReasonKind
-	// Subject is the image of KindPull, the awaited unit of KindDependency, or the machine of KindRecovery.
+	// Subject is the image of KindPull, the awaited unit of KindDependency and KindRun, or the machine
+	// of KindRecovery.
 	Subject string
 	// Text is for people.
 	Text string

@@ -210,7 +210,16 @@ func MergeTimers(a, b *TimerState) *TimerState {
 	if b.GetSinceUnixUs() > a.GetSinceUnixUs() || b.GetSinceUnixUs() == a.GetSinceUnixUs() && b.GetGeneration() > a.GetGeneration() {
 		start = b
 	}
+	schedule := cmp.Or(start.GetSchedule(), a.GetSchedule(), b.GetSchedule())
+	var due int64
+	for _, s := range []*TimerState{a, b} {
+		if s.GetSchedule() == schedule {
+			due = max(due, s.GetDueUnixUs())
+		}
+	}
 	return &TimerState{
+		Schedule:        schedule,
+		DueUnixUs:       due,
 		Generation:      start.GetGeneration(),
 		SinceUnixUs:     start.GetSinceUnixUs(),
 		CoveredUnixUs:   max(a.GetCoveredUnixUs(), b.GetCoveredUnixUs()),

@@ -15,6 +15,14 @@ func (f *File) IsJob() bool {
 	return f.IsOneshot() && !stays
 }
 
+// MayEnd says whether a service stays inactive once its program has exited with code 0.
+func (f *File) MayEnd() bool {
+	remains, _ := f.Last("Service", "RemainAfterExit")
+	stays, _ := docker.ParseBool(remains.Text)
+	restart, _ := f.Last("Service", "Restart")
+	return !stays && restart.Text != "always" && restart.Text != "on-success"
+}
+
 // IsOneshot says whether the unit has Type=oneshot, so that its start ends when its work is done.
 func (f *File) IsOneshot() bool {
 	kind, _ := f.Last("Service", "Type")

@@ -24,6 +24,8 @@ type Timer struct {
 	Leeway time.Duration
 	// Recurring are the lines, as KEY=VALUE, of all but AfterStart and AfterBoot.
 	Recurring []string
+	// Schedule is equal for two timers that have the same times.
+	Schedule string
 }
 
 // Timer reads the [Timer] section for the unit n. A span that only the machine can tell,
@@ -39,9 +41,11 @@ func (f *File) Timer(n Name) Timer {
 		"OnActiveSec": &t.AfterStart, "OnBootSec": &t.AfterBoot, "OnStartupSec": &t.AfterBoot,
 		"OnUnitActiveSec": &t.AfterRunStart, "OnUnitInactiveSec": &t.AfterRunEnd,
 	}
+	var times []byte
 	for _, key := range timeKeys {
 		list := lists[key]
 		for _, v := range f.Values("Timer", key) {
+			times = append(times, key+"="+v.Text+"\n"...)
 			d, ok := span(v)
 			if ok = ok && list != nil; ok {
 				*list = append(*list, d)
@@ -51,6 +55,7 @@ func (f *File) Timer(n Name) Timer {
 			}
 		}
 	}
+	t.Schedule = HashOf(times).Short()
 	for key, d := range map[string]time.Duration{"AccuracySec": time.Minute, "RandomizedDelaySec": 0} {
 		v, _ := f.Last("Timer", key)
 		if written, ok := span(v); ok {

@@ -18,7 +18,7 @@ const LateMax = 10 * time.Minute
 
 // Start is how a timer is to be started.
 type Start struct {
-	// State is the timer's from then on.
+	// State is the timer's from then on; nil if the cluster does not track it.
 	State *registry.TimerState
 	// Stamp is what systemd is to take for the time that the timer last elapsed; zero leaves
 	// that to systemd.
@@ -39,30 +39,42 @@ func Resume(t unit.Timer, was *registry.TimerState, generation uint64, rebooted 
 	if fresh {
 		s.Generation, s.SinceUnixUs = generation, now
 	}
+	// The old schedule has decided what was due until now. The new one would find runs in that past.
+	changed := s.Schedule != "" && s.Schedule != t.Schedule
+	missed := changed && t.Persistent && s.DueUnixUs > s.CoveredUnixUs && s.DueUnixUs <= now
+	if s.Schedule != t.Schedule {
+		s.Schedule = t.Schedule
+		s.DueUnixUs = 0
+	}
 	switch {
-	case s.CoveredUnixUs == 0, fresh && !t.Persistent:
+	case s.CoveredUnixUs == 0, fresh && !t.Persistent, changed:
 		s.CoveredUnixUs = now
 	case !t.Persistent:
 		s.CoveredUnixUs = max(s.CoveredUnixUs, now-(LateMax+t.Leeway).Microseconds())
 	}
 	start := Start{State: proto.CloneOf(s), Stamp: time.UnixMicro(min(s.CoveredUnixUs, now))}
 	next, recurs := nextByInterval(t, s, now)
-	if fresh && !recurs && !s.Unfinished() {
+	hasRun := s.StartedUnixUs > 0 && s.EndedUnixUs >= s.StartedUnixUs
+	start.Alone = t.PullsService && (!fresh && hasRun || changed && s.StartedUnixUs > 0)
+	if fresh && !recurs && !s.Unfinished() && !missed {
 		// With a stamp, systemd would skip an OnBootSec= that has passed.
 		if len(t.AfterStart) > 0 && len(t.AfterBoot) == 0 {
 			return withFixedTimes(start, t, now)
+		}
+		if changed && s.TriggeredUnixUs > 0 && len(t.AfterBoot) > 0 {
+			start.DropIn = dropIn(unit.Timer{}, nil)
+			return start
 		}
 		if !t.Persistent || !t.Calendar || was.GetCoveredUnixUs() == 0 {
 			start.Stamp = time.Time{}
 		}
 		return start
 	}
-	start.Alone = t.PullsService && !fresh && s.StartedUnixUs > 0 && s.EndedUnixUs >= s.StartedUnixUs
 	times := onceOnly(t, s, recurs, rebooted, now)
 	if recurs && (len(times) == 0 || next < times[0]) { // after an earlier run, systemd counts from that
 		times = slices.Insert(times, 0, next)
 	}
-	if s.Unfinished() || len(times) > 0 && times[0] <= now {
+	if s.Unfinished() || missed || len(times) > 0 && times[0] <= now {
 		// systemd elapses once, however much is overdue; and at once if that is by more than its
 		// default accuracy.
 		overdue := start.Stamp.Add(-time.Minute)
@@ -72,6 +84,16 @@ func Resume(t unit.Timer, was *registry.TimerState, generation uint64, rebooted 
 	}
 	start.DropIn = dropIn(t, times)
 	return start
+}
+
+// Reschedule returns how to start a timer that the cluster does not track, in place of an earlier file.
+// next is when that file was due next; zero: it was stopped. Nil leaves the start to systemd.
+func Reschedule(was, t unit.Timer, next, now time.Time) *Start {
+	isOverdue := !next.IsZero() && !next.After(now)
+	if was.Schedule == t.Schedule || !t.Persistent || isOverdue {
+		return nil
+	}
+	return &Start{Stamp: now}
 }
 
 // withFixedTimes turns OnActiveSec= into absolute times for an operator's start. systemd would

@@ -31,6 +31,35 @@ func describe(s Start) string {
 	return cmp.Or(text, "as it is")
 }
 
+func TestNewScheduleFindsNoRunInThePast(t *testing.T) {
+	for _, c := range []struct {
+		name, lines, due, want string
+	}{
+		{"the old time has had its run", "OnCalendar=10:00\nPersistent=yes", "23:00", "stamp 12:00:00"},
+		{"the old time was missed", "OnCalendar=13:00\nPersistent=yes", "11:00", "drop-in OnCalendar=11:59 stamp 11:58:59"},
+		{"by a timer that makes up for nothing", "OnCalendar=13:00", "11:00", "as it is"},
+		{"the boot has had its run", "OnCalendar=10:00\nOnBootSec=1", "23:00", "drop-in stamp 12:00:00"},
+		{"the timer requires its service", "OnCalendar=10:00\n[Unit]\nRequires=a.service", "23:00", " alone"},
+	} {
+		f, err := unit.Parse("a.timer", []byte("[Timer]\n"+c.lines+"\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		ran := at("09:00")
+		was := &registry.TimerState{
+			Generation: 1, SinceUnixUs: at("08:00"), Schedule: "old", DueUnixUs: at(c.due),
+			CoveredUnixUs: ran, TriggeredUnixUs: ran, StartedUnixUs: ran, EndedUnixUs: ran,
+		}
+		start := Resume(f.Timer("a.timer"), was, 2, false, time.UnixMicro(at("12:00")))
+		if got := describe(start); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+		if merged := registry.MergeTimers(was, start.State); merged.Schedule == was.Schedule || merged.DueUnixUs != 0 {
+			t.Errorf("%s: the old schedule outlasts a merge: %v", c.name, merged)
+		}
+	}
+}
+
 func TestResume(t *testing.T) {
 	waiting := &registry.TimerState{Generation: 1, SinceUnixUs: at("08:00"), CoveredUnixUs: at("08:00")}
 	ran := registry.MergeTimers(waiting, &registry.TimerState{CoveredUnixUs: at("09:00"), TriggeredUnixUs: at("09:00"), StartedUnixUs: at("09:00"), EndedUnixUs: at("09:30")})

@@ -100,12 +100,14 @@ func (t *Tracker) Plan(u unit.Name, timer unit.Timer, generation uint64, now tim
 
 // Starting is called before the steps that start a timer as planned; nil is no plan.
 func (t *Tracker) Starting(u unit.Name, start *Start) {
-	if start == nil {
+	if start == nil || start.State == nil {
 		return
 	}
 	t.update(u, func(r *record) {
 		s := registry.MergeTimers(r.State, start.State)
 		s.Generation, s.SinceUnixUs = start.State.Generation, start.State.SinceUnixUs
+		s.Schedule = start.State.Schedule
+		s.DueUnixUs = start.State.DueUnixUs
 		*r = record{State: s, Service: r.Service}
 	})
 }
@@ -118,6 +120,9 @@ type Observation struct {
 	Generation uint64
 	// Changed is when the timer's state last changed, Triggered when it last elapsed.
 	Changed, Triggered int64
+	// Schedule is that of its file, see [unit.Timer]. Due is when it elapses next.
+	Schedule string
+	Due      int64
 	// Running says that a run is under way.
 	Running bool
 	// HeldBack says that the service may not start just now. It is started later for what
@@ -146,6 +151,10 @@ func (r *record) observe(seen Observation) {
 			s.SinceUnixUs, s.CoveredUnixUs = seen.Changed, seen.Changed
 		}
 		s.Generation = seen.Generation
+		if s.Schedule == "" || s.Schedule == seen.Schedule {
+			s.Schedule = seen.Schedule
+			s.DueUnixUs = max(s.DueUnixUs, seen.Due)
+		}
 	}
 	if seen.Triggered > s.CoveredUnixUs { // otherwise it is only the stamp
 		s.CoveredUnixUs, s.TriggeredUnixUs, r.UnderWay = seen.Triggered, seen.Triggered, true

@@ -171,6 +171,11 @@ func (d *Driver) Do(ctx context.Context, s agent.Request) error {
 		d.forgetKills(s.Unit)
 		d.forgetStamp(s.Action)
 		return d.changeLinks(ctx, b, s.Unit, nil, func(had []link) error { return d.remove(s.Unit, had) })
+	case agent.HoldRuns:
+		if err := b.holdStarts(ctx, s.Runs); err != nil && ctx.Err() == nil { // the present run is awaited even so
+			d.log.Warn("a job's next run may start before the change", "unit", s.Unit, "error", err)
+		}
+		return nil
 	case agent.Stop:
 		return d.stop(ctx, b, s)
 	case agent.Start:

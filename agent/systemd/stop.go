@@ -130,6 +130,11 @@ func (d *Driver) activeOf(u unit.Name) string {
 	return ""
 }
 
+// ExitedByItself reports whether a service's last run in this boot has ended well, and nobody had stopped it.
+func (d *Driver) ExitedByItself(ctx context.Context, u unit.Name) bool {
+	return d.lastJournalEvent(ctx, u) == eventDeactivated
+}
+
 // lastJournalEvent is what systemd said last of a unit's runs in this boot; empty if it said nothing.
 func (d *Driver) lastJournalEvent(ctx context.Context, u unit.Name) string {
 	_, _ = tools.Run(ctx, &bytes.Buffer{}, "journalctl", "--sync") // without it, the last words may be missing

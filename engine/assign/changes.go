@@ -97,8 +97,9 @@ func (as *Assigner) changesOf(u *state.Unit, d placement.Decision) []state.Chang
 func (as *Assigner) beforeReturn(u *state.Unit, d placement.Decision) (now placement.Decision, returns bool) {
 	on := slices.DeleteFunc(slices.Clone(d.On), func(id registry.MachineID) bool {
 		a := u.Assigned.At(id)
-		return a.GetTarget() == registry.Target_GONE && (a.Generation >= u.Record.GetGeneration() || as.Rollouts.Waiting(u, id) != nil) ||
-			as.Overlays.AwaitedOn(id, u.Name)
+		isSameRun := a.GetGeneration() >= registry.RunGeneration(u.Record)
+		isStopping := a.GetTarget() == registry.Target_GONE && (isSameRun || as.Rollouts.Waiting(u, id) != nil)
+		return isStopping || as.Overlays.AwaitedOn(id, u.Name)
 	})
 	if len(on) == 0 && len(d.On) > 0 {
 		d.Off, returns = nil, true
@@ -118,6 +119,7 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 		StopSnapshot: stopSnapshotOf(u.Record),
 	}
 	want.RecreateGeneration = u.Record.RecreateGeneration
+	want.SparesRun = registry.SparesRun(u.Record)
 	want.VolumeSeries = uint32(registry.VolumeSeriesOf(as.Records, u.Name))
 	want.WatchMs = as.Watches.MillisOn(u, id)
 	as.Jobs.CarryTimer(u, id, want)
@@ -127,7 +129,7 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 	if rolling.PhaseOf(u.Record) != rolling.Back { // a reload may not repair what a bad secret has done
 		want.ReloadGeneration = reloadFor(has.Assignment, want)
 	}
-	if before := as.Rollouts.Waiting(u, id); before != nil {
+	if before := cmp.Or(as.Jobs.Running(u, id), as.Rollouts.Waiting(u, id)); before != nil {
 		want = before
 	}
 	if guest := as.Ingress.IsGuest(u, id); guest != want.ForIngress {
@@ -274,6 +276,11 @@ func (as *Assigner) cleanUp(u *state.Unit, id registry.MachineID, d placement.De
 		c.Note = "unit is gone"
 		c.Delete(registry.AssignmentKey(id, u.Name), a.Modified)
 		c.Delete(registry.ObservedKey(id, u.Name), o.Modified)
+	case as.Jobs.WaitsTooLong(u, id):
+		c.Note = "a running job is no longer waited for"
+		stops := proto.CloneOf(a.Assignment)
+		stops.SparesRun = false
+		c.Put(registry.AssignmentKey(id, u.Name), stops, a.Modified)
 	case assigned || !observed:
 	case !m.Registered() && !m.Living:
 		c.Note = "observation of a removed machine collected"
@@ -360,7 +367,13 @@ func reloadFor(has, want *registry.Assignment) uint64 {
 func (as *Assigner) departing(u *state.Unit, id registry.MachineID) *registry.Assignment {
 	has := u.Assigned.At(id)
 	if has.Assignment == nil || has.Target == registry.Target_GONE || !as.StandIns.Lingers(u, id) {
-		return as.gone(u)
+		gone := as.gone(u)
+		if running := as.Jobs.Running(u, id); running != nil { // or its machine would not report the run's result
+			gone.File = running.File
+			gone.Generation = running.Generation
+		}
+		gone.SparesRun = as.Jobs.SparesOnLeaving(u, id)
+		return gone
 	}
 	a := proto.CloneOf(has.Assignment)
 	a.Lingers = true

@@ -31,11 +31,14 @@ type Subjects struct {
 		End(*state.Unit, registry.MachineID) state.Change
 		Lingers(*state.Unit, registry.MachineID) bool
 	}
-	// Jobs keeps a run from being repeated.
+	// Jobs keeps a run from being repeated or cut short.
 	Jobs interface {
 		RecordRun(*state.Unit) state.Change
 		AwaitsEnd(*state.Unit, placement.Decision) bool
 		TargetOn(*state.Unit, registry.MachineID) registry.Target
+		Running(*state.Unit, registry.MachineID) *registry.Assignment
+		SparesOnLeaving(*state.Unit, registry.MachineID) bool
+		WaitsTooLong(*state.Unit, registry.MachineID) bool
 		CarryTimer(*state.Unit, registry.MachineID, *registry.Assignment)
 	}
 	// Handlers adds the units that others need beside them.

@@ -3,6 +3,7 @@ package job
 import (
 	"cmp"
 	"syscall"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -21,11 +22,14 @@ import (
 // it as it is, also after a reboot or on another machine.
 type Controller struct {
 	*state.State
+
+	deadlines map[registry.MachineID]deadline // of drains
+	due       time.Time                       // the next of them; zero: none, or this engine doesn't lead
 }
 
 // New returns the controller for a state that has no records yet.
 func New(s *state.State) *Controller {
-	return &Controller{s}
+	return &Controller{State: s, deadlines: map[registry.MachineID]deadline{}}
 }
 
 // RecordRun returns the change that records the end of a job's run, or a timer's last run. It has
@@ -57,8 +61,19 @@ func (js *Controller) ranOn(u *state.Unit, id registry.MachineID) bool {
 	if a.GetTarget() == registry.Target_LOADED && a.Generation == u.Record.Generation && js.Files.Alike(a.File, u.Record.File) {
 		return true
 	}
-	_, ended := js.runEnded(u, id, u.Observed.At(id))
-	return ended && js.Files.IsJob(u)
+	o := u.Observed.At(id)
+	_, ended := js.runEnded(u, id, o)
+	return ended && js.runsOnce(u, id, o)
+}
+
+// runsOnce reports whether the end of a unit's run is final: the unit is a job, or a compose service
+// that has exited by itself.
+func (js *Controller) runsOnce(u *state.Unit, id registry.MachineID, o state.Observation) bool {
+	if o.Exited {
+		return !u.Record.OneOff
+	}
+	wasJob := js.Files.EndingOf(u.Name, u.Assigned.At(id).GetFile()) >= state.JobOnce
+	return (wasJob || o.Generation == u.Record.Generation) && js.Files.IsJob(u)
 }
 
 // finish writes that a job has had its run, together with what its machine is to do
@@ -70,16 +85,20 @@ func (js *Controller) finish(u *state.Unit) state.Change {
 	}
 	for id, o := range u.Observed.All() {
 		failure, ended := js.runEnded(u, id, o)
-		if !ended || !js.Files.IsJob(u) {
+		if !ended || !js.runsOnce(u, id, o) {
 			continue
 		}
 		next := proto.CloneOf(u.Record)
 		next.Finished, next.Failure = next.Generation, failure
+		a := u.Assigned.At(id)
+		if before := next.Rollout.GetBefore(); o.Generation < next.Generation && registry.SameText(before, a) {
+			next.Rollout = nil // this run says nothing about the new version
+		}
 		if failure != "" {
 			c.Note, c.Reason = "job failed", failure
 		}
 		c.Put(registry.UnitKey(u.Name), next, u.Modified)
-		if a := u.Assigned.At(id); a.GetTarget() == registry.Target_LAUNCHED && a.Generation == next.Generation {
+		if a.GetTarget() == registry.Target_LAUNCHED && a.Generation == next.Generation {
 			loaded := proto.CloneOf(a.Assignment)
 			loaded.Target = registry.Target_LOADED
 			c.Machine = id
@@ -113,20 +132,25 @@ func (js *Controller) AwaitsEnd(u *state.Unit, d placement.Decision) bool {
 // generation, and why the run failed, if it did. Success counts even if the machine has
 // gone since then. A failure doesn't: the run may have been cut off with the machine.
 func (js *Controller) runEnded(u *state.Unit, id registry.MachineID, o state.Observation) (failure string, ended bool) {
-	if o.Observed == nil || o.Generation != u.Record.Generation {
+	if o.Observed == nil || o.Generation < registry.RunGeneration(u.Record) || o.Generation > u.Record.Generation {
 		return "", false
+	}
+	file := u.Record.File
+	if o.Generation < u.Record.Generation { // the run began before a change that asks for no further one
+		file = u.Assigned.At(id).GetFile()
 	}
 	switch {
 	case registry.Origin(o.Origin).Precedes(js.OriginOn(u, id)):
 		return "", false
 	case o.Gone:
-		return "", o.Result == "success"
-	case !js.Files.Alike(o.File, u.Record.File):
+		return "", o.Result == "success" || o.Exited
+	case !js.Files.Alike(o.File, file):
 		return "", false
 	case o.Active == "inactive":
 		return "", o.Reason == "" && (o.Result == "" || o.Result == "success")
-	case o.Active == "failed" && !cutOff(o) && js.Machines.IsCurrent(id, o) && js.Machines.ByID[id].Away == nil && js.Files.EndingOf(u.Name, u.Record.File) != state.JobAgain:
-		return cmp.Or(o.Reason, o.Result, "failed"), true
+	case o.Active == "failed" && !cutOff(o) && js.Machines.IsCurrent(id, o):
+		isFinal := js.Machines.ByID[id].Away == nil && js.Files.EndingOf(u.Name, file) != state.JobAgain
+		return cmp.Or(o.Reason, o.Result, "failed"), isFinal
 	}
 	return "", false
 }

@@ -76,6 +76,8 @@ type Unit struct {
 	Launched, Active bool
 	// Failing says that it has failed, keeps restarting or is unhealthy where it is placed.
 	Failing bool
+	// RunsJob says that it is in the middle of a run, which a planned move waits for.
+	RunsJob bool
 	// Stopped says that its machine has it, and was not yet told to run it.
 	Stopped bool
 	// Reached says that it is active, or has done its work: units that come after
@@ -171,6 +173,7 @@ type member struct {
 	handler  bool // see Unit
 	failing  bool // see Unit
 	renewed  bool // likewise
+	runsJob  bool // likewise
 	owns     bool // it is known, and not destroyed
 
 	launched, active bool // see Unit
@@ -349,6 +352,7 @@ func (c *Cluster) setUnit(u *member, to *Unit, k *class) {
 	u.updating, u.settling, u.restored, u.handler = to.Updating, to.Settling, to.Restored, to.Handler
 	u.failing = to.Failing
 	u.renewed = to.Renewed
+	u.runsJob = to.RunsJob
 	u.serve(to.Launched, to.Active)
 	if u.more != nil || len(to.Unfit) > 0 || len(to.Running) > 0 || to.MoveTo != "" {
 		e := u.extra()

@@ -87,6 +87,7 @@ func (u *member) asUnit(overlay bool) Unit {
 	to.Overlay, to.Devices = overlay, k.devices
 	to.Failing = u.failing
 	to.Renewed = u.renewed
+	to.RunsJob = u.runsJob
 	to.ReplicaOf = k.replicaOf
 	to.Membership = k.membership
 	to.Executable = k.executable

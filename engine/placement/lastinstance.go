@@ -70,10 +70,13 @@ func (c *Cluster) KeepsVolumes(volumes, others []string) string {
 // plenty is how many active instances make it needless to check each one.
 const plenty = 64
 
-// lastOf says which template would have no instance left that serves, or which store can't spare
-// a member now; nil if none.
+// lastOf says which template would have no instance left that serves, which store can't spare
+// a member now, or which job is running; nil if none.
 func (c *Cluster) lastOf(s stop) *stay {
 	if why := c.keptForQuorum(s); why != nil {
+		return why
+	}
+	if why := c.keptForRun(s); why != nil {
 		return why
 	}
 	var checked []*member

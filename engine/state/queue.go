@@ -86,12 +86,13 @@ func (q *Queue) SweepOn(of View) {
 }
 
 // WakeKept marks the units that may have waited for a unit that has changed. They need not be of
-// its template, since an instance also keeps the units that it follows.
-func (q *Queue) WakeKept(changed unit.Name, isComposed bool) {
+// its template, since an instance also keeps the units that it follows. mayKeep says that the unit can
+// keep others without being an instance, as a compose replica or a running job does.
+func (q *Queue) WakeKept(changed unit.Name, mayKeep bool) {
 	if len(q.KeptLast) == 0 {
 		return
 	}
-	if _, isInstance := changed.Template(); isInstance || isComposed {
+	if _, isInstance := changed.Template(); isInstance || mayKeep {
 		maps.Copy(q.Dirty, q.KeptLast)
 		clear(q.KeptLast) // until they are decided
 	}

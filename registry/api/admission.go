@@ -18,6 +18,8 @@ type SettingsChange struct {
 	Metadata map[string]string `json:"metadata,omitempty"` // set, or replaced
 	Unset    []string          `json:"unset,omitempty"`    // metadata keys to remove, including the machine's own
 	Reset    []string          `json:"reset,omitempty"`    // keys that go back to the machine's own values
+	// Deadline is, with Drain, how long running jobs are waited for; 0: until they end.
+	Deadline time.Duration `json:"deadlineNanoseconds,omitempty"`
 }
 
 // String says in a few words what changes.

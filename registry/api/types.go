@@ -94,8 +94,8 @@ type UnitState struct {
 	Done       uint64             `json:"done,omitempty"` // the generation the machine has carried out
 	Unclaimed  bool               `json:"unclaimed,omitempty"`
 	Since      time.Time          `json:"since,omitzero"`
-	// ReasonKind says what Reason means: failure, overtaken, pull, dependency, restore or wait.
-	// ReasonSubject is the image of a pull, or the dependency.
+	// ReasonKind says what Reason means: failure, overtaken, pull, dependency, restore, run or wait.
+	// ReasonSubject is the image of a pull, the dependency, or the job whose run is waited for.
 	ReasonKind    registry.ReasonKind `json:"reasonKind,omitempty"`
 	ReasonSubject string              `json:"reasonSubject,omitempty"`
 	// WaitingSince is since when Reason has described a start under way.

@@ -50,6 +50,10 @@ func (p *Snapshot) PlanSettings(text string, change api.SettingsChange) (guard r
 	}
 	if change.Drain != nil {
 		next.Drain = *change.Drain
+		next.DrainDeadlineUnixMs = 0
+		if next.Drain && change.Deadline > 0 {
+			next.DrainDeadlineUnixMs = p.Now.Add(change.Deadline).UnixMilli()
+		}
 	}
 	changeMetadata(next, change)
 	if n := len(next.Metadata) + len(next.MetadataRemoved); n > metadataMax && len(change.Metadata)+len(change.Unset) > 0 {

@@ -69,3 +69,13 @@ func (s Service) Exists() bool { return s.Name != "" }
 func (s Service) AwaitsHealthOf(other Service) bool {
 	return slices.Contains(s.AwaitsHealth, other.Name)
 }
+
+// MayFinish reports whether a unit is a compose service that has done its work for good once its program
+// exits with code 0. That holds unless it always restarts, or others need it to be healthy. f may be nil.
+func MayFinish(name unit.Name, f *unit.File) bool {
+	if s := Read(name, f); !s.Exists() || s.MustBeHealthy {
+		return false
+	}
+	options, err := f.Options(name)
+	return err == nil && options.MayExit && f.MayEnd()
+}

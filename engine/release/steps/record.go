@@ -88,7 +88,24 @@ func (c change) begin() *registry.Unit {
 	if c.Action == Undo {
 		next.Who, next.Why = rolling.Engine, c.failure()
 	}
+	if c.sparesRun() {
+		registry.SpareRun(c.Record, next, false)
+	}
 	return next
+}
+
+// sparesRun reports whether the change lets a job's run finish. A release changes a job that a release
+// has started only after it has waited for that run as long as it should.
+func (c change) sparesRun() bool {
+	isRunOfRelease := sets.IsStartedByRelease(c.Record) && registry.RunGeneration(c.Record) == c.Record.Release.Generation
+	isJob := isRunOfRelease && c.files.IsJob(c.Name, c.Record.File)
+	return !c.Interrupts && !isJob
+}
+
+// hasSparedRun reports whether the release has let the run that it found go on, and has started no other.
+func (c change) hasSparedRun() bool {
+	startedNone := c.Want.GetFinished() || registry.RunGeneration(c.Record) < c.Record.GetRelease().GetGeneration()
+	return startedNone && !c.Interrupts && c.BackTo == 0
 }
 
 // failure says why the release has gone back.
@@ -136,6 +153,9 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 	if old.GetTarget() == registry.Target_GONE {
 		next.RestartGeneration = next.Generation // it may still wait for its turn to stop
 	}
+	if c.Interrupts && has != nil && (next.Target != registry.Target_LAUNCHED || state.Finished) {
+		next.RestartGeneration = next.Generation // new secrets alone would not end a timer's run
+	}
 	if again && c.NeverFinishes && hasLostWork(old) {
 		next.RestartGeneration = next.Generation // it may still be active
 	}
@@ -143,9 +163,13 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 		next.RestartGeneration = next.Generation // after a mere start, its earlier crashes would still count
 	}
 	// A job runs again for a new text or image, or when it is asked to, but not for new secrets.
+	isSameRun := alike && !again && maps.Equal(registry.Pinned(old), registry.Pinned(next))
+	if isSameRun && c.sparesRun() {
+		registry.SpareRun(old, next, true)
+	}
 	if state.Finished {
 		next.Finished, next.Failure = next.Generation, state.Failure
-	} else if registry.IsFinished(old) && alike && !again && maps.Equal(registry.Pinned(old), registry.Pinned(next)) {
+	} else if registry.IsFinished(old) && isSameRun {
 		next.Finished = next.Generation
 	}
 	next.Rollout = registry.NewRollout(old, next, func() bool {
@@ -185,7 +209,10 @@ func (c change) undone() *registry.Unit {
 	}
 	restored := sets.Has(sets.StateOf(old).Version, before.Version)
 	if !restored && !before.Finished && before.Target == registry.Target_LAUNCHED && c.files.IsJob(c.Name, before.Version.File) {
-		before.Finished, before.Failure = true, "its run was interrupted by a release that failed"
+		before.Finished = true
+		if !c.hasSparedRun() {
+			before.Failure = "its run was interrupted by a release that failed"
+		}
 	}
 	next := c.to(before)
 	if !restored {

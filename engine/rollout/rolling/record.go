@@ -97,6 +97,7 @@ func TakeTemplateBack(template, instance *registry.Unit, why string, now time.Ti
 func changed(u *registry.Unit, why string, now time.Time) *registry.Unit {
 	next := proto.CloneOf(u)
 	next.Generation++
+	registry.SpareRun(u, next, false)
 	next.Who, next.Why, next.ChangedUnixMs = Engine, why, now.UnixMilli()
 	return next
 }

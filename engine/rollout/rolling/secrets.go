@@ -53,6 +53,7 @@ func RevertSecrets(u *registry.Unit, takenBack map[string]*registry.Secret, now 
 	number := v.Number
 	v.Secrets, v.Images = revisions, u.Images
 	next := changed(u, cause.TakenBack, now)
+	registry.SpareRun(u, next, true)
 	restore(next, v)
 	switch next.Rollout = nil; {
 	case registry.IsFinished(u): // it isn't run again for a secret

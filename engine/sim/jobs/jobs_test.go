@@ -174,7 +174,8 @@ func (c *cluster) disturb(r *rand.Rand, m *machine) string {
 	while := func(most int) { time.Sleep(time.Duration(r.IntN(most)) * time.Millisecond) }
 	switch r.IntN(5) {
 	case 0:
-		c.put(registry.SettingsKey(m.id), registry.Encode(&registry.Settings{Drain: true}))
+		deadline := time.Now().Add(time.Duration(r.IntN(5000)) * time.Millisecond).UnixMilli()
+		c.put(registry.SettingsKey(m.id), registry.Encode(&registry.Settings{Drain: true, DrainDeadlineUnixMs: deadline}))
 		while(5000)
 		c.put(registry.SettingsKey(m.id), registry.Encode(&registry.Settings{}))
 		return "drain"

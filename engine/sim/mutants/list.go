@@ -190,8 +190,8 @@ var mutants = []mutant{
 	{
 		what: "a unit returns to a machine that is still stopping it",
 		file: "engine/assign/changes.go",
-		old:  "		return a.GetTarget() == registry.Target_GONE && (a.Gen",
-		new:  "		return false && (a.Gen",
+		old:  "		return isStopping || ",
+		new:  "		return false && isStopping || ",
 		seed: 1813,
 	},
 	{

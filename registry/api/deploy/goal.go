@@ -231,6 +231,9 @@ func (g Goal) judgeRaise(u api.Unit) Outcome {
 	if p := u.Pending; p != nil && p.Generation >= g.Generation && p.KeepsVersion {
 		return g.failed(api.ExitUnplaced, "%s\nthe new version starts by itself once a machine fits; to cancel: clusterctl rollback %s", p.Text, g.Name)
 	}
+	if (u.Finished || g.Verb == VerbLoad) && AwaitsRun(u) { // no start is to be waited for
+		return Outcome{Done: true, Line: fmt.Sprintf("Unit %s gets its new version when its run has ended", g.Name)}
+	}
 	var places []string
 	for _, s := range on {
 		if Refusal(s) != "" && s.Done >= g.Generation && u.Pending != nil {

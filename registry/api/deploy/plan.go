@@ -99,6 +99,7 @@ type Step struct {
 	starts     bool              // it is to be launched
 	again      bool              // it is, but has failed or was stopped
 	alike      bool              // both texts mean the same to machines
+	awaitsRun  bool              // see AwaitsRun
 	awaited    uint64            // the generation of an earlier start that has no result yet; 0: there is none
 }
 
@@ -186,6 +187,7 @@ func planUnit(set string, f File, u api.Unit, alike, starts bool) Step {
 	alike = alike && len(u.OldImages) == 0
 	newSecrets := slices.ContainsFunc(u.OldSecrets, func(name string) bool { return name != f.Runs().OnlyForBackup(f.Name) })
 	s := Step{File: f, Images: u.OldImages, Before: u.Hash, generation: u.Generation, revision: u.Revision, starts: starts, alike: alike && !newSecrets, Secrets: u.OldSecrets, Change: api.Change{Name: f.Name, Set: set}}
+	s.awaitsRun = AwaitsRun(u)
 	started := u.Target == api.TargetLaunched
 	if starts && started {
 		now := Goal{Verb: VerbStart, Name: u.Name, Generation: u.Generation}.Concluded(u)
@@ -304,6 +306,11 @@ func (p Plan) Changes() (changes []api.Change) {
 		}
 	}
 	return changes
+}
+
+// AwaitsRun reports whether an earlier change of one of the plan's units still waits for the end of a run.
+func (p Plan) AwaitsRun() bool {
+	return slices.ContainsFunc(p, func(s Step) bool { return s.awaitsRun })
 }
 
 // Revision returns the revision of the registry at which the plan's units last changed.

@@ -220,3 +220,8 @@ func Lingers(s *api.UnitState) bool {
 func blocker(p *api.Pending) (why string, firm bool) {
 	return cmp.Or(p.Blocker, p.Text), !slices.ContainsFunc(p.Refusals, func(r api.Refusal) bool { return r.Rule == registry.RuleMinAvailable })
 }
+
+// AwaitsRun reports whether a machine puts a unit's change off until a job's run has ended.
+func AwaitsRun(u api.Unit) bool {
+	return slices.ContainsFunc(u.States, func(s api.UnitState) bool { return s.Cause().Kind == registry.KindRun })
+}

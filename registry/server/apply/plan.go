@@ -179,6 +179,10 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	leaving := old.GetTarget() == registry.Target_GONE
 	if change.Target == api.TargetGone && present && leaving {
 		s.result = old
+		if registry.SparesRun(old) { // a release has removed it, and waits for its run
+			s.record = proto.CloneOf(old)
+			s.record.SpareGeneration = 0
+		}
 		return s, nil
 	}
 	// A unit that only machines have can be destroyed, too: they drop it when they
@@ -238,8 +242,12 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	}
 	alike := c.sameOnMachine(view, old.GetFile(), next.File)
 	// A job that has done its work isn't run again for new secrets either.
-	if staysFinished(old, change, alike && next.File != old.GetFile()) || change.NewSecrets && images == nil && registry.IsFinished(old) {
+	isSameRun := asksForNoRun(change, alike && next.File != old.GetFile()) || change.NewSecrets && images == nil
+	if isSameRun && registry.IsFinished(old) {
 		next.Finished = next.Generation
+	}
+	if present && !leaving && !endsRun(change) {
+		registry.SpareRun(old, next, isSameRun)
 	}
 	next.Who, next.Why, next.ChangedUnixMs = who, c.Why, now.UnixMilli()
 	if change.Target != "" {

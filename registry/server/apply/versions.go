@@ -85,11 +85,20 @@ func (c *changeSet) newVersion(next, old *registry.Unit, alike bool, back *regis
 	}
 }
 
-// staysFinished reports whether a change leaves a finished job finished: a user who
+// endsRun reports whether a change stops a running job: a stop, a restart or a removal does.
+func endsRun(change api.Change) bool {
+	if change.Restart {
+		return len(change.Images) == 0 // otherwise it is auto-update's way to get a rebuilt image
+	}
+	onlyLoadsNewText := change.Target == api.TargetLoaded && change.Replace
+	return change.Target != "" && change.Target != api.TargetLaunched && !onlyLoadsNewText
+}
+
+// asksForNoRun reports whether a change leaves a finished job finished: a user who
 // submits a new text only wants it stored. Applying it with its directory runs the job,
 // unless the new text means the same to machines as the old one.
-func staysFinished(old *registry.Unit, change api.Change, alike bool) bool {
-	return registry.IsFinished(old) && change.Target == "" && !change.Restart && (change.Set == "" || alike)
+func asksForNoRun(change api.Change, alike bool) bool {
+	return change.Target == "" && !endsRun(change) && (change.Set == "" || alike)
 }
 
 // takesNewest reports whether a change without a file makes an instance take its template's

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/registry/scope"
@@ -194,7 +195,7 @@ func (h handlers) plan(r *handler.Request, set, id string, in api.ReleaseRequest
 	d.release = &registry.Release{
 		Id: id, Who: r.Caller.Author(), Why: calls.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
 		Images: in.Images, ComposeFile: in.ComposeFile, BackTo: in.BackTo, Origin: storedOrigin(in.Origin),
-		JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds(),
+		JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds(), Interrupts: in.Interrupt,
 	}
 	if in.BackTo != 0 {
 		d.Units, d.earlier, err = restored(d.snapshot, set, d.release)
@@ -283,18 +284,31 @@ func (p *plan) wanted(d *draft, caller handler.Caller) ([]sets.Wanted, error) {
 		state.Finished = false
 		state.Failure = ""
 		if !u.Start {
+			// If an operator has run a timer's job by hand, it is launched. Its new version waits for the timer.
+			state.Finished = !u.Follows && state.Target == registry.Target_LAUNCHED && p.isJob(u)
 			state.Target = registry.Target_TARGET_UNSPECIFIED
 		}
 		if was := d.earlier[u.Name]; was != nil {
 			p.restore(d.snapshot, u.Name, state, was)
 			versions[u.Name] = state.Version
 		}
-		wanted[i] = sets.Wanted{Name: u.Name, State: state, Again: u.Start && u.Again, Pushed: p.Pushed[u.Name]}
+		again := u.Start && u.Again || d.Interrupt && awaitsRun(d.snapshot, u.Name)
+		wanted[i] = sets.Wanted{Name: u.Name, State: state, Again: again, Pushed: p.Pushed[u.Name]}
 		if d.queued != nil {
 			d.pinAsQueued(wanted[i])
 		}
 	}
 	return wanted, p.CheckRestored(d.snapshot.View, caller, versions)
+}
+
+func (p *plan) isJob(u api.ReleaseUnit) bool {
+	return deploy.NewFile(u.Name, "", p.Text(u.File)).Runs().IsJob()
+}
+
+// awaitsRun reports whether an earlier change of a unit still waits for the end of a run.
+func awaitsRun(snapshot *status.Snapshot, name unit.Name) bool {
+	u, _ := snapshot.Unit(name)
+	return deploy.AwaitsRun(u)
 }
 
 // applyOf returns the changes that would have the release's result at once.

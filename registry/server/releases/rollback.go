@@ -50,12 +50,39 @@ func restored(p *status.Snapshot, set string, release *registry.Release) ([]api.
 		units = append(units, api.ReleaseUnit{Name: name, File: unit.Hash(u.Want.Version.File), Start: u.Want.Target == registry.Target_LAUNCHED, Follows: follows})
 	}
 	units = append(units, laterInstances(p, states)...)
-	for _, state := range states {
+	finished := finishedTexts(p, set)
+	for name, state := range states {
 		if !state.Finished { // instances share their state
 			state.Finished = state.Target == registry.Target_LAUNCHED && isJob(p, state)
 		}
+		if state.Target == registry.Target_LAUNCHED && finished[unitText{name, state.Version.File}] {
+			states[name] = proto.CloneOf(state) // other instances may not have finished
+			states[name].Finished = true
+		}
 	}
 	return units, states, nil
+}
+
+// unitText is a unit with one of its texts.
+type unitText struct {
+	name unit.Name
+	file string
+}
+
+// finishedTexts says of each text whether it had done its work when a release of the set last found it.
+// The file of a compose service does not show whether it is such a task.
+func finishedTexts(p *status.Snapshot, set string) map[unitText]bool {
+	finished := map[unitText]bool{}
+	for _, release := range registry.Lookup[registry.Set](p.View, registry.SetKey(set)).GetReleases() {
+		content, _ := sets.Content(p.View, release) // a release without its content names no unit
+		for name, u := range sets.Units(content) {
+			text := unitText{name, u.Before.GetVersion().GetFile()}
+			if _, hasLater := finished[text]; !hasLater {
+				finished[text] = u.Before.GetFinished()
+			}
+		}
+	}
+	return finished
 }
 
 // laterInstances adds to the states of a release the instances that scale has made since. They go

@@ -92,6 +92,7 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		case s.Active == "failed":
 			failed = append(failed, host)
 			t.What = endedWith(s)
+		case s.Cause().Kind == registry.KindRun && !runsUnhealthy: // it works, with its previous version
 		case isProgress && !runsUnhealthy:
 			starting = append(starting, host)
 			progress = s.Cause()

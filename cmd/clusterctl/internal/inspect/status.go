@@ -308,6 +308,9 @@ func ofCluster(u api.Unit, s api.UnitState) string {
 		}
 		line("Version", "%s", text)
 	}
+	if s.Cause().Kind == registry.KindRun {
+		line("Waiting", "%s", s.Reason)
+	}
 	if deploy.AwaitsStop(u, &s) {
 		line("Stop", "waits for its turn; the units after it stop first")
 	}

@@ -34,13 +34,14 @@ A unit starts on its new machine once it has stopped on the old one, unless it s
 The last instance of a template that serves stays until another one does; MinAvailable=
 keeps more. A unit that no other machine can take stays until one can; the reason is
 printed. Global units stay. The members of a Quorum= leave one at a time, and stay apart.
+A running job finishes first. After the deadline it is stopped, and runs again elsewhere.
 
 When only such units are left, the command ends, unless it has a deadline. The drain itself
 stays in force until clusterctl machine restore.` + cli.MachineLong,
 		Example: "  clusterctl machine drain m2 --deadline 10m\n  clusterctl machine drain rack=7 --no-block",
 		Args:    cli.MachineArgs,
 	}
-	deadline := cmd.Flags().Duration("deadline", 0, "how long to wait, such as 10m, also for units that can't leave; 0: until only such units are left")
+	deadline := cmd.Flags().Duration("deadline", 0, "how long to wait for running jobs and for units that can't leave, such as 10m; 0: until only such units are left")
 	noBlock := cmd.Flags().Bool("no-block", false, "don't wait until the units have left")
 	dry := addDryRun(cmd)
 	guard := p.AddGuard(cmd)
@@ -52,11 +53,11 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 		noteTiedInstances(cmd.Context(), p, client, machines)
 		whatif.NoteDrainedHolders(cmd.Context(), p, client, machines)
 		whatif.NotePauses(cmd.Context(), p, client, machines...)
-		before, err := unitsToMove(cmd.Context(), p, client, machines)
+		before, err := unitsToMove(cmd.Context(), client, machines)
 		if err != nil {
 			return err
 		}
-		if err := beginDrain(cmd.Context(), client, machines); err != nil {
+		if err := beginDrain(cmd.Context(), client, machines, *deadline); err != nil {
 			return err
 		}
 		reportMachines(p, "drain", machines...)
@@ -93,9 +94,7 @@ func noteTiedInstances(ctx context.Context, p *cli.Program, client *api.Client, 
 
 // unitsToMove lists the units that a drain is going to move. Once it has begun, a unit may be
 // off its machine before the next list, and long before it runs on the new one.
-func unitsToMove(
-	ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine,
-) (map[unit.Name]bool, error) {
+func unitsToMove(ctx context.Context, client *api.Client, machines []api.Machine) (map[unit.Name]bool, error) {
 	names := map[unit.Name]bool{}
 	for _, m := range machines {
 		list, err := client.MachineUnits(ctx, m.ID)
@@ -105,18 +104,10 @@ func unitsToMove(
 		for _, u := range list.Units {
 			if !drainIgnores(u, m.ID) && !staysInDrain(u) {
 				names[u.Name] = true
-				noteRunningJob(p, u, m)
 			}
 		}
 	}
 	return names, nil
-}
-
-// noteRunningJob warns if the move of a timer interrupts its job.
-func noteRunningJob(p *cli.Program, u api.Unit, m api.Machine) {
-	if u.Name.Type() == "timer" && u.On(m.ID).Sub == "running" {
-		p.Note("clusterctl: warning: the job of %s is running; it is stopped, and runs again on its next machine", u.Name)
-	}
 }
 
 // drainIgnores says whether a drain neither waits for a unit of the machine nor names it.
@@ -131,11 +122,12 @@ func staysInDrain(u api.Unit) bool { return !u.Known || u.Global }
 
 // beginDrain closes all machines before it drains the first, so that no unit goes
 // from one to the next.
-func beginDrain(ctx context.Context, client *api.Client, machines []api.Machine) error {
+func beginDrain(ctx context.Context, client *api.Client, machines []api.Machine, deadline time.Duration) error {
+	drain := api.SettingsChange{Drain: new(true), Deadline: deadline}
 	if len(machines) == 1 {
-		return setMachines(ctx, client, "drain", machines, api.SettingsChange{Drain: new(true)})
+		return setMachines(ctx, client, "drain", machines, drain)
 	}
-	return setMachines(ctx, client, "drain", machines, api.SettingsChange{Cordon: new(true)}, api.SettingsChange{Drain: new(true)})
+	return setMachines(ctx, client, "drain", machines, api.SettingsChange{Cordon: new(true)}, drain)
 }
 
 func newMachineRestore(p *cli.Program) *cobra.Command {

@@ -33,11 +33,17 @@ func NewStop(p *cli.Program) *cobra.Command {
 		Short:   "Stop units; they stay loaded on their machines",
 		Example: "  clusterctl stop 'web@*'",
 	}, func(u api.Unit) (api.Change, string) {
-		if u.Target == "inactive" {
+		if u.Target == "inactive" && !isInRun(u) {
 			return api.Change{}, "Unit %s inactive"
 		}
 		return api.Change{Name: u.Name, Target: "loaded", Existing: true}, ""
 	})
+}
+
+// isInRun says that a job is at work. If its timer has started it, its target is still inactive.
+func isInRun(u api.Unit) bool {
+	works := func(s api.UnitState) bool { return s.Assigned == api.TargetLoaded && s.Active == "activating" }
+	return slices.ContainsFunc(u.States, works) || deploy.AwaitsRun(u)
 }
 
 // NewRestart builds the command restart.

@@ -45,7 +45,7 @@ func (a *application) readSet(ctx context.Context, name string) error {
 
 // hasWork says that the plan changes something, or may do so after a release under way.
 func (a *application) hasWork() bool {
-	return len(a.request.Changes) > 0 || a.set != nil && a.set.Latest().UnderWay()
+	return len(a.request.Changes) > 0 || a.set != nil && (a.set.Latest().UnderWay() || a.interrupt && a.plan.AwaitsRun())
 }
 
 // noteRelease says what is unusual about the way in which the plan would be carried out.

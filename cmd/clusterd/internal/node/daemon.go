@@ -367,8 +367,9 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 		CutOff:  d.cutOffFile().Set,
 		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
 		Checks: checks, ChecksListed: listed, CheckOf: d.healthOf, LastFinished: systemd.LastFinished,
-		RunsInPod: func(pod unit.Name) bool { return d.containers.RunsInPodOf(string(pod)) },
-		Hooks:     d.hooks, Fence: fenced, End: fence.KillNow, Fenced: d.fences.Report, ProgramOf: programIn(d.containers),
+		ExitedByItself: d.driver.ExitedByItself,
+		RunsInPod:      func(pod unit.Name) bool { return d.containers.RunsInPodOf(string(pod)) },
+		Hooks:          d.hooks, Fence: fenced, End: fence.KillNow, Fenced: d.fences.Report, ProgramOf: programIn(d.containers),
 		Halt:     halt,
 		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: keepAliveOf(d.MachineLease), Log: d.log,
 	})
