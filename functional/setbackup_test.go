@@ -85,7 +85,7 @@ func (b backedUp) addsBackupBesideASilentRepository() {
 		"Volume=idle:/data\n[X-Cluster]\nMachineMetadata=hostname=m1\n"
 	b.in(b.unpack(idle), "apply", "--yes", "idle")
 	dir := b.unpack(idle + "Backup=yearly\nBackupSecret=silent\n")
-	b.warns("did not answer in 10s", "apply", "--yes", dir+"/idle")
+	b.ctl("apply", "--yes", dir+"/idle")
 }
 
 // warns runs a command that must succeed with a warning.

@@ -38,7 +38,7 @@ func (h holdCases) container(name, keys string, volumes ...string) string {
 }
 
 func (h holdCases) secretIsSetLater() {
-	h.refused(0, []string{"warning: volume late is new", "secret set backup"}, "start", h.container("late", "Backup=yearly\n", "late"))
+	h.refused(1, []string{"volume late is new", "secret set backup"}, "start", h.container("late", "Backup=yearly\n", "late"))
 	h.setSecret("backup", h.secret)
 	h.awaitAdvice("volume promote late", "clusterctl restore late")
 	h.ctl("destroy", "late")
@@ -52,8 +52,11 @@ func (h holdCases) secretIsSetLater() {
 
 func (h holdCases) repositoryIsDown() {
 	h.setSecret("down", "RESTIC_REPOSITORY=sftp://backups@10.77.0.11:9//repo\nRESTIC_PASSWORD=horse\n")
-	h.refused(0, []string{"warning: volume unheard is new"}, "start", h.container("unheard", "Backup=yearly\nBackupSecret=down\n", "unheard"))
-	h.adviceShows("not checked for earlier backups", "clusterctl volume backups unheard", "can log in there")
+	unheard := h.container("unheard", "Backup=yearly\nBackupSecret=down\n", "unheard")
+	h.refused(1, []string{"volume unheard is new", "volume promote unheard"}, "start", unheard)
+	h.adviceShows("make the repository reachable", "clusterctl volume backups unheard", "can log in there")
+	h.ctl("volume", "promote", "unheard", "--yes")
+	h.becomeActive("unheard.service")
 }
 
 func (h holdCases) passwordIsWrong() {

@@ -1767,7 +1767,7 @@ type Holds struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Checking      []string               `protobuf:"bytes,1,rep,name=checking,proto3" json:"checking,omitempty"`                                                                             // units wait while the repository is asked
 	Held          map[string]int64       `protobuf:"bytes,2,rep,name=held,proto3" json:"held,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`          // units wait for a choice; the time of the latest backup, in Unix milliseconds
-	Unchecked     map[string]string      `protobuf:"bytes,3,rep,name=unchecked,proto3" json:"unchecked,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // units may start; why the repository could not be asked
+	Unchecked     map[string]string      `protobuf:"bytes,3,rep,name=unchecked,proto3" json:"unchecked,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // why the repository could not be asked; these are held, too
 	Accepted      []string               `protobuf:"bytes,4,rep,name=accepted,proto3" json:"accepted,omitempty"`                                                                             // those of the order's accepted volumes that it has noted on its disk
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -13,7 +13,7 @@ type BackupStatus struct {
 	Last   time.Time   `json:"last,omitzero"` // zero: none is known
 	// Held says that the volume is new, and that its units wait for a restore or another choice.
 	Held bool `json:"held,omitempty"`
-	// Unchecked says why it is not known whether a new volume's name has backups. Its units may start.
+	// Unchecked says why it is not known whether a new volume's name has backups. It is then Held.
 	Unchecked string `json:"unchecked,omitempty"`
 	// Warning says why the last backup may not help after a loss.
 	Warning string `json:"warning,omitempty"`

@@ -221,7 +221,7 @@ func (p *Snapshot) heldProblem(d Dataset) (api.CopyProblem, bool) {
 	found.What = "is new, but has a backup that is " + p.backupAge(d, held) + ", so its units wait"
 	switch cause := p.holds(d).Unchecked[held[0]]; {
 	case cause != "":
-		found.What = fmt.Sprintf("is new, and may have backups, so its units wait: %s; correct the secret %s", cause, d.Backup.For(held[0]).GetSecret())
+		found.What = fmt.Sprintf("is new, and may have backups, so its units wait: %s; make the repository reachable, or correct the secret %s", cause, d.Backup.For(held[0]).GetSecret())
 		found.Next = "clusterctl volume backups " + held[0]
 	case d.Backup == nil:
 		found.Next = "give its unit Backup= again; then: " + found.Next
@@ -235,17 +235,6 @@ func (p *Snapshot) heldProblem(d Dataset) (api.CopyProblem, bool) {
 	}
 	found.What += "; to start without that data instead: clusterctl volume promote " + held[0]
 	return found, true
-}
-
-// uncheckedProblems warn of new volumes whose units may start although their names may have backups.
-func (p *Snapshot) uncheckedProblems(d Dataset) []api.CopyProblem {
-	causes := p.holds(d).GetUnchecked()
-	volumes := slices.Sorted(maps.Keys(causes))
-	if len(volumes) == 0 {
-		return nil
-	}
-	return []api.CopyProblem{{Volume: strings.Join(volumes, ", "), Units: d.allUnits(), Kind: "backup",
-		What: "is new, and was not checked for earlier backups: " + causes[volumes[0]], Next: "clusterctl volume backups " + volumes[0]}}
 }
 
 // restoreOrBackupProblems names only the first cause: a lost or held volume also misses its backups.
@@ -262,10 +251,7 @@ func (p *Snapshot) restoreOrBackupProblems(d Dataset) []api.CopyProblem {
 	case d.InElection(): // nobody is to make one now
 		return nil
 	}
-	if failed := p.backupProblems(d); len(failed) > 0 {
-		return failed
-	}
-	return p.uncheckedProblems(d)
+	return p.backupProblems(d)
 }
 
 // hasOperation says that an operation is under way on a dataset. It is listed itself.

@@ -86,7 +86,7 @@ func TestAdviceAboutBackedUpVolumes(t *testing.T) {
 		{"or lost, too", func(s *site) { s.dead = true; addWiki(s) }, restore + " | " + restore, ""},
 		{"the password is wrong", func(s *site) {
 			s.report.Holds = &registry.Holds{Held: map[string]int64{"rows": 0}, Unchecked: map[string]string{"rows": "wrong password"}}
-		}, "held: clusterctl volume backups rows", "wrong password; correct the secret"},
+		}, "held: clusterctl volume backups rows", "wrong password; make the repository reachable, or correct the secret"},
 		{"its release was rolled back", func(s *site) { hold(s); s.dataset.Unused = s.dataset.Volumes }, "", ""},
 		{"it was added to volumes with data", func(s *site) {
 			hold(s)
@@ -95,7 +95,6 @@ func TestAdviceAboutBackedUpVolumes(t *testing.T) {
 		{"a failure has its own remedy", func(s *site) { s.report.Backup = &registry.BackupState{Failure: "refused", Next: "take over"} }, "backup: take over", "refused"},
 		{"a take-over has its caveat", func(s *site) { s.report.Backup = &registry.BackupState{Failure: "refused", Next: "x --take-over"} }, "backup: unless this is a drill: x --take-over", ""},
 		{"old backups stay", func(s *site) { s.report.Backup.ExpiryFailure = "locked" }, "old backups: clusterctl volume backup rows", "locked"},
-		{"the repository did not answer", func(s *site) { s.report.Holds.Unchecked = map[string]string{"rows": "timeout"} }, "backup: clusterctl volume backups rows", "timeout"},
 	} {
 		s := newBackedUpSite()
 		row.change(s)

@@ -24,10 +24,9 @@ func table() []rule {
 	return []rule{
 		{"unprotect", "a plan that ends a protection or abandons data needs --unprotect", nil},
 		{"private-files", "a program with files that others can't read is not uploaded", nil},
-		{"origins", "files from another repository or path replace a set's units only with --set", nil},
+		{"origins", "a renamed project that would start without its data needs --set", nil},
 		{"x-cluster", "a compose file with an x-cluster that nothing reads is refused", nil},
 		{"ports", "a newly published port needs an address, such as 127.0.0.1, or 0.0.0.0 for everybody", portFindings},
-		{"backups", "a new volume with Backup= waits until its repository can be read", nil},
 		{"guards", "a command exits with 10 if an ingress machine has not confirmed the guards of routes", nil},
 		{"roles", "clusterd operator needs --role", nil},
 		{"viewers", "viewers get no bundled files, and the audit log has no arguments of exec", viewerFindings},

@@ -30,7 +30,6 @@ type Orders struct {
 	FenceEnded string           `json:"fenceEnded"` // a file that exists while the machine has fenced its units
 	Pool       string           `json:"pool"`       // the value of Pool=
 	Datasets   map[string]Order `json:"datasets"`
-	Strict     bool             `json:"strict,omitempty"` // see registry.IsStrict
 	// Unread says that clusterd has not read Datasets yet, and only asks for reports. The earlier orders
 	// stay in force.
 	Unread bool `json:"unread,omitempty"`

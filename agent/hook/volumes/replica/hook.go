@@ -50,8 +50,6 @@ type Hook struct {
 
 	// Pool and Cluster are as in [replica.Orders]. They are set before Run.
 	Pool, Cluster string
-	// IsStrict says whether the cluster is strict; nil: it is not.
-	IsStrict func() bool
 	// Relay serves [replica.RelaySocket] until its context ends; nil: nothing does.
 	Relay func(context.Context) error
 

@@ -114,7 +114,6 @@ func (h *Hook) currentOrders() (orders replica.Orders, needed bool) {
 	orders = replica.Orders{Machine: string(h.env.Machine), PKI: h.pki, FenceEnded: h.fenceEnded, Datasets: map[string]replica.Order{}}
 	orders.Secrets, orders.Pool = secrets.Dir(h.env.RunDir), h.Pool
 	orders.Cluster, orders.Epoch = h.Cluster, h.env.Epoch()
-	orders.Strict = h.IsStrict != nil && h.IsStrict()
 	for name, o := range h.orders {
 		if o = withoutErasures(o, h.env.Epoch()); o == nil {
 			continue

@@ -38,7 +38,6 @@ type order struct {
 
 	clusterID string
 	epoch     uint64 // the registry's
-	strict    bool   // the cluster is
 }
 
 // isRestored says that the order comes from a backup of the registry, and may be older than the copy.

@@ -33,8 +33,7 @@ const (
 	holdNone      holdPhase = ""
 	holdChecking  holdPhase = "checking"   // units wait while the repository is asked
 	holdWaiting   holdPhase = "waiting"    // units wait for a choice
-	holdLockedOut holdPhase = "locked-out" // units wait for a secret that opens the repository, or for a choice
-	holdUnchecked holdPhase = "unchecked"  // units may start, and the repository is asked again
+	holdLockedOut holdPhase = "locked-out" // units wait until the repository can be read, or for a choice
 	holdSettled   holdPhase = "settled"    // there is no backup, or somebody has chosen
 )
 
@@ -42,7 +41,7 @@ const (
 type holdNote struct {
 	Phase        holdPhase `json:"phase"`
 	BackupUnixMs int64     `json:"backupUnixMs,omitempty"` // with holdWaiting
-	Failure      string    `json:"failure,omitempty"`      // with holdLockedOut and holdUnchecked
+	Failure      string    `json:"failure,omitempty"`      // with holdLockedOut
 	Seed         bool      `json:"seed,omitempty"`         // its files are only from an import; a later holder can't tell
 }
 
@@ -55,7 +54,7 @@ type holdFacts struct {
 	accepted    bool  // somebody has chosen it as it is
 	isNew       bool  // no unit has written to it, and it was not restored
 	ordered     bool  // it is to have backups
-	strict      bool  // the cluster is strict, and no unit was running with the volume
+	wasRunning  bool  // a unit was running with it before it got Backup=
 	knownUnixMs int64 // its latest backup, by the cluster's record
 	lookup      lookupResult
 }
@@ -63,8 +62,6 @@ type holdFacts struct {
 // nextHold does no I/O. A hold outlasts Backup=, which goes with its unit when a release is rolled back.
 func nextHold(was holdNote, f holdFacts) holdNote {
 	latest := max(was.BackupUnixMs, f.knownUnixMs, f.lookup.latestUnixMs)
-	// A volume that was released before the cluster became strict stays so, since its units may run.
-	needsAnswer := was.Phase == holdLockedOut || f.strict && was.Phase != holdUnchecked
 	switch {
 	case f.accepted, was.Phase == holdSettled:
 		return holdNote{Phase: holdSettled}
@@ -74,13 +71,15 @@ func nextHold(was holdNote, f holdFacts) holdNote {
 		return holdNote{Phase: holdWaiting, BackupUnixMs: latest}
 	case !f.ordered:
 		return holdNote{}
-	case f.lookup.wrongPassword, needsAnswer && f.lookup.failure != "":
+	case f.lookup.wrongPassword:
 		return holdNote{Phase: holdLockedOut, Failure: f.lookup.failure}
+	case f.lookup.failure != "" && f.wasRunning && was.Phase != holdLockedOut: // it has started long ago
+		return holdNote{Phase: holdSettled}
 	case f.lookup.failure != "":
-		return holdNote{Phase: holdUnchecked, Failure: f.lookup.failure}
+		return holdNote{Phase: holdLockedOut, Failure: f.lookup.failure}
 	case f.lookup.answered:
 		return holdNote{Phase: holdSettled}
-	case was.Failure != "" && !f.lookup.newSecret: // a reboot or a failover changes nothing
+	case was.Phase == holdLockedOut && !f.lookup.newSecret: // a reboot or a failover changes nothing
 		return was
 	}
 	return holdNote{Phase: holdChecking}
@@ -181,7 +180,7 @@ func (d *dataset) tendHold(o order, volume string) (err error) {
 		accepted:    slices.Contains(slices.Concat(o.Accepted, o.fresh, o.Portable), volume),
 		isNew:       d.isNew(volume),
 		ordered:     o.Backup != nil && !slices.Contains(o.Unused, volume),
-		strict:      o.strict && !d.holds.wasRunning[volume],
+		wasRunning:  d.holds.wasRunning[volume],
 		knownUnixMs: d.knownBackup(o, volume),
 		lookup:      d.lookupResult(o, volume),
 	}
@@ -190,8 +189,6 @@ func (d *dataset) tendHold(o order, volume string) (err error) {
 	if next != was {
 		err = d.despiteLimit(func() error { return d.writeHold(volume, next) })
 	}
-	// A unit that has started without the check soon writes. The warning outlasts that.
-	startedUnchecked := next.Phase == holdNone && facts.lookup.failure != "" && !exists(d.historyFile(volume))
 	switch {
 	case next.Phase == holdChecking:
 		report.Checking = append(report.Checking, volume)
@@ -199,8 +196,6 @@ func (d *dataset) tendHold(o order, volume string) (err error) {
 		report.Held[volume] = next.BackupUnixMs
 	case next.Phase == holdLockedOut: // it is held, and no time is known
 		report.Held[volume], report.Unchecked[volume] = 0, next.Failure
-	case next.Phase == holdUnchecked, startedUnchecked:
-		report.Unchecked[volume] = cmp.Or(next.Failure, facts.lookup.failure)
 	case err == nil:
 		delete(d.holds.lookups, volume)
 	}

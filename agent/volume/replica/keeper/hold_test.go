@@ -14,11 +14,11 @@ import (
 
 func TestNextHold(t *testing.T) {
 	type facts = holdFacts
-	waiting, unchecked := holdNote{Phase: holdWaiting, BackupUnixMs: 7}, holdNote{Phase: holdUnchecked, Failure: "down"}
+	waiting := holdNote{Phase: holdWaiting, BackupUnixMs: 7}
 	checking, settled := holdNote{Phase: holdChecking}, holdNote{Phase: holdSettled}
 	lockedOut := holdNote{Phase: holdLockedOut, Failure: "down"}
 	asked := func(r lookupResult) facts { return facts{isNew: true, ordered: true, lookup: r} }
-	strictly := func(r lookupResult) facts { return facts{isNew: true, ordered: true, strict: true, lookup: r} }
+	running := func(r lookupResult) facts { return facts{isNew: true, ordered: true, wasRunning: true, lookup: r} }
 	for _, row := range []struct {
 		name  string
 		was   holdNote
@@ -29,18 +29,17 @@ func TestNextHold(t *testing.T) {
 		{"one with data does not", holdNote{}, facts{ordered: true, knownUnixMs: 7}, holdNote{}},
 		{"no backup settles it", checking, asked(lookupResult{answered: true}), settled},
 		{"a backup holds it", checking, asked(lookupResult{answered: true, latestUnixMs: 7}), waiting},
-		{"no answer lets it start", checking, asked(lookupResult{failure: "down"}), unchecked},
-		{"but not if the cluster knows a backup", checking, facts{isNew: true, ordered: true, knownUnixMs: 7, lookup: lookupResult{failure: "down"}}, waiting},
-		{"a reboot does not wait again", unchecked, asked(lookupResult{}), unchecked},
-		{"a new secret does", unchecked, asked(lookupResult{newSecret: true}), checking},
-		{"a late answer holds what is still empty", unchecked, asked(lookupResult{answered: true, latestUnixMs: 7}), waiting},
+		{"no answer holds it", checking, asked(lookupResult{failure: "down"}), lockedOut},
+		{"until there is one", lockedOut, asked(lookupResult{answered: true}), settled},
+		{"the cluster may know a backup", checking, facts{isNew: true, ordered: true, knownUnixMs: 7, lookup: lookupResult{failure: "down"}}, waiting},
+		{"a late answer names the backup", lockedOut, asked(lookupResult{answered: true, latestUnixMs: 7}), waiting},
 		{"a wrong password is an answer", checking, asked(lookupResult{failure: "down", wrongPassword: true}), lockedOut},
 		{"that outlasts a reboot", lockedOut, asked(lookupResult{}), lockedOut},
 		{"and a later outage", lockedOut, asked(lookupResult{failure: "down"}), lockedOut},
 		{"until the secret changes", lockedOut, asked(lookupResult{newSecret: true}), checking},
-		{"in a strict cluster, no answer holds it", checking, strictly(lookupResult{failure: "down"}), lockedOut},
-		{"until there is one", lockedOut, strictly(lookupResult{answered: true}), settled},
-		{"the switch holds nothing that may have started", unchecked, strictly(lookupResult{failure: "down"}), unchecked},
+		{"a unit that was running goes on", checking, running(lookupResult{failure: "down"}), settled},
+		{"unless the repository has its data", checking, running(lookupResult{answered: true, latestUnixMs: 7}), waiting},
+		{"a note of another phase is asked again", holdNote{Phase: "unchecked", Failure: "down"}, asked(lookupResult{}), checking},
 		{"a rollback is no choice", waiting, facts{isNew: true}, waiting},
 		{"without Backup=, nobody could answer", checking, facts{isNew: true}, holdNote{}},
 		{"a choice ends the hold", waiting, facts{isNew: true, accepted: true, knownUnixMs: 7}, settled},
@@ -112,24 +111,27 @@ func TestAnAddedSeedIsHeldAlsoAfterAFailover(t *testing.T) {
 	})
 }
 
-func TestAnUncheckedVolumeStartsAndIsCheckedWithTheNextSecret(t *testing.T) {
+func TestAVolumeWaitsWhileItsRepositoryIsUnreadable(t *testing.T) {
 	withRig(t, func(r *rig) {
-		secret := r.withBackups()
+		secret := r.orderBackups()
+		r.pass(2 * roundEvery) // a new unit becomes a user only after the order is followed
+		r.a.inUse = true
+		r.tell(func(*registry.Dataset) {})
 		r.pass(lookupSecretWait / 2)
 		if !slices.Contains(r.a.report("data").Holds.GetChecking(), "data") || !r.a.Store.IsHeld("data") {
 			r.Fatal("a container can start before the secret could arrive")
 		}
-		warns := func(words string) {
-			r.await(r.a, "it warns: "+words, func(c *registry.DatasetCopy) bool {
-				return strings.Contains(c.Holds.GetUnchecked()["data"], words) && !r.a.Store.IsHeld("data")
+		waits := func(words string) {
+			r.await(r.a, "it waits: "+words, func(c *registry.DatasetCopy) bool {
+				_, isHeld := c.Holds.GetHeld()["data"]
+				return strings.Contains(c.Holds.GetUnchecked()["data"], words) && isHeld && r.a.Store.IsHeld("data")
 			})
 		}
-		warns("clusterctl secret set backup")
+		waits("clusterctl secret set backup")
 		must(r.T, os.WriteFile(secret, nil, 0o600))
-		warns("it lacks RESTIC_REPOSITORY")
-		r.replicate("written")
-		r.pass(2 * roundEvery)
-		warns("it lacks RESTIC_REPOSITORY")
+		waits("it lacks RESTIC_REPOSITORY")
+		r.tell(func(o *registry.Dataset) { o.Accepted = []string{"data"} })
+		r.awaitHeld(r.a, "data", false)
 	})
 }
 
@@ -164,9 +166,8 @@ func TestOnlyAUnitThatWasRunningStartsDuringASlowLookup(t *testing.T) {
 			r.a.runContainer()
 			r.until("the lookup holds the volume", func() bool { return r.a.Store.IsHeld("data") })
 			r.pass(lookupRestartWait + 2*roundEvery)
-			warning := r.a.report("data").Holds.GetUnchecked()["data"]
-			if held := r.a.Store.IsHeld("data"); held == c.hasUnit || held != (warning == "") {
-				r.Errorf("%+v: held: %v; warning: %q", c, held, warning)
+			if held := r.a.Store.IsHeld("data"); held == c.hasUnit {
+				r.Errorf("%+v: held: %v", c, held)
 			}
 		})
 	}

@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// lookupMax is how long units wait for a repository that does not answer.
+	// lookupMax is how long one attempt waits for a repository that does not answer.
 	lookupMax = time.Minute
 	// lookupRestartWait takes its place for a unit that was running with the volume. That unit could
 	// have written at any time, so a long outage would protect nothing.
 	lookupRestartWait = 10 * time.Second
-	// lookupSecretWait is how long units wait for a secret whose own unit is not starting.
+	// lookupSecretWait is how long a lookup waits for a secret whose own unit is not starting.
 	lookupSecretWait = 2 * backupOrderWait
 )
 
@@ -56,7 +56,7 @@ func (d *dataset) lookupResult(o order, volume string) lookupResult {
 	result := l.lookupResult
 	isSlow := l.running && time.Since(l.began) >= lookupRestartWait
 	if isSlow && result.failure == "" && d.holds.wasRunning[volume] {
-		result.failure = errNoAnswerIn(lookupRestartWait).Error() // the lookup goes on, and its answer counts
+		result.failure = errNoAnswerIn(lookupRestartWait).Error()
 	}
 	return result
 }

@@ -249,7 +249,7 @@ func (k *keeper) take(ctx context.Context, orders replica.Orders) {
 		k.ensure(ctx, name)
 	}
 	for name, d := range k.datasets {
-		next := order{clusterID: orders.Cluster, epoch: orders.Epoch, strict: orders.Strict}
+		next := order{clusterID: orders.Cluster, epoch: orders.Epoch}
 		if o, has := orders.Datasets[name]; has {
 			next.Dataset, _ = registry.Decode[registry.Dataset](registry.Record{Value: o.Record}) // clusterd has read it
 			next.inUse, next.attempt, next.starting = o.InUse, o.Attempt, o.Starting

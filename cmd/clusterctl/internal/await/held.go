@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -43,21 +41,4 @@ func (w *waiter) heldError(ctx context.Context, client *api.Client) error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// warnOfUnchecked names the new volumes whose units have started although their names may have backups.
-func (w *waiter) warnOfUnchecked(ctx context.Context, client *api.Client) {
-	if len(w.backedUp) == 0 {
-		return
-	}
-	isOwn := func(name unit.Name) bool {
-		_, noted := w.backedUp[name]
-		return noted
-	}
-	list, _ := client.DataProblems(ctx, "") // status reports them, too
-	for _, b := range list.Backups {
-		if b.Unchecked != "" && slices.ContainsFunc(b.Units, isOwn) {
-			w.p.Note("clusterctl: warning: volume %s is new, and was not checked for earlier backups: %s; see clusterctl volume backups %[1]s", b.Volume, strings.Map(phrase.Printable, b.Unchecked))
-		}
-	}
 }

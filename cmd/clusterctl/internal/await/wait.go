@@ -148,7 +148,6 @@ func (w *waiter) result(ctx context.Context, client *api.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, journalWait)
 	defer cancel()
 	w.showJournals(ctx, client)
-	w.warnOfUnchecked(ctx, client)
 	return errors.Join(append(w.rollbackErrors(ctx, client), w.errs...)...)
 }
 

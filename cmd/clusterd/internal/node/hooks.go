@@ -35,7 +35,6 @@ import (
 	copies "github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/agent/volume/statedir"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/repository"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
@@ -93,10 +92,6 @@ func (d *daemon) checkHealth(ctx context.Context, u unit.Name) (extra.Result, er
 func (d *daemon) replicatedHook(env hook.Env) *replica.Hook {
 	h := replica.New(env, d.id.PKI.Path, fence.EndedFile(agent.FenceDir(d.RunDir)), d.containers, d.volumes.NoteChange)
 	h.Pool, h.Cluster = d.Pool, d.id.Credentials.Identity().Cluster
-	h.IsStrict = func() bool {
-		cluster := d.cluster.Load()
-		return cluster != nil && registry.IsStrict(cluster)
-	}
 	h.Relay = func(ctx context.Context) error {
 		r := &relay.Relay{Prefix: repository.Prefix, Endpoints: d.controlEndpoints, TLS: d.id.Credentials.ClientTLS(pki.Control)}
 		return r.Serve(ctx, copies.RelaySocket)
