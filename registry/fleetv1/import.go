@@ -1,6 +1,7 @@
 package fleetv1
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -72,23 +73,31 @@ func fetchPage(ctx context.Context, client *http.Client, from string) (page Unit
 	return page, nil
 }
 
-// ReadUnits reads what a fleetd answered to GET /fleet/v1/units: all its pages, one
+// Saved is a file with the units of a fleet.
+type Saved struct {
+	Units  []Unit `json:"units"`
+	Source string `json:"source,omitempty"` // the address of that fleet's API; empty: not known
+}
+
+// ReadUnits reads a [Saved], or what a fleetd answered to GET /fleet/v1/units: all its pages, one
 // after the other.
-func ReadUnits(r io.Reader) ([]Unit, error) {
-	units, begun := []Unit{}, false
-	for pages := json.NewDecoder(r); ; begun = true {
-		var page UnitPage
+func ReadUnits(r io.Reader) (Saved, error) {
+	all := Saved{Units: []Unit{}}
+	pages := json.NewDecoder(r)
+	for begun := false; ; begun = true {
+		var page Saved
 		err := pages.Decode(&page)
 		if errors.Is(err, io.EOF) && begun {
-			return units, nil
+			return all, nil
 		}
 		if err == nil && page.Units == nil {
 			err = errors.New(`there is no list "units"`)
 		}
 		if err != nil {
-			return nil, api.BadRequest("these are not units as fleet's API lists them (%v); have them written by clusterctl import --save", err)
+			return Saved{}, api.BadRequest("these are not units as fleet's API lists them (%v); have them written by clusterctl import --save", err)
 		}
-		units = append(units, page.Units...)
+		all.Units = append(all.Units, page.Units...)
+		all.Source = cmp.Or(all.Source, page.Source)
 	}
 }
 

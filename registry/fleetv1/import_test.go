@@ -28,7 +28,7 @@ func TestFleetWithoutUnits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if units, err = ReadUnits(strings.NewReader(string(saved))); err != nil || len(units) != 0 {
+	if read, err := ReadUnits(strings.NewReader(string(saved))); err != nil || len(read.Units) != 0 {
 		t.Errorf("read from %s: %v, %v", saved, units, err)
 	}
 	for _, other := range []string{"", "{}", "[]"} {
