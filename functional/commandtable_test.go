@@ -33,7 +33,10 @@ const atOnce = 0
 // unpack writes the files of an archive into a new directory.
 func (c *cluster) unpack(files string) string {
 	c.Helper()
-	dir := c.TempDir()
+	dir := filepath.Join(c.TempDir(), "work") // so two versions of a directory have one origin
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		c.Fatal(err)
+	}
 	for _, f := range txtar.Parse([]byte(files)).Files {
 		path := filepath.Join(dir, f.Name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, f.Data, 0o644)); err != nil {

@@ -625,13 +625,14 @@ func (x *Release) GetInterrupts() bool {
 	return false
 }
 
-// SetOrigin is the place in a git repository that a set's files came from. Each field may be empty.
+// SetOrigin is the place that a set's files came from. Each field may be empty.
 type SetOrigin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Remote        string                 `protobuf:"bytes,1,opt,name=remote,proto3" json:"remote,omitempty"` // host and path, without credentials
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`     // of the directory, within the repository
-	Commit        string                 `protobuf:"bytes,3,opt,name=commit,proto3" json:"commit,omitempty"` // that was checked out
-	Root          string                 `protobuf:"bytes,4,opt,name=root,proto3" json:"root,omitempty"`     // the first commit of its history
+	Remote        string                 `protobuf:"bytes,1,opt,name=remote,proto3" json:"remote,omitempty"`       // host and path, without credentials
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`           // of the directory, within the repository
+	Commit        string                 `protobuf:"bytes,3,opt,name=commit,proto3" json:"commit,omitempty"`       // that was checked out
+	Root          string                 `protobuf:"bytes,4,opt,name=root,proto3" json:"root,omitempty"`           // the first commit of its history
+	Directory     string                 `protobuf:"bytes,5,opt,name=directory,proto3" json:"directory,omitempty"` // the last two elements of the absolute path, also outside a repository
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -690,6 +691,13 @@ func (x *SetOrigin) GetCommit() string {
 func (x *SetOrigin) GetRoot() string {
 	if x != nil {
 		return x.Root
+	}
+	return ""
+}
+
+func (x *SetOrigin) GetDirectory() string {
+	if x != nil {
+		return x.Directory
 	}
 	return ""
 }
@@ -1340,12 +1348,13 @@ const file_registry_release_proto_rawDesc = "" +
 	"interrupts\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x81\x01\n" +
 	"\tSetOrigin\x12\x16\n" +
 	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
 	"\x06commit\x18\x03 \x01(\tR\x06commit\x12\x12\n" +
-	"\x04root\x18\x04 \x01(\tR\x04root\"c\n" +
+	"\x04root\x18\x04 \x01(\tR\x04root\x12\x1c\n" +
+	"\tdirectory\x18\x05 \x01(\tR\tdirectory\"c\n" +
 	"\tDowngrade\x12\x12\n" +
 	"\x04unit\x18\x01 \x01(\tR\x04unit\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +

@@ -141,8 +141,8 @@ type Release struct {
 	Origin *SetOrigin `json:"origin,omitempty"`
 }
 
-// SetOrigin is the place in a git repository that a set's files came from. The zero value says that
-// they came from no repository.
+// SetOrigin is the place that a set's files came from. Outside a git repository it has only a Directory.
+// The zero value says that the place is not known.
 type SetOrigin struct {
 	// Remote is the host and path of the repository's remote, such as git.example/acme/shop, or
 	// only a path, which begins with a slash. It has no credentials.
@@ -150,13 +150,17 @@ type SetOrigin struct {
 	Path   string `json:"path,omitempty"`   // of the directory, within the repository; "." for its top
 	Commit string `json:"commit,omitempty"` // that was checked out
 	Root   string `json:"root,omitempty"`   // the first commit of its history; a shallow clone has none
+	// Directory is the last two elements of the directory's absolute path, such as shop/deploy.
+	Directory string `json:"directory,omitempty"`
 }
 
 // SetOriginSizeMax is how many bytes the fields of a SetOrigin may have together.
 const SetOriginSizeMax = 2 << 10
 
 // Size is the number of bytes in the fields.
-func (o SetOrigin) Size() int { return len(o.Remote) + len(o.Path) + len(o.Commit) + len(o.Root) }
+func (o SetOrigin) Size() int {
+	return len(o.Remote) + len(o.Path) + len(o.Commit) + len(o.Root) + len(o.Directory)
+}
 
 // Downgrade is a unit that a failed release has taken back, to data that newer code may have rewritten.
 type Downgrade struct {

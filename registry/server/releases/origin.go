@@ -11,12 +11,12 @@ func storedOrigin(o *api.SetOrigin) *registry.SetOrigin {
 	if o == nil {
 		return nil
 	}
-	return &registry.SetOrigin{Remote: o.Remote, Path: o.Path, Commit: o.Commit, Root: o.Root}
+	return &registry.SetOrigin{Remote: o.Remote, Path: o.Path, Commit: o.Commit, Root: o.Root, Directory: o.Directory}
 }
 
 func describeOrigin(o *registry.SetOrigin) *api.SetOrigin {
 	if o == nil {
 		return nil
 	}
-	return &api.SetOrigin{Remote: o.Remote, Path: o.Path, Commit: o.Commit, Root: o.Root}
+	return &api.SetOrigin{Remote: o.Remote, Path: o.Path, Commit: o.Commit, Root: o.Root, Directory: o.Directory}
 }

@@ -35,8 +35,8 @@ With -v, their named and anonymous volumes are deleted, with all copies and snap
 that has backups gets a last one first; if that fails, the services are only stopped. External
 volumes, paths such as ./data, and volumes that another unit has used stay.
 
-The command asks only if it would end backups, a standby or a guard, or if the project came from
-another git repository; see clusterctl help releases.`,
+The command asks only if it would end backups, a standby or a guard; see clusterctl help releases.
+A project that came from another directory is refused, unless -p names it.`,
 		Example: "  clusterctl compose down\n  clusterctl compose down -v --dry-run",
 	}
 	volumes := cmd.Flags().BoolP("volumes", "v", false, "also delete their named and anonymous volumes")
@@ -53,7 +53,7 @@ another git repository; see clusterctl help releases.`,
 		if err := d.checkOrigin(ctx); err != nil {
 			return err
 		}
-		if err := c.checkRepository(ctx, d); err != nil {
+		if err := d.checkRepository(ctx); err != nil {
 			return err
 		}
 		if !*dry && !*interrupt {

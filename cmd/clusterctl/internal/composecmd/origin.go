@@ -2,34 +2,24 @@ package composecmd
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setorigin"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// checkRepository stops a down by accident of a project that came from another repository or path than the files.
-func (c *command) checkRepository(ctx context.Context, d *deployed) error {
+// checkRepository stops a down by accident of a project that came from another repository or directory than the files.
+func (d *deployed) checkRepository(ctx context.Context) error {
 	if len(d.Files) == 0 || d.request.Name != "" {
 		return nil
 	}
 	set, _ := api.SetCall.At(d.name).Do(ctx, d.client, api.None{}) // checkOrigin has reported the error
 	recorded := setorigin.Recorded(set)
 	here := setorigin.Find(ctx, filepath.Dir(d.Files[0]))
-	if !here.Differs(ctx, recorded) {
+	if !here.Differs(ctx, d.name, recorded) {
 		return nil
 	}
-	const format = "the project %s came from %s, but these files come from %s"
-	hazard := cli.Hazard{
-		What:     fmt.Sprintf(format, d.name, setorigin.Describe(recorded), setorigin.Describe(here.Origin)),
-		Fix:      "if you mean that project, name it: clusterctl compose -p " + d.name,
-		Question: "The project may be another application. Take it down?",
-	}
-	c.p.Warn(hazard.What)
-	if err := c.p.CheckHazard(ctx, d.client, hazard); err != nil {
-		return fmt.Errorf("%s%w", d.prefix, err)
-	}
-	return nil
+	const format = "%sthe project %s came from %s, but these files come from %s; nothing was changed; " +
+		"if you mean that project, name it: clusterctl compose -p %[2]s"
+	return api.Refused(format, d.prefix, d.name, setorigin.Describe(recorded), setorigin.Describe(here.Origin))
 }

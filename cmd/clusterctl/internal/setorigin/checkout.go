@@ -14,7 +14,7 @@ import (
 
 // Checkout is a directory on this computer.
 type Checkout struct {
-	Origin api.SetOrigin // zero if the directory is in no repository
+	Origin api.SetOrigin // zero if the directory is not known
 	top    string        // of the working tree
 }
 
@@ -27,12 +27,13 @@ func Find(ctx context.Context, dir string) Checkout {
 	if err != nil {
 		return Checkout{}
 	}
+	outside := Checkout{Origin: api.SetOrigin{Directory: lastTwo(filepath.ToSlash(dir))}}
 	top, gitDir := findRepository(dir)
 	within, err := filepath.Rel(top, dir)
 	if top == "" || err != nil {
-		return Checkout{}
+		return outside
 	}
-	c := Checkout{top: top}
+	c := Checkout{Origin: outside.Origin, top: top}
 	c.Origin.Path = filepath.ToSlash(within)
 	config, _ := os.ReadFile(filepath.Join(gitDir, "config")) // a repository works without one
 	c.Origin.Remote = normalRemote(remoteIn(string(config)), top)
@@ -42,7 +43,7 @@ func Find(ctx context.Context, dir string) Checkout {
 		c.Origin.Root, _ = c.git(ctx, "rev-list", "--first-parent", "--max-parents=0", "HEAD", "--")
 	}
 	if c.Origin.Size() > api.SetOriginSizeMax {
-		return Checkout{}
+		return outside
 	}
 	return c
 }

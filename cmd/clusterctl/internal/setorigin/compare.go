@@ -4,6 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"unicode"
 
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -21,12 +25,12 @@ func Recorded(set api.Set) api.SetOrigin {
 	return api.SetOrigin{}
 }
 
-// Differs reports whether the checkout is known to be another place than a recorded origin.
-func (c Checkout) Differs(ctx context.Context, recorded api.SetOrigin) bool {
+// Differs reports whether the checkout is another place than the recorded origin of a set. The facts
+// of git decide if both have them, and otherwise the directories do.
+func (c Checkout) Differs(ctx context.Context, set string, recorded api.SetOrigin) bool {
 	here := c.Origin
 	switch {
 	case here.Path == "" || recorded.Path == "":
-		return false
 	case here.Path != recorded.Path:
 		return true
 	case isSameRemote(here.Remote, recorded.Remote):
@@ -35,8 +39,50 @@ func (c Checkout) Differs(ctx context.Context, recorded api.SetOrigin) bool {
 		return false
 	case isOnServer(here.Remote) && isOnServer(recorded.Remote): // even if both began from one template
 		return true
+	case here.Root != "" && recorded.Root != "":
+		return here.Root != recorded.Root
 	}
-	return here.Root != "" && recorded.Root != "" && here.Root != recorded.Root
+	return isOtherDirectory(set, here, recorded)
+}
+
+// isOtherDirectory tells shop/deploy from blog/deploy, wherever those are. A directory that has neither
+// the set's name nor that of the recorded one proves nothing: the user has named the set, as with name:
+// in a compose file, and may be in a workspace such as /builds/42.
+func isOtherDirectory(set string, here, recorded api.SetOrigin) bool {
+	own, others := directoriesOf(here), directoriesOf(recorded)
+	if len(own) == 0 || len(others) == 0 {
+		return false
+	}
+	if slices.ContainsFunc(own, func(dir string) bool { return slices.Contains(others, dir) }) {
+		return false
+	}
+	name := path.Base(own[0])
+	return name == path.Base(others[0]) || lettersOf(name) == lettersOf(set)
+}
+
+// directoriesOf returns the last two path elements of an origin: where it was, and where a clone would be.
+func directoriesOf(o api.SetOrigin) (dirs []string) {
+	if o.Directory != "" {
+		dirs = append(dirs, o.Directory)
+	}
+	if cloned := path.Join(o.Remote, o.Path); o.Path != "" && strings.Contains(cloned, "/") {
+		dirs = append(dirs, lastTwo(cloned))
+	}
+	return dirs
+}
+
+func lastTwo(slashed string) string {
+	return strings.TrimPrefix(path.Join(path.Base(path.Dir(slashed)), path.Base(slashed)), "/")
+}
+
+// lettersOf leaves out what compose drops from a directory's name when it names a project.
+func lettersOf(name string) string {
+	return strings.Map(func(r rune) rune {
+		if r < unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r)) {
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, name)
 }
 
 // Completed returns the origin to record for a checkout that does not differ from the recorded one.
@@ -49,11 +95,15 @@ func (c Checkout) Completed(recorded api.SetOrigin) api.SetOrigin {
 	o.Path = cmp.Or(o.Path, recorded.Path)
 	o.Commit = cmp.Or(o.Commit, recorded.Commit)
 	o.Root = cmp.Or(o.Root, recorded.Root)
+	o.Directory = cmp.Or(o.Directory, recorded.Directory)
 	return o
 }
 
 // Describe names a known origin in a message.
 func Describe(o api.SetOrigin) string {
+	if o.Path == "" || o.Remote+o.Root == "" && o.Directory != "" {
+		return "the directory " + o.Directory
+	}
 	repository := "a repository without a remote"
 	switch {
 	case o.Remote != "":

@@ -68,7 +68,8 @@ git -C shop worktree add -q ../worktree
 create local
 git clone -q local local-clone; commit local-clone more
 git clone -q --depth=1 file://$PWD/local-clone local-shallow
-mkdir -p unpacked/deploy
+mkdir -p unpacked/deploy builds/1/shop/deploy builds/2/shop/deploy builds/2/blog/deploy shop-files/units
+mkdir -p new/shop/deploy new/blog/deploy; git init -q new/shop; git init -q new/blog
 ln -s shop/deploy link
 `
 
@@ -93,21 +94,28 @@ func TestClonesAreOneOrigin(t *testing.T) {
 		{"shop/deploy", "stale/deploy", false, false},
 		{"shop/deploy", "renamed/deploy", false, true},
 		{"local-clone/deploy", "local/deploy", false, false},
-		{"local/deploy", "local-shallow/deploy", false, false},
-		{"shop/deploy", "unpacked/deploy", false, false},
-		{"unpacked/deploy", "shop/deploy", false, false},
+		{"local/deploy", "local-shallow/deploy", true, true},
+		{"shop/deploy", "builds/1/shop/deploy", false, false},
+		{"builds/1/shop/deploy", "ci/deploy", false, false},
+		{"builds/1/shop/deploy", "builds/2/shop/deploy", false, false},
+		{"builds/1", "builds/2", false, false}, // the set is not named after these
+		{"builds/2/shop/deploy", "builds/2/blog/deploy", true, true},
+		{"shop-files/units", "builds/2/blog/deploy", true, true},
+		{"new/shop/deploy", "new/blog/deploy", true, true},
+		{"shop/deploy", "unpacked/deploy", true, true},
+		{"unpacked/deploy", "shop/deploy", true, true},
 		{"shop/deploy", "shop/other", true, true},
 		{"shop/deploy", "from-template/deploy", true, true},
 		{"ci/deploy", "other-ci/deploy", true, true},
 		{"worktree/deploy", "other-ci/deploy", true, true},
-		{"shop/deploy", "local/deploy", true, false},
-		{"local/deploy", "shop/deploy", true, false},
+		{"shop/deploy", "local/deploy", true, true},
+		{"local/deploy", "shop/deploy", true, true},
 	} {
 		t.Run(row.recorded+" and "+row.here, func(t *testing.T) {
 			recorded := Find(t.Context(), filepath.Join(root, row.recorded)).Origin
 			for _, want := range []bool{row.differs, row.differsUnseen} {
 				here := Find(t.Context(), filepath.Join(root, row.here))
-				if got := here.Differs(t.Context(), recorded); got != want {
+				if got := here.Differs(t.Context(), "deploy", recorded); got != want {
 					t.Errorf("PATH=%s: differs is %v for\n%+v\n%+v", os.Getenv("PATH"), got, recorded, here.Origin)
 				}
 				t.Setenv("PATH", root)

@@ -45,7 +45,7 @@ func (a *application) checkRenamedSet(ctx context.Context, set deploy.Set, here 
 
 // createsVolumes also counts a volume that a seed fills, since that lacks all later writes.
 func (a *application) createsVolumes() bool {
-	isNew := func(e api.DataEffect) bool { return e.Kind == forecast.Empty || e.Kind == forecast.OnlyInDocker }
+	isNew := func(e api.DataEffect) bool { return e.Kind == forecast.Empty }
 	return a.checked != nil && slices.ContainsFunc(a.checked.Data, isNew)
 }
 
@@ -65,7 +65,7 @@ func (a *application) findFormerSet(ctx context.Context, here setorigin.Checkout
 				return "", nil, err
 			}
 		}
-		if recorded := setorigin.Recorded(set); recorded.Path == "" || here.Differs(ctx, recorded) {
+		if recorded := setorigin.Recorded(set); recorded.Path == "" || here.Differs(ctx, set.Name, recorded) {
 			continue
 		}
 		volumes, err := volumesOfOriginal(ctx, a.client, set.Name)

@@ -18,7 +18,7 @@ import (
 // A set is named after its directory, so shop/deploy and blog/deploy mean the same set, and the plan
 // for one of them removes or replaces the units of the other. The set's origin tells them apart.
 
-// checkTakeover stops a plan that removes or replaces units of a set from another origin, and chooses the
+// checkTakeover stops a plan that changes a set from another origin, and chooses the
 // origin that the release records. A set keeps its origin until the user names the set.
 func (a *application) checkTakeover(ctx context.Context, set deploy.Set, args []string) error {
 	if a.set == nil || !a.hasWork() {
@@ -35,37 +35,28 @@ func (a *application) checkTakeover(ctx context.Context, set deploy.Set, args []
 	case isEmpty:
 		a.origin = &here.Origin
 		return a.checkRenamedSet(ctx, set, here)
+	case set.Named && here.Origin.Path == "" && a.hasOnlyUnitFiles(args): // the set's directory has not moved
+		a.origin = &recorded
+		return nil
 	case set.Named:
 		a.origin = &here.Origin
 		return nil
-	case !here.Differs(ctx, recorded):
+	case !here.Differs(ctx, set.Name, recorded):
 		a.origin = new(here.Completed(recorded))
-		if here.Origin.Path == "" || recorded.Path == "" {
+		if here.Origin == (api.SetOrigin{}) || recorded == (api.SetOrigin{}) {
 			a.otherSetFlag = other
 		}
 		return nil
 	}
-	a.origin = &recorded
 	difference := fmt.Sprintf("the set %s came from %s, but these files come from %s",
 		set.Name, setorigin.Describe(recorded), setorigin.Describe(here.Origin))
-	fix := fmt.Sprintf("give them a set of their own: %s; to replace that set: %s", other, same)
 	if removed := a.unitsWith(deploy.Remove); len(removed) > 0 {
-		const format = "apply: %s, and would remove %s; nothing was changed; %s"
-		return cli.Failure(api.ExitRefused, format, difference, phrase.SomeOf(removed), fix)
-	}
-	replaced := a.unitsWith(deploy.Replace)
-	if len(replaced) > 0 {
+		difference += ", and would remove " + phrase.SomeOf(removed)
+	} else if replaced := a.unitsWith(deploy.Replace); len(replaced) > 0 {
 		difference += ", and would replace " + phrase.SomeOf(replaced)
 	}
-	a.p.Warn(fmt.Sprintf("%s; if they are another application, use %s; if the set has moved, use %s", difference, other, same))
-	if len(replaced) == 0 {
-		return nil
-	}
-	hazard := cli.Hazard{What: difference, Fix: fix, Question: "The set may be another application. Replace it?"}
-	if err := a.p.CheckHazard(ctx, a.client, hazard); err != nil {
-		return fmt.Errorf("apply: %w", err)
-	}
-	return nil
+	const format = "apply: %s; nothing was changed; give them a set of their own: %s; to replace that set: %s"
+	return cli.Failure(api.ExitRefused, format, difference, other, same)
 }
 
 // adviseOnSet adds to a refusal for lost protections that the files may be meant for another set. Its own
@@ -90,7 +81,7 @@ func (a *application) setAdvice(set deploy.Set) (other, same string) {
 	return "--set NAME", "--set " + name
 }
 
-// originDirectory returns the directory whose place in a repository is the origin; empty for standard input.
+// originDirectory returns the directory that is the origin; empty for standard input.
 func (a *application) originDirectory(args []string) string {
 	if a.env.Compose.IsFound() {
 		args = a.env.Compose.Request.Files[:1]
@@ -105,6 +96,10 @@ func (a *application) originDirectory(args []string) string {
 		return ""
 	}
 	return filepath.Dir(args[0])
+}
+
+func (a *application) hasOnlyUnitFiles(args []string) bool {
+	return !a.env.Compose.IsFound() && !slices.ContainsFunc(args, unitdir.IsDirectory)
 }
 
 func (a *application) unitsWith(action deploy.Action) (names []unit.Name) {
