@@ -30,8 +30,8 @@ func TestAProgramFindsItsRoom(t *testing.T) {
 	c := ownCluster(t, lab.Options{Name: "room", Machines: 2, Machine: lab.Kind{DiskBytes: 32 << 30}})
 	c.types(roomFiles, []typed{
 		{"a new volume", "clusterctl apply --dry-run queue", atOnce, 8, "queue_store starts empty\n"},
-		{"that docker has", "in_docker; clusterctl apply --dry-run queue", atOnce, 8, "although docker on m1"},
-		{"the advice works", `eval "$(clusterctl apply --dry-run queue | sed -n 's/.*and run: //p')"`, atOnce, 0, ""},
+		{"that docker has", "in_docker; clusterctl apply --dry-run queue", atOnce, 5, "although docker on m1"},
+		{"the advice works", `eval "$(clusterctl apply --dry-run queue 2>&1 | sed -n 's/.*and run: //p')"`, atOnce, 0, ""},
 		{"", "clusterctl apply -y queue && clusterctl exec queue-app cat /store/file", atOnce, 0, "kept\n$"},
 		{"the fair share", "with 'Copies: 2' && saw", atOnce, 0, "falls from 3. GiB to about 8.0 GiB.*saw 8 GiB"},
 		{"a reservation", "with 'Copies: 2, DataFree: 20G' && saw", atOnce, 0, "saw 20 GiB"},

@@ -144,22 +144,10 @@ func isForeignSection(section string) bool {
 	return strings.HasPrefix(section, "X-") || isQuadletSection(section)
 }
 
-// meantForCluster is the name that a section of somebody else's was probably meant to have:
-// it is nearly one of the cluster's, and has one of their keys. Nobody would read it.
-func (c *checker) meantForCluster(section string) string {
-	best := suggest.Word(section, slices.Values([]string{clusterSection, fleetSection}))
-	longer := len(section) > len(best)+2 // such as X-FleetMonitor, which is not a typo
-	if best == "" || best == section || longer || !slices.ContainsFunc(c.file.assignments, func(a assignment) bool {
-		return a.section == section && optionKeys().find(canonical(a.key)) != nil
-	}) {
-		return ""
-	}
-	return best
-}
-
 func (c *checker) section(h header) {
-	if best := c.meantForCluster(h.name); best != "" && isForeignSection(h.name) {
-		c.ignored(h.line, fmt.Sprintf("the cluster doesn't read [%s]", excerpt(h.name)), "write ["+best+"]")
+	if best := c.meantForCluster(h.name); best != "" {
+		c.fail(h.line, fmt.Sprintf("the cluster doesn't read [%s]", excerpt(h.name)), "write ["+best+"]")
+		return
 	}
 	if c.knows(h.name) || isForeignSection(h.name) {
 		return
@@ -180,7 +168,7 @@ func (c *checker) assignment(a assignment) {
 	if isQuadletSection(a.section) {
 		c.pastedQuadlet(a)
 	}
-	if !c.knows(a.section) || strings.HasPrefix(a.key, "X-") {
+	if !c.knows(a.section) || c.misplacedConstraint(a) || strings.HasPrefix(a.key, "X-") {
 		return
 	}
 	s, elsewhere, ok := lookUp(a.section, a.key)
@@ -279,10 +267,9 @@ func (c *checker) cluster() {
 	for _, e := range syntaxErrors(err) {
 		c.problems = append(c.problems, Problem{SyntaxError: *e})
 	}
-	for _, w := range o.warnings {
-		c.problems = append(c.problems, Problem{SyntaxError: w, Warning: true})
-	}
-	if !c.file.isQuadlet() { // its ports and networks become known when it is rendered
+	c.problems = append(c.problems, o.warnings...)
+	if !c.file.isQuadlet() { // its ports, networks and volumes become known when it is rendered
+		c.externalVolumes(&o)
 		for _, e := range c.file.CheckRouting(c.name, &o, BackendFacts{}) {
 			c.problems = append(c.problems, Problem{SyntaxError: e})
 		}

@@ -42,7 +42,7 @@ func ManagedTree(key string) (path, specifier string) {
 }
 
 // Claims are the names that a unit uses, and the absolute paths of its machine, as far as its
-// rendered file says. The kernel's trees, such as /dev, are left out.
+// rendered file says. The kernel's trees, such as /dev, and external volumes are left out.
 func (f *File) Claims(n Name) []Claim {
 	var all []Claim
 	for _, section := range []string{"Service", "Socket", clusterSection} {
@@ -60,6 +60,13 @@ func (f *File) Claims(n Name) []Claim {
 				})
 			}
 		}
+	}
+	if f.optionLine(ExternalVolumeKey) != 0 {
+		o, _ := f.Options(n) // a unit with wrong options doesn't run
+		all = slices.DeleteFunc(all, func(c Claim) bool {
+			name, _ := n.Expand(c.Name) // a name that can't be expanded is no volume's
+			return c.Kind == ClaimVolume && slices.Contains(o.ExternalVolumes(), name)
+		})
 	}
 	for _, s := range f.Secrets(n) {
 		if s.ForBackup && f.AppliedAs() != "" {

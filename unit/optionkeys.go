@@ -2,7 +2,6 @@ package unit
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 
@@ -87,6 +86,7 @@ var optionKeys = sync.OnceValue(func() optionTable {
 		feature(floating.CommandKey()),
 		feature(addressSecretKey()),
 		feature(hostPathKey()),
+		feature(externalVolumeKey()),
 		feature(updateorder.Key()),
 		feature(quorumKey()),
 		feature(copiesKey()),
@@ -201,12 +201,16 @@ func (t optionTable) advice(unknown string) string {
 
 // suggest names the key that an unknown one may have been meant to be, or else all of them.
 func (t optionTable) suggest(unknown string) string {
+	if best := t.nearest(unknown); best != "" {
+		return best + "="
+	}
+	return strings.Join(t.names(), "=, ") + "="
+}
+
+func (t optionTable) names() []string {
 	names := make([]string, len(t))
 	for i := range t {
 		names[i] = t[i].Name
 	}
-	if best := suggest.Word(unknown, slices.Values(names)); best != "" {
-		return best + "="
-	}
-	return strings.Join(names, "=, ") + "="
+	return names
 }

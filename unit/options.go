@@ -75,13 +75,13 @@ type Options struct {
 	// Warnings are about what was ignored, in the form "name:line: what; fix".
 	Warnings []string
 
-	warnings []SyntaxError  // the same, for Check
+	warnings []Problem      // the same, for Check, which refuses some of them
 	maxLoss  time.Duration  // see Replication
 	features map[string]any // by key; OptionValue restores the type
 }
 
 // The sections that are the cluster's. The second is fleet's: in it, what is
-// not understood is a warning, as it was there.
+// not understood is a warning, as it was there. See constraints.go for the exceptions.
 const (
 	clusterSection = "X-Cluster"
 	fleetSection   = "X-Fleet"
@@ -179,13 +179,16 @@ func (r *optionReader) fail(line int, what, fix string) {
 	r.errs = append(r.errs, &SyntaxError{r.file.name, line, what, fix})
 }
 
-// lenient refuses in [X-Cluster] what in [X-Fleet] is ignored with a warning.
-func (r *optionReader) lenient(line int, what, fix string) {
+// failUnlessStored refuses a line. In [X-Fleet] only Check does, because stored units may have the line.
+func (r *optionReader) failUnlessStored(line int, what, fix string) {
 	if !r.fleet {
 		r.fail(line, what, fix)
 		return
 	}
-	r.warn(line, what+", which is ignored", fix)
+	if len(r.warnings) < errorsMax {
+		r.Warnings = append(r.Warnings, (&SyntaxError{r.file.name, line, what + ", which is ignored", fix}).Error())
+		r.warnings = append(r.warnings, Problem{SyntaxError: SyntaxError{r.file.name, line, what, fix}})
+	}
 }
 
 func (r *optionReader) warn(line int, what, fix string) {
@@ -194,7 +197,17 @@ func (r *optionReader) warn(line int, what, fix string) {
 	}
 	warning := SyntaxError{r.file.name, line, what, fix}
 	r.Warnings = append(r.Warnings, warning.Error())
-	r.warnings = append(r.warnings, warning)
+	r.warnings = append(r.warnings, Problem{SyntaxError: warning, Warning: true})
+}
+
+// unknownKey ignores a key of [X-Fleet] that resembles none of the cluster's, as fleet did.
+func (r *optionReader) unknownKey(a assignment) {
+	what := fmt.Sprintf("[%s] has no setting %s=", a.section, excerpt(a.key))
+	if r.fleet && !r.keys.isMeant(a.key) {
+		r.warn(a.Line, what+", which is ignored", "take it out, or see clusterctl help cluster-keys")
+		return
+	}
+	r.failUnlessStored(a.Line, what, r.keys.advice(a.key))
 }
 
 // assign carries out one assignment. An empty one takes back those before it.
@@ -202,7 +215,7 @@ func (r *optionReader) assign(a assignment) {
 	switch key := r.keys.find(canonical(a.key)); {
 	case key == nil:
 		if len(r.warnings) < errorsMax {
-			r.lenient(a.Line, fmt.Sprintf("[%s] has no setting %s=", a.section, excerpt(a.key)), r.keys.advice(a.key))
+			r.unknownKey(a)
 		}
 	case a.Text == "":
 		*r.use(key.Name) = keyUse{key: key.Name}
@@ -263,7 +276,7 @@ func (r *optionReader) prefer(words []string, a assignment) { r.requirements(&r.
 
 func (r *optionReader) requirements(to *requirements, words []string, a assignment) {
 	if err := to.read(words, a.Line); err != nil {
-		r.lenient(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "write it as "+requirementForms)
+		r.failUnlessStored(a.Line, fmt.Sprintf("%s=: %v", a.key, err), "write it as "+requirementForms)
 	}
 }
 

@@ -67,10 +67,6 @@ func options(name unit.Name, src string) string {
 }
 
 func TestOptions(t *testing.T) {
-	var keys []string // testdata/bad/cluster.txtar spells them out
-	for _, k := range unit.OptionKeys() {
-		keys = append(keys, k.Name+"=")
-	}
 	for _, tt := range []struct {
 		test, name, src, want string
 	}{
@@ -115,7 +111,7 @@ func TestOptions(t *testing.T) {
 			"with a-b-db@7.service a-b@7-x.service, not with a-b@7.service.d.service, hostname=7, last=b, load=5%"},
 		{"a template can be checked", "web@.service", "[X-Cluster]\nMachineMetadata=hostname=%i\nMachineOf=db@%i.service\n", "with db@i.service, hostname=i"},
 		{"an unknown key of fleet's is a warning", "web.service", "[X-Fleet]\nFoo=x\n[Service]\n",
-			"web.service:2: [X-Fleet] has no setting Foo=, which is ignored; use " + strings.Join(keys, ", ")},
+			"web.service:2: [X-Fleet] has no setting Foo=, which is ignored; take it out, or see clusterctl help cluster-keys"},
 		{"a malformed pair of fleet's is a warning", "web.service", "[X-Fleet]\nMachineMetadata=x\n", `web.service:2: MachineMetadata=: "x" is not a requirement, which is ignored; write it as key=value, key!=value, key<number, key>number, key in a,b or key exists`},
 	} {
 		if got := options(unit.Name(tt.name), tt.src); got != tt.want {

@@ -26,18 +26,26 @@ var departures = []struct {
 	reason string
 }{
 	{"autoupdate", []int{45}, "every command exits with 9 after a rollback"},
+	{"compose-down", nil, "its external volume does not exist, which is refused"},
+	{"compose-down-shared", nil, "two projects can't both declare a volume as their own"},
 	{"compose-unkept-older", nil, "it needs a control machine of 0.3"},
+	{"dataplan", nil, "a unit outside a set may mount the set's volume only as an external one"},
+	{"grant", []int{8}, "a unit outside a set may mount the set's volume only as an external one"},
 	{"grant", []int{54, 56}, "a grant of the ingress's own ports is refused"},
 	{"help", []int{58}, "a former name of a page is a word like any other"},
+	{"import", []int{13, 20}, "import starts no unit that the old fleet still runs"},
 	{"ingress", []int{6}, "every machine can run the ingress"},
 	{"named", []int{2, 4, 6, 8, 10, 12, 17}, "a file on the command line that no unit reads is refused"},
 	{"older-machines", nil, "it needs machines of 0.3"},
 	{"rollout", []int{46}, "every command exits with 9 after a rollback"},
 	{"route-tcp", []int{6}, "every ingress machine has TCP routes"},
+	{"set-origin", nil, "every change from another origin is refused, also outside git"},
 	{"snapshot", []int{41}, "--dry-run replaces the command plan"},
 	{"stdin", []int{28}, "--dry-run replaces the command plan"},
+	{"strict-rollback", nil, "old/shop and new/shop are two origins"},
 	{"travelling", []int{23}, "a line that systemd ignores in an environment file needs --allow-unknown"},
 	{"update-json", []int{41, 53}, "every command exits with 9 after a rollback"},
+	{"verify", []int{36}, "a misspelt key in [X-Fleet] is refused"},
 }
 
 // TestReleasedScripts runs the scripts of the last release, from git, against the present clusterctl.

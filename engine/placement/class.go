@@ -95,6 +95,7 @@ func (w wants) key(to []byte) []byte {
 	}
 	to = appendAddresses(appendTexts(to, w.volumes), floatsOf(o))
 	to = append(appendTexts(appendTexts(to, w.devices), o.HostPaths()), flag(len(o.HostPaths()) > 0 && o.Replication().Copies > 0))
+	to = appendTexts(to, o.ExternalVolumes())
 	to = append(appendText(to, w.executable.Path), flag(w.executable.InState))
 	to = append(appendInt(to, len(w.routePorts.Ports)), flag(w.routePorts.IsExclusive))
 	for _, p := range slices.Concat(w.routePorts.Ports, w.ports) {

@@ -198,9 +198,9 @@ func (c *Cluster) pathFounders(u *member, to []*member) []*member {
 	return to
 }
 
-// hasSubjects says whether m has the paths, devices and program of u.
+// hasSubjects says whether m has the paths, devices, program and external volumes of u.
 func (c *Cluster) hasSubjects(k *checks, u *member, m *machine) bool {
-	return c.hasPaths(k, u, m) && c.hasExecutable(k, u, m)
+	return c.hasPaths(k, u, m) && c.hasExecutable(k, u, m) && c.hasExternal(k, u, m)
 }
 
 // hasPaths says whether m has the paths and devices of u.
@@ -219,7 +219,7 @@ func (c *Cluster) hasPaths(k *checks, u *member, m *machine) bool {
 // engine orders: a device that flickers stops no unit.
 func (c *Cluster) keepsSubjects(k *checks, u *member, m *machine) bool {
 	starts := u.changed || u.stopped && u.launched && !u.reached
-	return !starts || c.hasPaths(k, u, m) && c.keepsExecutable(k, u, m)
+	return !starts || c.hasPaths(k, u, m) && c.keepsExecutable(k, u, m) && c.hasExternal(k, u, m)
 }
 
 // toSubjects limits the search to machines with the unit's paths and devices. It returns false if
@@ -235,7 +235,7 @@ func (s *search) toSubjects(u *member) bool {
 			}
 		}
 	}
-	return true
+	return s.toExternal(u)
 }
 
 // lackOn says what a machine that h does not admit has against the unit.

@@ -87,6 +87,7 @@ func (c *Cluster) refusals(u *member) []Refusal {
 	r.addresses()
 	r.data()
 	r.subjects()
+	r.external()
 	r.executable()
 	r.networks()
 	if why := c.awaits(u); why != "" && len(c.group) == 0 {

@@ -12,6 +12,8 @@ type PreviousSet struct {
 	ReadsEndpointMode bool `json:"readsEndpointMode,omitempty"`
 	ReadsSticky       bool `json:"readsSticky,omitempty"`
 	TakesTurns        bool `json:"takesTurns,omitempty"`
+	// ReadsExternalVolume is the reverse: it tells this clusterctl that the server is not of 0.5.
+	ReadsExternalVolume bool `json:"readsExternalVolume,omitempty"`
 }
 
 // pathOfPrevious is a path that 0.5 has, and no release before it.

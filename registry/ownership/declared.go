@@ -14,8 +14,8 @@ import (
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
-// A unit's text doesn't say whether a volume or a secret is external. So each apply also sends what its
-// files declare, and the cluster keeps that in a [registry.DeclaredData]. Only that record lets a purge
+// Data outlives units, and a unit's text doesn't say whether a secret is external. So each apply sends what
+// its files declare, and the cluster keeps that in a [registry.DeclaredData]. Only that record lets a purge
 // delete data. A [registry.Owner] does not: it lets a set's deployers use a volume, which may be external.
 
 // Declared answers what one set has declared. Make it with [DeclaredBy].
@@ -103,12 +103,15 @@ func Declare(
 		next = proto.CloneOf(d.record)
 	}
 	others := map[string]*registry.DeclaredData{} // that lose a volume
-	var own []string
+	var own, external []string
+	for _, volume := range asked.ExternalVolumes {
+		external = append(external, status.DeclaredName(volume))
+	}
 	for _, volume := range asked.Volumes {
-		if slices.Contains(asked.ExternalVolumes, volume) || !l.mayDeclare(d, volume, byDeployer) {
+		name := status.DeclaredName(volume)
+		if slices.Contains(external, name) || !l.mayDeclare(d, volume, byDeployer) {
 			continue
 		}
-		name := status.DeclaredName(volume)
 		own = append(own, name)
 		if other := d.owners[name]; other != "" && other != set && !isPattern(name) {
 			if others[other] == nil {
@@ -116,10 +119,6 @@ func Declare(
 			}
 			others[other].Volumes = without(others[other].Volumes, []string{name})
 		}
-	}
-	var external []string
-	for _, volume := range asked.ExternalVolumes {
-		external = append(external, status.DeclaredName(volume))
 	}
 	secrets := without(asked.Secrets, asked.ExternalSecrets)
 	if byDeployer {

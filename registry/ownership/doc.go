@@ -5,7 +5,8 @@
 // set. Networks and names belong to the sets whose units use them. A [Ledger] reads all that from
 // a view of the registry, and judges what package unit/confine says a deployer's unit needs.
 //
-// A purge deletes only the data that a set has declared as its own: see [Declare].
+// A purge deletes only the data that a set has declared as its own: see [Declare]. No other set may
+// mount that data as its own: see [Owners].
 //
 // Hosts and floating addresses are exclusive for operators, too: see [Claims].
 //

@@ -38,8 +38,8 @@ func TestFilesAreChecked(t *testing.T) {
 			"exit 2: web.service:3: pin:container-key Ports= PublishPort=",
 			"exit 2: web.service:3: pin:container-key Ports= PublishPort="},
 		{"to run once the machine is up is what the cluster does", sh + "[Install]\nWantedBy=multi-user.target default.target\nRequiredBy=timers.target\n", "", "="},
-		{"each thing is said once", sh + "[X-Fleet]\nPrio=5\n[Install]\nWantedBy=multi-user.target db.service\n",
-			"web.service:4: pin:two-notes Prio= Priority= [Install]", "="},
+		{"each thing is said once", sh + "[X-Fleet]\nColour=5\n[Install]\nWantedBy=multi-user.target db.service\n",
+			"web.service:4: pin:two-notes Colour= [Install]", "="},
 	} {
 		if got := r.file("web.service", tt.src, api.Apply{}); !golden.Equal(t, got, tt.want) {
 			t.Errorf("%s: got\n%s\nwant\n%s", tt.name, got, tt.want)
@@ -145,8 +145,8 @@ func TestNewerSystemdsJudgeByThemselves(t *testing.T) {
 
 func TestInstancesShareNotes(t *testing.T) {
 	r := newRig(t)
-	applied := r.mustSubmit(sh+"[X-Fleet]\nPrio=5\n[Install]\nAlias=b.service\n", "", "a@1.service", "a@2.service", "a@3.service")
-	if got := strings.Join(applied.Notes, "\n"); strings.Count(got, "\n") != 1 || !golden.Equal(t, got, "a@1.service:4: pin:shared-notes Prio=") {
+	applied := r.mustSubmit(sh+"[X-Fleet]\nColour=5\n[Install]\nAlias=b.service\n", "", "a@1.service", "a@2.service", "a@3.service")
+	if got := strings.Join(applied.Notes, "\n"); strings.Count(got, "\n") != 1 || !golden.Equal(t, got, "a@1.service:4: pin:shared-notes Colour=") {
 		t.Errorf("notes\n%s", got)
 	}
 }

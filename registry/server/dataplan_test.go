@@ -47,7 +47,6 @@ func TestPlanSaysWhatHappensToData(t *testing.T) {
 	r.editRelease(func(first *registry.Release) { first.Phase = registry.ReleasePhase_RELEASE_GOOD })
 	const keys = "[X-Cluster]\nCopies=2\nBackup=daily\n"
 	r.applyTo("shop", "db.service", withPgdata+keys)
-	r.applyTo("blog", "posts.service", confinedBase+"Volume=data:/d\n")
 	r.heldBy(machineB, "pgdata")
 	const dropped = "backups of pgdata end | pgdata keeps no standby: the copy on alpha is deleted"
 	for _, tt := range []struct {
@@ -59,7 +58,6 @@ func TestPlanSaysWhatHappensToData(t *testing.T) {
 		{"the keys go", releaseOf("db.service", withPgdata), dropped},
 		{"a rollback keeps them", api.ReleaseRequest{BackTo: 1}, ""},
 		{"the unit goes", releaseOf("web.service", confinedBase), "pgdata is no longer used | backups of pgdata end"},
-		{"another set's name", releaseOf("db.service", confinedBase+"Volume=data:/d\n"), "pgdata is no longer used | backups of pgdata end | data is also used by the set blog"},
 	} {
 		r.wantText(tt.name, r.foreseen(r.client, tt.request), tt.want)
 	}

@@ -172,7 +172,7 @@ func TestDeployerRunsProgramsOnlyInConfinedContainers(t *testing.T) {
 	loaded(machineB, ownUnit, unit.HashOf([]byte(ownText)))
 	r.applyTo("shop", "plain.service", plain)
 	r.applyTo("shop", "wide.service", ownText+"Network=host\n")
-	r.applyTo("shop", "borrower.service", ownText+"Volume=zebra-data:/data\n")
+	r.applyTo("shop", "borrower.service", ownText+"Volume=zebra-data:/data\n[X-Cluster]\nExternalVolume=zebra-data\n")
 	r.applyTo("shop", "updating.service", plain)
 	r.applyTo("shop", "updating.service", ownText)
 	loaded(machineA, "updating.service", unit.HashOf([]byte(plain)))

@@ -72,13 +72,15 @@ func TestPolicy_NamesThatADeployerHadFirst(t *testing.T) {
 	r.expect("claims", r.applies(r.ci, shopRuns("shop-db.service", withPgdata, "shop-lan-network.service", "[Network]\nNetworkName=lan\n")), "0 the new volume pgdata")
 	image := &registry.Image{Name: "docker.io/library/tools:1", Digest: pushedDigest(1), Set: "shop", Copies: 1, Number: 1, Who: "ci"}
 	r.put(registry.ImageKey(images.ID(image)), image)
-	r.mustApplyAll(intoSet("", "dump.service", withPgdata))
+	r.put(registry.VolumeKey(machineA, "pgdata"), &registry.Volume{Units: []string{"shop-db.service"}})
+	const external = "[X-Cluster]\nExternalVolume=pgdata\n"
+	r.mustApplyAll(intoSet("", "dump.service", withPgdata+external))
 	rows := []struct {
 		caller  *api.Client
 		request api.Apply
 		finding string // empty: none
 	}{
-		{r.client, intoSet("blog", "posts.service", withPgdata), "the volume pgdata belongs to the set shop"},
+		{r.client, intoSet("blog", "posts.service", withPgdata+external), "the volume pgdata belongs to the set shop"},
 		{r.client, intoSet("", "posts.service", confinedBase+"Network=lan\n"), "the network lan belongs"},
 		{r.client, intoSet("", "posts.service", confinedBase+"Network=shop.network\n"), "the unit shop-network.service belongs"},
 		{r.client, shopRuns("shop-root.service", "[Container]\nImage=tools:1\nVolume=/srv:/srv\n"), "the deployer ci has chosen"},
@@ -86,7 +88,7 @@ func TestPolicy_NamesThatADeployerHadFirst(t *testing.T) {
 		{r.client, shopRuns("shop-b.service", "[Container]\nImage=tools:1\nUserNS=auto\n"), ""},
 		{r.client, intoSet("blog", "root.service", "[Container]\nImage=tools:1\n"), ""},
 		{r.client, shopRuns("shop-b.service", withPgdata), ""},
-		{r.client, intoSet("", "dump.service", withPgdata+"Exec=true\n"), ""},
+		{r.client, intoSet("", "dump.service", withPgdata+"Exec=true\n"+external), ""},
 		{r.client, intoSet("", "posts.service", confinedBase+"Network=blog.network\n"), ""},
 	}
 	for _, code := range []string{"0 ", "5 "} {

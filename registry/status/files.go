@@ -68,6 +68,8 @@ type About struct {
 	Routing   unit.Routing
 	Listening *unit.Listening // nil without routes
 	Data      *forecast.Unit  // see [forecast.UnitOf]
+	// OwnVolumes are its [unit.File.MountedVolumes] that are not external. A template has none.
+	OwnVolumes []string
 }
 
 // Ports are the ports that the unit needs on its machine.
@@ -163,6 +165,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		}
 		o, err := f.Options(name)
 		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)
+		about.OwnVolumes = ownVolumes(name, runs, &o)
 		about.Routing = o.Routing()
 		for _, secret := range f.Frontend(name).Secrets() {
 			about.routeSecrets = append(about.routeSecrets, secret.Value)

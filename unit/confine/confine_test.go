@@ -51,7 +51,7 @@ var allowedLines = map[string]string{
 		RandomizedDelaySec=1 RandomizedOffsetSec=1 FixedRandomDelay=yes DeferReactivation=yes Persistent=yes RemainAfterElapse=no Unit=db.service`,
 	"Install": `WantedBy=multi-user.target RequiredBy=db.service`,
 	"X-Cluster": `Copies=2 MaxLoss=30s Backup=daily BackupSecret=far BackupKeep=daily=7 DataMax=1G Priority=1
-		DataFree=1G Quorum=db
+		DataFree=1G Quorum=db ExternalVolume=data
 		Global=yes MachineID=m1 MachineMetadata=a=b Fencing=lease Spread=rack Prefer=a=b Requests=cpu=1 MinAvailable=1 UpdateSettle=1s MayExit=yes Start=no Instances=2
 		Data=fresh MachineOf=db.service After=db.service Conflicts=web@*.service Replaces=db.service Name=shop AppliedAs=shop UpdateOrder=stop-first
 		Route=shop.example RoutePort=80 RouteCertificate=tls Address=192.0.2.5/24`,

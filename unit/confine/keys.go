@@ -104,7 +104,8 @@ func clusterRules() keyRules {
 	k.allow("MachineOf After Conflicts Replaces Name AppliedAs") // see checkOptions
 	k.allow("Route RouteCertificate Address")                    // likewise
 	k.allow("RoutePort UpdateOrder")
-	k.allow("Quorum") // the name counts only within the set
+	k.allow(unit.ExternalVolumeKey) // the volume is judged like any other
+	k.allow("Quorum")               // the name counts only within the set
 	k.refuse("AddressLink", "it chooses a link of the machine", "use Route=, or ask an admin to apply the unit")
 	k.refuse("AddressCommand AddressSecret", "the command runs as root on the machine", "use Route=, or ask an admin to apply the unit")
 	k.refuse("Network", "it is for services without a container", "write Network= in [Container]")

@@ -63,8 +63,24 @@ func (r *renamer) makes(k kind, short string) bool {
 	return false
 }
 
+// noteExternal keeps a volume from being renamed: all copies of the directory share it.
+func (r *renamer) noteExternal(volume string) string {
+	volume = r.fixed(volume)
+	r.external[volume] = true
+	r.ownExternal = append(r.ownExternal, volume)
+	return volume
+}
+
 // define renames an object that the unit makes.
 func (r *renamer) define(k kind, short string) string {
+	if volume := r.fixed(short); k == aVolume && r.external[volume] {
+		if !slices.Contains(r.ownExternal, volume) {
+			r.fail("another file says that the volume "+volume+" is external",
+				"add "+unit.ExternalVolumeKey+"="+volume+" to [X-Cluster] here, too")
+		}
+		delete(r.made, object{k, volume}) // the line may have come before ExternalVolume=
+		return volume
+	}
 	r.made[object{k, r.fixed(short)}] = true
 	name := scope.Object(r.set, r.fixed(short))
 	switch {

@@ -31,6 +31,7 @@ type Problem struct {
 // the files must not be used.
 func As(set string, files []File) ([]File, []Problem) {
 	d := &directory{set: set, units: map[unit.Name]bool{}, hosts: map[string]bool{}, made: map[object]bool{}, managed: map[string]string{}}
+	d.external = map[string]bool{}
 	for _, f := range files {
 		d.units[family(f.Name)] = true
 	}
@@ -52,11 +53,12 @@ func As(set string, files []File) ([]File, []Problem) {
 
 // directory is what the files define, by the names without the prefix.
 type directory struct {
-	set     string
-	units   map[unit.Name]bool // see family
-	hosts   map[string]bool    // DNS names
-	made    map[object]bool
-	managed map[string]string // directories of StateDirectory= and its kin: the old path, and the new
+	set      string
+	units    map[unit.Name]bool // see family
+	hosts    map[string]bool    // DNS names
+	made     map[object]bool
+	external map[string]bool   // the volumes of ExternalVolume=, in any file
+	managed  map[string]string // directories of StateDirectory= and its kin: the old path, and the new
 }
 
 // renamer renames one file.
@@ -68,6 +70,7 @@ type renamer struct {
 
 	runsContainer bool
 	secrets       map[string]bool // that its containers get
+	ownExternal   []string        // the volumes of its own ExternalVolume=
 	ownsPaths     []string        // of managed, the old paths that this unit makes
 	fullNames     []unit.SyntaxError
 	problems      []unit.SyntaxError

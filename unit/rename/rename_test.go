@@ -268,3 +268,15 @@ func TestCopyHasStateVolumesOfItsOwn(t *testing.T) {
 		t.Errorf("the volumes are %s", got)
 	}
 }
+
+func TestAnExternalVolumeKeepsItsName(t *testing.T) {
+	const mounts = "[Container]\nImage=app\nVolume=fixtures:/f\nVolume=own:/o\n"
+	const external = "[X-Cluster]\nExternalVolume=fixtures\n"
+	if got := renamed("web.service", mounts+external); !strings.Contains(got, "Volume=fixtures:/f\nVolume=s-own:/o") {
+		t.Errorf("got %s", got)
+	}
+	_, problems := As("s", []File{{Name: "a.service", Text: []byte(mounts)}, {Name: "b.service", Text: []byte(mounts + external)}})
+	if len(problems) != 1 || problems[0].Index != 0 || !strings.Contains(problems[0].Fix, "ExternalVolume=fixtures") {
+		t.Errorf("a file that lacks the line gets a volume of its own: %+v", problems)
+	}
+}

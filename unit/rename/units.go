@@ -103,6 +103,8 @@ func (r *renamer) clusterSetting() string {
 		})
 	case "RouteCertificate", "AddressSecret":
 		return eachField(r.Value, r.secretName)
+	case unit.ExternalVolumeKey:
+		return eachField(r.Value, r.noteExternal)
 	case "Route":
 		return r.route()
 	case "Address": // the world knows the unit by it, so it stays

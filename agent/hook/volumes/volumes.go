@@ -85,7 +85,11 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 	case hook.Writing:
 		h.noteDirectories(u.Name, h.volumesOf(u))
 	case hook.Starting:
-		return h.reportStart(ctx, u.Name, h.volumesOf(u), u.Carries)
+		names := h.volumesOf(u)
+		if err := h.checkExternal(u, names); err != nil {
+			return err
+		}
+		return h.reportStart(ctx, u.Name, names, u.Carries)
 	case hook.Triggered: // the agent can't hold such a start back, so the report follows it
 		if names := h.volumesOf(u); len(names) > 0 {
 			h.note(u.Name, names, time.Now())

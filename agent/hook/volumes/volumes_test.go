@@ -256,3 +256,21 @@ func TestMeasuredSizeSurvivesARecheck(t *testing.T) {
 		t.Errorf("got %v, %v; want 5 bytes", v, err)
 	}
 }
+
+func TestAStartCreatesNoExternalVolume(t *testing.T) {
+	for volume, starts := range map[string]bool{"pgdata": true, "deleted": false} {
+		store := mem.New(mem.Options{})
+		h := hookWith(t, store, registry.Target_LAUNCHED)
+		h.here = oneVolume{}
+		h.env.IsNsrun = func(string) bool { return true }
+		text := "[Service]\nExecStart=/usr/bin/nsrun run -v " + volume + ":/d app\n[X-Cluster]\nExternalVolume=" + volume
+		f, err := unit.Parse("db.service", []byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = h.Notify(t.Context(), hook.Starting, hook.Unit{Name: "db.service", File: f})
+		if isReported := volumeRecord(t, store, volume) != nil; (err == nil) != starts || isReported != starts {
+			t.Errorf("%s: the start gives %v, and the volume is reported: %v", volume, err, isReported)
+		}
+	}
+}

@@ -26,6 +26,9 @@ var pathKeys = map[string]paths.Kind{"Volumes": paths.Volume, "Files": paths.Fil
 // serviceKeys are the keys of x-cluster that a volume may not have.
 var serviceKeys = []string{"Instances", "Global", "Quorum", scheduleKey, publishKey}
 
+// isOnlyForUnits says that the conversion writes a key of [X-Cluster] itself, so x-cluster may not have it.
+func isOnlyForUnits(key string) bool { return key == scope.KeyName || key == unit.ExternalVolumeKey }
+
 // extensionKeys describes the keys of x-cluster. The schema for editors is made from them.
 func extensionKeys() []unitoption.Spec {
 	return append([]unitoption.Spec{
@@ -54,7 +57,7 @@ func (p *project) extensionOf(extensions types.Extensions, key ...string) (lines
 	for _, written := range slices.Sorted(maps.Keys(given)) {
 		at := p.At(append(key, written)...)
 		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, strings.ReplaceAll(written, "_", "")) })
-		if i < 0 || names[i] == scope.KeyName {
+		if i < 0 || isOnlyForUnits(names[i]) {
 			fix := "see clusterctl help cluster-keys"
 			if best := suggest.Word(written, slices.Values(names)); best != "" && i < 0 {
 				fix = "did you mean " + best + "?"

@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/run"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
@@ -138,6 +139,9 @@ func (s *service) bind(at compose.Place, source string, v types.ServiceVolumeCon
 
 // volume mounts a named volume, or an anonymous one.
 func (s *service) volume(at compose.Place, name string, v types.ServiceVolumeConfig) {
+	if s.p.isExternal(name) && !slices.Contains(s.volumes, name) {
+		s.set(at, cluster, unit.ExternalVolumeKey, name)
+	}
 	if name != "" {
 		s.volumes = append(s.volumes, name)
 	}
@@ -165,7 +169,6 @@ func (s *service) namedVolume(key string) string {
 		s.p.noEffect(s.p.At("volumes", key, other), "")
 	}
 	if c.External {
-		s.p.external(at, c.Name)
 		return c.Name
 	}
 	if c.Driver != "" && c.Driver != "local" {
@@ -193,11 +196,15 @@ func (s *service) namedVolume(key string) string {
 	return file
 }
 
-// external says what docker would refuse: a volume that should exist, and does not.
-func (p *project) external(at compose.Place, name string) {
-	if p.request.Volumes != nil && !slices.Contains(p.request.Volumes, name) {
-		p.warn(at, "the cluster has no volume "+name+", so it begins empty", "to bring its data, first run clusterctl volume import "+name+" FILE.tar --machine MACHINE")
-	}
+// isExternal says that a volume is not the project's: the file says so, or it is a neighbour's path.
+func (p *project) isExternal(volume string) bool {
+	other := paths.ProjectOf(volume)
+	return slices.Contains(p.out.ExternalVolumes, volume) || other != "" && other != p.Name && !p.isDeclared(volume)
+}
+
+func (p *project) isDeclared(volume string) bool {
+	isIt := func(v types.VolumeConfig) bool { return p.own(v.Name) == volume }
+	return slices.ContainsFunc(slices.Collect(maps.Values(p.Volumes)), isIt)
 }
 
 // leftBehind warns when a volume is new while one of the project is not mounted any more. That is

@@ -14,7 +14,6 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/clusterd/clusterd/functional/golden"
-	"github.com/clusterd/clusterd/unit/scope"
 )
 
 const schemaFile = "../x-cluster.schema.json"
@@ -47,7 +46,7 @@ func schemaOfKeys(except ...string) *schema {
 	link := regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`)
 	var spellings []string
 	for _, key := range extensionKeys() {
-		if key.Name == scope.KeyName || slices.Contains(except, key.Name) {
+		if isOnlyForUnits(key.Name) || slices.Contains(except, key.Name) {
 			continue
 		}
 		s.Properties[key.Name] = &schema{Description: link.ReplaceAllString(key.Help, "$1"), Examples: []string{key.Example}}

@@ -65,7 +65,7 @@ type Project struct {
 	Units []Unit
 	Files []File // that the units bundle
 	Needs provision.Needs
-	// ExternalVolumes and ExternalSecrets have external: true, which the units don't show.
+	// ExternalVolumes and ExternalSecrets have external: true, also those that no unit uses.
 	ExternalVolumes []string `json:",omitempty"`
 	ExternalSecrets []string `json:",omitempty"`
 	// LeftOut are the DNS names of the services that a separate copy doesn't run.

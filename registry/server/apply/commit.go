@@ -240,7 +240,9 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 		want.noteGuardGaps(p, steps)
 		want.noteAuthorityLimit(p.View, steps)
 		want.noteWildcards(p.View, steps)
-		want.noteData(ctx, p, steps, caller, h)
+		err = want.noteData(ctx, p, steps, caller, h)
+	}
+	if err == nil {
 		err = want.checkConfirm(p, steps, caller)
 	}
 	if err == nil {
@@ -267,6 +269,9 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller handler.Ca
 		return nil, err
 	}
 	if err := rest.checkSets(p, steps, caller); err != nil {
+		return nil, err
+	}
+	if err := rest.checkOwners(p, steps, caller); err != nil {
 		return nil, err
 	}
 	if err := rest.checkStrictPorts(p.View, steps); err != nil {

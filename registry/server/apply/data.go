@@ -14,13 +14,15 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// noteData finds what the steps do to data, and notes the warnings.
-func (c *changeSet) noteData(ctx context.Context, p *status.Snapshot, steps []step, caller handler.Caller, h Applier) {
+// noteData finds what the steps do to data, and notes the warnings. It refuses a new volume whose data docker has.
+func (c *changeSet) noteData(
+	ctx context.Context, p *status.Snapshot, steps []step, caller handler.Caller, h Applier,
+) error {
 	whole := p
 	files := c.dataSeenBy(caller, p)
 	p = files.p
 	if !slices.ContainsFunc(steps, files.concernsData) {
-		return
+		return nil
 	}
 	before, after := recordsAround(p.View, steps)
 	changed := map[unit.Name]bool{}
@@ -47,6 +49,7 @@ func (c *changeSet) noteData(ctx context.Context, p *status.Snapshot, steps []st
 			c.notes = append(c.notes, e.Text)
 		}
 	}
+	return refuseInDocker(c.data, caller)
 }
 
 // recordsAround returns all units before and after the steps.

@@ -3,10 +3,13 @@ package apply
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/paths"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -36,10 +39,30 @@ func (h Applier) askRoom(ctx context.Context, p *status.Snapshot) func(string) (
 	}
 }
 
-// seesDocker says whether all machines are asked for docker's volumes. Only a plan comes in time for
-// an import, and those volumes are no business of a deployer or a viewer.
+// seesDocker says whether all machines are asked for docker's volumes. Those are no business of a
+// viewer, and a rollback brings back units that have run here.
 func (c *changeSet) seesDocker(caller handler.Caller) bool {
-	return c.isDry() && caller.Operates() && !caller.IsDeployer()
+	return (caller.Operates() || caller.IsDeployer()) && !c.restoresRelease
+}
+
+// refuseInDocker refuses the new volumes whose data docker has. A deployer learns neither machine nor path.
+func refuseInDocker(effects []api.DataEffect, caller handler.Caller) error {
+	var lines []string
+	for _, e := range effects {
+		switch {
+		case e.Kind != forecast.OnlyInDocker:
+		case caller.IsDeployer():
+			const format = "the volume %s would start empty, although docker has one of that name; " +
+				"choose another name, or ask an admin to import it and to grant it to the set"
+			lines = append(lines, fmt.Sprintf(format, e.Volumes[0]))
+		default:
+			lines = append(lines, e.Text)
+		}
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	return api.Refused("%s", strings.Join(lines, "\n"))
 }
 
 // askDocker is the InDocker of a forecast.

@@ -8,7 +8,9 @@ import (
 
 // previousSet tells clusterctl 0.5 that the cluster has these features.
 func previousSet() api.PreviousSet {
-	return api.PreviousSet{ReadsCompose: true, ReadsEndpointMode: true, ReadsSticky: true, TakesTurns: true}
+	return api.PreviousSet{
+		ReadsCompose: true, ReadsEndpointMode: true, ReadsSticky: true, TakesTurns: true, ReadsExternalVolume: true,
+	}
 }
 
 // confirmKeep answers clusterctl 0.5, which otherwise refuses to bring up only some services of a project.

@@ -2,7 +2,9 @@ package volumes
 
 import (
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
 )
@@ -18,6 +20,8 @@ func (h handlers) checkRemovalByDeployer(r *handler.Request, own api.Volume) err
 	switch {
 	case err != nil, v.Replication != nil:
 		return api.Refused("volume %s: refused: a deployer may not remove copies and snapshots; ask an operator to run clusterctl volume rm %[1]s", own.Name)
+	case ownership.DeclaredBy(p.View, status.VolumeOwner(p.View, v.Name)).IsExternalVolume(v.Name):
+		return api.Refused("volume %s: refused: it is external to your set; ask an operator to run clusterctl volume rm %[1]s", v.Name)
 	case operation.CheckVolumeFree(p, v.Name, "") != nil, volumemove.CheckIdle(p, v) != nil:
 		return api.Conflict("volume %s: a unit or an operation is using it; stop your units that have it, or ask an operator", v.Name)
 	}

@@ -79,7 +79,7 @@ func Effects(c Change) (effects []api.DataEffect) {
 	slices.Sort(names)
 	names = slices.Compact(names)
 	f.compareUse(names)
-	for _, compare := range []func(name string, was, is volume){f.compareBackups, f.compareKeep, f.compareCopies, f.compareFresh, f.compareLimits, f.compareOwners, f.warnOfStandby} {
+	for _, compare := range []func(name string, was, is volume){f.compareBackups, f.compareKeep, f.compareCopies, f.compareFresh, f.compareLimits, f.warnOfStandby} {
 		for _, name := range names {
 			compare(name, f.before.volumes[name], f.after.volumes[name])
 		}
@@ -144,7 +144,7 @@ func (f *forecast) compareUse(names []string) {
 			left = append(left, name)
 		}
 	}
-	notInDocker := f.warnOfDocker(fresh)
+	notInDocker := f.findInDocker(fresh)
 	unused := warning("unused", "@@ is no longer used; its", "@@ are no longer used; their", " data stays until clusterctl volume rm")
 	if len(fresh) > 0 && len(left) > 0 {
 		f.add(warning(Replaced, "@@ starts", "@@ start", " empty, and "+unused.about(left).Text), fresh...)
@@ -249,28 +249,6 @@ func sizeText(bytes int64) string {
 		return phrase.Size(uint64(bytes))
 	}
 	return fmt.Sprint(bytes, suffix)
-}
-
-// compareOwners warns a set that begins to use the volume of another. Units outside any set share
-// volumes on purpose.
-func (f *forecast) compareOwners(name string, was, is volume) {
-	before := was.owners()
-	if !is.shared || !slices.ContainsFunc(is.owners(), func(set string) bool { return !slices.Contains(before, set) }) {
-		return
-	}
-	var others []string
-	for _, u := range is.users {
-		switch {
-		case !slices.Contains(before, u.Set):
-		case u.Set == "":
-			others = append(others, family(u.Name))
-		default:
-			others = append(others, "the set "+u.Set)
-		}
-	}
-	if slices.Sort(others); len(others) > 0 {
-		f.add(warning("shared", "@@ is", "@@ are", " also used by "+phrase.SomeOf(slices.Compact(others))+"; for separate data, choose another name"), name)
-	}
 }
 
 func (f *forecast) compareDirectories() {

@@ -270,18 +270,6 @@ func TestFreshUnitWithAVolumeThatHasAHolder(t *testing.T) {
 	})
 }
 
-func TestSharedVolumes(t *testing.T) {
-	const blog = "blog/posts Volume=data:/d; "
-	check(t, []row{
-		{name: "with another set", before: blog, after: blog + "db Volume=data:/d", stored: "data", want: "!data is also used by the set blog"},
-		{name: "before that has started", before: blog, after: blog + "/db Volume=data:/d", want: "!data is also used by the set blog"},
-		{name: "with a single unit", before: "/a Volume=data:/d", after: "/a Volume=data:/d; db Volume=data:/d", want: "!data is also used by a.service"},
-		{name: "within a set", before: blog, after: blog + "blog/dump Volume=data:/d", stored: "data"},
-		{name: "between single units", before: "/a Volume=data:/d", after: "/a Volume=data:/d; /b Volume=data:/d", stored: "data"},
-		{name: "a set adopts a unit", before: "/a Volume=data:/d", after: "a Volume=data:/d", stored: "data"},
-	})
-}
-
 func TestDirectories(t *testing.T) {
 	const stays = "!the directory /srv/a does not follow db.service to another machine"
 	check(t, []row{

@@ -104,12 +104,3 @@ func (v *volume) noteFresh(u Unit) {
 }
 
 func (v volume) used() bool { return len(v.users) > 0 }
-
-// owners are the sets that use a volume; for a unit without one, the empty string.
-func (v volume) owners() (sets []string) {
-	for _, u := range v.users {
-		sets = append(sets, u.Set)
-	}
-	slices.Sort(sets)
-	return slices.Compact(sets)
-}

@@ -9,6 +9,7 @@ import (
 )
 
 // OnlyInDocker is the kind of effect that replaces [Empty] if docker has a volume of the same name.
+// A change with such an effect is refused.
 const OnlyInDocker = "in-docker"
 
 // DockerVolumes are by name.
@@ -20,15 +21,19 @@ type DockerVolume struct {
 	Dir     string
 }
 
-// warnOfDocker tells a user who moves in how to bring the data of new volumes along. It returns the
-// volumes that docker lacks.
-func (f *forecast) warnOfDocker(fresh []string) (others []string) {
+// findInDocker tells a user who moves in how to bring the data of new volumes along. It returns the
+// volumes that docker lacks, or that may start empty anyway.
+func (f *forecast) findInDocker(fresh []string) (others []string) {
+	mayStartEmpty := func(name string) bool {
+		is := f.after.volumes[name]
+		return is.local || !slices.ContainsFunc(is.users, func(u Unit) bool { return !u.Options.Fresh })
+	}
 	var found DockerVolumes
-	if f.InDocker != nil && len(fresh) > 0 {
-		found = f.InDocker(fresh)
+	if asked := slices.DeleteFunc(slices.Clone(fresh), mayStartEmpty); f.InDocker != nil && len(asked) > 0 {
+		found = f.InDocker(asked)
 	}
 	for _, name := range fresh {
-		if len(found[name]) == 0 || f.after.volumes[name].local {
+		if len(found[name]) == 0 {
 			others = append(others, name)
 			continue
 		}
@@ -39,10 +44,11 @@ func (f *forecast) warnOfDocker(fresh []string) (others []string) {
 		first := found[name][0]
 		machine := phrase.ShellWord(first.Machine)
 		pack := "tar -c --numeric-owner --xattrs -C " + phrase.ShellWord(first.Dir) + " ."
-		command := fmt.Sprintf("ssh root@%s %s | clusterctl volume import %s --machine %[1]s",
-			machine, phrase.ShellWord(pack), name)
-		text := "@@ starts empty, although docker on " + phrase.SomeOf(machines) + " has a volume of that name"
-		f.add(warning(OnlyInDocker, text, "", "; to bring its data, first stop its containers and run: "+command), name)
+		fill := fmt.Sprintf("clusterctl volume import %s --machine %s", name, machine)
+		text := "the volume @@ would start empty, although docker on " + phrase.SomeOf(machines) + " has one of that name"
+		fix := fmt.Sprintf("\n  to bring its data, stop its containers and run: ssh root@%s %s | %s"+
+			"\n  to start empty: tar -cT /dev/null | %[3]s", machine, phrase.ShellWord(pack), fill)
+		f.add(warning(OnlyInDocker, text, "", fix), name)
 	}
 	return others
 }

@@ -60,8 +60,12 @@ func TestThePlanNamesPoolsThatLackReservedRoom(t *testing.T) {
 func TestThePlanNamesDockersVolumes(t *testing.T) {
 	c := Change{After: units(t, db+"Volume=wal:/w")}
 	c.InDocker = func([]string) DockerVolumes { return DockerVolumes{"pgdata": {{"m1", "/a"}, {"m2", "/b"}}} }
-	const want = "!pgdata starts empty, although docker on m1, m2 has a volume of that name | wal starts empty"
-	if got := saidWith(c, true); got != want {
+	const want = "although docker on m1, m2 has one of that name"
+	if got := saidWith(c, true); !strings.Contains(got, want) || !strings.HasSuffix(got, "| wal starts empty") {
 		t.Errorf("got %s", got)
+	}
+	c.After = units(t, db+"Data=fresh")
+	if got := saidWith(c, true); strings.Contains(got, "docker") {
+		t.Errorf("with Data=fresh: got %s", got)
 	}
 }

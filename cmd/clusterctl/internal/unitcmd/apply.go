@@ -45,8 +45,8 @@ waits for its turn. See clusterctl help releases.
 
 Units remember the set they belong to. Its name is that of the directory, or the one
 that --set gives. Units of another set are refused. Unless --set names the set, so is a
-directory that shares no unit with it, and a removal from another git repository or
-path than the set came from; a strict cluster also refuses a changed unit from there.
+directory that shares no unit with it, and any change from another git repository or
+directory than the set came from.
 Single unit files destroy nothing, unless --set is given.
 
 With --as, the directory runs as a separate copy, such as staging: its units, volumes,
@@ -139,10 +139,11 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 	if err := a.readSet(ctx, target.Name); err != nil {
 		return err
 	}
-	if err := a.planLifetime(ctx); err != nil {
+	a.convertForPrevious()
+	if err := a.prepare(ctx, target, o.args, o.stdin); err != nil {
 		return err
 	}
-	if err := a.prepare(ctx, target, o.args, o.stdin); err != nil {
+	if err := a.planLifetime(ctx); err != nil {
 		return err
 	}
 	a.reportPlan(target.Name)

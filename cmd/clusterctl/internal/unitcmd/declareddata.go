@@ -1,6 +1,7 @@
 package unitcmd
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -12,17 +13,44 @@ import (
 	"github.com/clusterd/clusterd/unit/container"
 )
 
-// externalData returns the volumes and secrets that a compose file calls external. Unit files have no such key.
-func (a *application) externalData() setpurge.Declaration {
-	project := a.env.Compose.Project
-	if project == nil {
-		return setpurge.Declaration{}
+// externalData returns the volumes and secrets that the files call external. Unit files have no key for secrets.
+func (a *application) externalData() (external setpurge.Declaration) {
+	var volumes []string
+	if project := a.env.Compose.Project; project != nil {
+		volumes = slices.Clone(project.ExternalVolumes)
+		external.ExternalSecrets = project.ExternalSecrets
 	}
-	return setpurge.Declaration{ExternalVolumes: project.ExternalVolumes, ExternalSecrets: project.ExternalSecrets}
+	for _, d := range a.sources {
+		volumes = append(volumes, externalVolumesIn(d.Name, d.Text)...)
+	}
+	external.ExternalVolumes = slices.Compact(slices.Sorted(slices.Values(volumes)))
+	return external
+}
+
+// anyInstance stands for the instance while a template is read.
+const anyInstance = "0anyinstance0"
+
+// externalVolumesIn returns the volumes of a unit's ExternalVolume=, in the form of [dataNamedIn].
+func externalVolumesIn(name unit.Name, text []byte) (volumes []string) {
+	if !bytes.Contains(text, []byte(unit.ExternalVolumeKey)) {
+		return nil
+	}
+	if name.IsTemplate() {
+		name = name.InstanceOf(anyInstance)
+	}
+	f, err := unit.Parse(string(name), text)
+	if err != nil {
+		return nil // such a unit doesn't run
+	}
+	options, _ := f.Options(name) // nor does one with wrong options
+	for _, volume := range options.ExternalVolumes() {
+		volumes = append(volumes, strings.ReplaceAll(volume, anyInstance, "*"))
+	}
+	return volumes
 }
 
 // declareData tells the cluster which data the files name, so that a purge knows what it may delete. It
-// does so even if no unit changes: external: true is in no unit's text.
+// does so even if no unit changes: an earlier release may have stored the units.
 func (a *application) declareData(ctx context.Context) error {
 	if a.set == nil {
 		return nil
@@ -53,7 +81,6 @@ func (a *application) declareData(ctx context.Context) error {
 // dataNamedIn returns the volumes, state directories and secrets of a unit. Those of a template
 // have * in place of the instance, so they also cover the instances that scale adds later.
 func dataNamedIn(name unit.Name, text []byte) (volumes, secrets []string) {
-	const anyInstance = "0anyinstance0"
 	if name.IsTemplate() {
 		name = name.InstanceOf(anyInstance)
 	}

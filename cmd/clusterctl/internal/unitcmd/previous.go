@@ -1,6 +1,24 @@
 package unitcmd
 
-import "github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+import (
+	"bytes"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// convertForPrevious turns a compose project's ExternalVolume= into a comment for a control machine of
+// 0.5, which would refuse the key.
+func (a *application) convertForPrevious() {
+	project := a.env.Compose.Project
+	if project == nil || a.set == nil || a.set.ReadsExternalVolume {
+		return
+	}
+	const key = unit.ExternalVolumeKey + "="
+	for i, u := range project.Units {
+		project.Units[i].Text = bytes.ReplaceAll(u.Text, []byte("\n"+key), []byte("\n#"+key))
+	}
+}
 
 // toleratesUndeclared lets an apply go on through a control machine of 0.5, which can't record a set's data.
 func (a *application) toleratesUndeclared(err error) bool {

@@ -1,0 +1,61 @@
+package functional
+
+import (
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+const ownerFiles = `-- shop/shop.container --
+[Container]
+Image=busybox
+Exec=sh -c 'test -e /d/rows || echo 42 >/d/rows; exec sleep infinity'
+StopSignal=KILL
+Network=none
+Volume=data:/d
+[X-Cluster]
+MachineID=m2
+UpdateSettle=0
+-- blog/blog.container --
+[Container]
+Image=busybox
+Exec=sleep infinity
+StopSignal=KILL
+Network=none
+Volume=data:/d
+[X-Cluster]
+UpdateSettle=0
+-- wiki/compose.yaml --
+services:
+  web: {image: busybox, command: sleep infinity, stop_signal: SIGKILL, network_mode: none, volumes: ["pages:/p"], x-cluster: {UpdateSettle: 0}}
+volumes:
+  pages: {name: pages, external: true}
+-- functions --
+ssh() { clusterctl lab shell ${1#root@} -- sh -c "$2"; }
+in_docker() { d=/var/lib/docker/volumes/pages/_data; ssh m1 "mkdir -p $d; echo kept >$d/file"; }
+`
+
+// TestVolumesOfOtherApplications mounts one application's volume in others, and misses an external one.
+func TestVolumesOfOtherApplications(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "owner", Machines: 2})
+	const rows = "clusterctl exec pr-1-blog cat /d/rows && clusterctl exec pr-2-blog cat /d/rows"
+	c.types(ownerFiles, []typed{
+		{"the owner", "clusterctl apply -y shop", atOnce, 0, ""},
+		{"another application", "clusterctl apply -y blog", atOnce, 5, "blog.container:6: the volume data belongs to the set shop"},
+		{"declares it external", "echo ExternalVolume=data >>blog/blog.container; clusterctl apply -y blog", atOnce, 0, ""},
+		{"two previews", "clusterctl apply -y --as pr-1 blog && clusterctl apply -y --as pr-2 blog", atOnce, 0, ""},
+		{"", rows, atOnce, 0, "42\n.*42\n$"},
+		{"none deletes it", "for s in pr-1 pr-2; do clusterctl destroy --set $s --purge --yes; done", atOnce, 0, "data: it is external"},
+		{"", "clusterctl exec blog cat /d/rows && clusterctl status", soon, 0, "42\n.*all is well"},
+		{"an operator deletes it", "clusterctl destroy --yes --set shop; clusterctl stop blog; clusterctl volume rm --yes data", atOnce, 0, ""},
+		{"it is not made again", "clusterctl start --timeout 20s blog || clusterctl explain blog; true", atOnce, 0, "external volume data"},
+		{"", "clusterctl volume list | grep -w data", atOnce, 1, ""},
+		{"its data returns elsewhere", "echo 7 >rows; tar -c rows | clusterctl volume import data --machine m1", atOnce, 0, ""},
+		{"", "clusterctl start blog >&2 && clusterctl exec blog cat /d/rows", soon, 0, "7\n$"},
+		{"a missing external volume", "clusterctl apply -y wiki", atOnce, 5, "compose.yaml:2.*the external volume pages does not exist"},
+		{"docker has it", "in_docker; sed -i 's/, external: true//' wiki/compose.yaml; clusterctl apply -y wiki", atOnce, 5, "although docker on m1"},
+		{"the empty start", `eval "$(clusterctl apply -y wiki 2>&1 | sed -n 's/.*to start empty: //p')"`, atOnce, 0, ""},
+		{"", "clusterctl apply -y wiki >&2 && clusterctl exec wiki-web sh -c 'touch /p/new; ls /p'", atOnce, 0, "new\n$"},
+	})
+}

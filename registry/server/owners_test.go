@@ -1,0 +1,113 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/setpurge"
+	"github.com/clusterd/clusterd/unit"
+)
+
+const (
+	mountsData    = "[Container]\nImage=busybox\nVolume=data:/d\n"
+	externalData  = mountsData + "[X-Cluster]\nExternalVolume=data\n"
+	withStateDir  = "[Service]\nExecStart=/bin/true\nStateDirectory=app\n"
+	belongsToShop = "the volume data belongs to the set shop"
+)
+
+// wantApply applies a request, and compares its refusal with a part of its text; empty: none.
+func (r *rig) wantApply(about string, a api.Apply, refusal string) {
+	r.t.Helper()
+	_, err := r.client.Apply(r.ctx, a)
+	if (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
+		r.t.Errorf("%s: got %v, want %q", about, err, refusal)
+	}
+}
+
+func destroyOf(name unit.Name) api.Apply {
+	return api.Apply{Changes: []api.Change{{Name: name, Target: api.TargetGone}}}
+}
+
+// Each row meets what the rows above it have left.
+func TestAVolumeHasOneOwner(t *testing.T) {
+	r := newRig(t)
+	r.wantApply("a missing external volume", startedIn("blog", "blog.service", externalData),
+		"blog.service:5: the external volume data does not exist")
+	r.wantApply("the first set", startedIn("shop", "db.service", mountsData), "")
+	r.wantApply("another, before the first has started", startedIn("blog", "blog.service", mountsData), belongsToShop)
+	r.put(registry.VolumeKey(machineA, "data"), &registry.Volume{Units: []string{"db.service"}})
+	r.declareData(r.client, "shop", setpurge.Declaration{Volumes: []string{"data"}})
+	preview := func(set string) api.Apply {
+		return startedIn(set, set+"-web.service", externalData+"AppliedAs="+set+"\n")
+	}
+	for _, row := range []struct {
+		about   string
+		request api.Apply
+		refusal string
+	}{
+		{"a second unit of the owner", startedIn("shop", "dump.service", mountsData), ""},
+		{"another set", startedIn("blog", "blog.service", mountsData), "blog.service:3: " + belongsToShop},
+		{"its fix", startedIn("blog", "blog.service", mountsData), "add ExternalVolume=data to [X-Cluster]"},
+		{"a cache", startedIn("blog", "blog.service", mountsData+"[X-Cluster]\nData=fresh\n"), belongsToShop},
+		{"an instance", startedIn("blog", "blog@1.service", mountsData), belongsToShop},
+		{"a .volume file", startedIn("blog", "blog-volume.service", "[Volume]\nVolumeName=data\n"), belongsToShop},
+		{"a single unit", startedIn("", "one.service", mountsData), belongsToShop},
+		{"as external", startedIn("blog", "blog.service", externalData), ""},
+		{"a preview", preview("pr-1"), ""},
+		{"a second preview", preview("pr-2"), ""},
+		{"the line goes", startedIn("blog", "blog.service", mountsData), belongsToShop},
+		{"the owner changes", startedIn("shop", "db.service", mountsData+"Exec=true\n"), ""},
+		{"its units go", destroyOf("db.service"), ""},
+		{"", destroyOf("dump.service"), ""},
+		{"and its data stays", startedIn("wiki", "wiki.service", mountsData), belongsToShop + ", which has left its data"},
+		{"the owner returns", startedIn("shop", "db2.service", mountsData), ""},
+		{"single units share", startedIn("", "a.service", withStateDir), ""},
+		{"with each other", startedIn("", "b.service", withStateDir), ""},
+		{"but not with a set", startedIn("wiki", "wiki.service", withStateDir), "/var/lib/app belongs to a.service"},
+		{"unless they join it", startedIn("wiki", "wiki.service", withStateDir, "a.service", withStateDir,
+			"b.service", withStateDir), ""},
+	} {
+		r.wantApply(row.about, row.request, row.refusal)
+	}
+}
+
+func TestSetsThatShareAVolumeAlreadyKeepRunning(t *testing.T) {
+	r := newRig(t)
+	r.wantApply("the first set", startedIn("shop", "db.service", mountsData), "")
+	r.wantApply("the second", startedIn("blog", "blog.service", "[Container]\nImage=busybox\n"), "")
+	stored := r.unit("blog.service")
+	stored.File = string(unit.HashOf([]byte(mountsData)))
+	stored.History[0].File = stored.File
+	r.put(registry.UnitKey("blog.service"), stored)
+	r.put(registry.VolumeKey(machineA, "data"), &registry.Volume{Units: []string{"blog.service", "db.service"}})
+	problems := func() string {
+		list, err := r.client.DataProblems(r.ctx, "")
+		must(t, err)
+		return fmt.Sprint(list.Copies)
+	}
+	if got := problems(); !strings.Contains(got, "also used by blog.service") || !strings.Contains(got, "ExternalVolume=data") {
+		t.Errorf("the problems are %s", got)
+	}
+	r.wantApply("without a proven owner", startedIn("blog", "blog.service", mountsData+"Exec=one\n"), "")
+	r.declareData(r.client, "shop", setpurge.Declaration{Volumes: []string{"data"}})
+	one := func(c api.Change) api.Apply { return api.Apply{Changes: []api.Change{c}} }
+	r.wantApply("a restart", one(api.Change{Name: "blog.service", Restart: true}), "")
+	r.wantApply("the next text", startedIn("blog", "blog.service", mountsData+"Exec=two\n"), belongsToShop)
+	r.wantApply("a rollback", one(api.Change{Name: "blog.service", Version: 1}), "")
+	r.wantApply("the line", startedIn("blog", "blog.service", externalData), "")
+	if got := problems(); got != "[]" {
+		t.Errorf("with the line, the problems are %s", got)
+	}
+}
+
+func TestAUnitThatARestoreHasLostIsAdoptedWithItsVolume(t *testing.T) {
+	r := newRig(t)
+	r.applyTo("shop", "db.service", mountsData)
+	r.wantApply("a new unit", startedIn("", "dump.service", mountsData), belongsToShop)
+	running := &registry.Observed{Active: "active", Unclaimed: true, File: string(unit.HashOf([]byte(mountsData)))}
+	r.put(registry.ObservedKey(machineA, "dump.service"), running)
+	r.wantApply("one that runs", startedIn("", "dump.service", mountsData), "")
+}
