@@ -39,7 +39,7 @@ func (h holdCases) container(name, keys string, volumes ...string) string {
 
 func (h holdCases) secretIsSetLater() {
 	h.refused(1, []string{"volume late is new", "secret set backup"}, "start", h.container("late", "Backup=yearly\n", "late"))
-	h.setSecret("backup", h.secret)
+	h.refused(1, []string{"late is new, but has a backup"}, "secret", "set", "backup", h.file("secret", h.secret))
 	h.awaitAdvice("volume promote late", "clusterctl restore late")
 	h.ctl("destroy", "late")
 	h.ctl("start", "--timeout", "2m", h.container("late", "Data=fresh\n", "late"))

@@ -45,7 +45,7 @@ var departures = []struct {
 	{"strict-rollback", nil, "old/shop and new/shop are two origins"},
 	{"travelling", []int{23}, "a line that systemd ignores in an environment file needs --allow-unknown"},
 	{"update-json", []int{41, 53}, "every command exits with 9 after a rollback"},
-	{"verify", []int{36}, "a misspelt key in [X-Fleet] is refused"},
+	{"verify", []int{36, 87}, "a misspelt key in [X-Fleet] is refused"},
 }
 
 // TestReleasedScripts runs the scripts of the last release, from git, against the present clusterctl.

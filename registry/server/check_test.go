@@ -145,7 +145,8 @@ func TestNewerSystemdsJudgeByThemselves(t *testing.T) {
 
 func TestInstancesShareNotes(t *testing.T) {
 	r := newRig(t)
-	applied := r.mustSubmit(sh+"[X-Fleet]\nColour=5\n[Install]\nAlias=b.service\n", "", "a@1.service", "a@2.service", "a@3.service")
+	text := sh + "[X-Fleet]\nColour=5\n[Install]\nAlias=b.service\n"
+	applied := r.mustSubmit(text, "", "a@1.service", "a@2.service", "a@3.service")
 	if got := strings.Join(applied.Notes, "\n"); strings.Count(got, "\n") != 1 || !golden.Equal(t, got, "a@1.service:4: pin:shared-notes Colour=") {
 		t.Errorf("notes\n%s", got)
 	}

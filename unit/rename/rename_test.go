@@ -275,7 +275,8 @@ func TestAnExternalVolumeKeepsItsName(t *testing.T) {
 	if got := renamed("web.service", mounts+external); !strings.Contains(got, "Volume=fixtures:/f\nVolume=s-own:/o") {
 		t.Errorf("got %s", got)
 	}
-	_, problems := As("s", []File{{Name: "a.service", Text: []byte(mounts)}, {Name: "b.service", Text: []byte(mounts + external)}})
+	files := []File{{Name: "a.service", Text: []byte(mounts)}, {Name: "b.service", Text: []byte(mounts + external)}}
+	_, problems := As("s", files)
 	if len(problems) != 1 || problems[0].Index != 0 || !strings.Contains(problems[0].Fix, "ExternalVolume=fixtures") {
 		t.Errorf("a file that lacks the line gets a volume of its own: %+v", problems)
 	}

@@ -79,7 +79,10 @@ func Effects(c Change) (effects []api.DataEffect) {
 	slices.Sort(names)
 	names = slices.Compact(names)
 	f.compareUse(names)
-	for _, compare := range []func(name string, was, is volume){f.compareBackups, f.compareKeep, f.compareCopies, f.compareFresh, f.compareLimits, f.warnOfStandby} {
+	comparisons := []func(name string, was, is volume){
+		f.compareBackups, f.compareKeep, f.compareCopies, f.compareFresh, f.compareLimits, f.warnOfStandby,
+	}
+	for _, compare := range comparisons {
 		for _, name := range names {
 			compare(name, f.before.volumes[name], f.after.volumes[name])
 		}

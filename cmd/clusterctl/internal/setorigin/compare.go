@@ -49,7 +49,8 @@ func (c Checkout) Differs(ctx context.Context, set string, recorded api.SetOrigi
 // the set's name nor that of the recorded one proves nothing: the user has named the set, as with name:
 // in a compose file, and may be in a workspace such as /builds/42.
 func isOtherDirectory(set string, here, recorded api.SetOrigin) bool {
-	own, others := directoriesOf(here), directoriesOf(recorded)
+	own := directoriesOf(here)
+	others := directoriesOf(recorded)
 	if len(own) == 0 || len(others) == 0 {
 		return false
 	}
