@@ -49,7 +49,8 @@ func (a exitFinder) check(ctx context.Context, u unit.Name, m *managed) {
 
 // hasEndedWell reports whether the wanted generation was started here, and has ended without a failure.
 func (a exitFinder) hasEndedWell(u unit.Name, m *managed) bool {
-	if m.working || !m.want.launches() || running(m.state.Active) || m.state.Active == "failed" {
+	isInactive := !running(m.state.Active) && m.state.Active != "failed"
+	if m.working || !m.want.launches() || !isInactive {
 		return false
 	}
 	e, _ := a.ledger.get(u)

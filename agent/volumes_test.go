@@ -44,6 +44,8 @@ func (f *fakeVolumes) Size(_ context.Context, name string) (uint64, error) {
 	return f.sizes[name], nil
 }
 
+func (f *fakeVolumes) Inspect(string) (volumes.Directory, bool) { return volumes.Directory{}, true }
+
 func (f *fakeVolumes) Changed() <-chan struct{} { return nil }
 
 func (f *fakeVolumes) Implicit(u unit.Name) []string {

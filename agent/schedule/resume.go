@@ -56,7 +56,8 @@ func Resume(t unit.Timer, was *registry.TimerState, generation uint64, rebooted 
 	next, recurs := nextByInterval(t, s, now)
 	hasRun := s.StartedUnixUs > 0 && s.EndedUnixUs >= s.StartedUnixUs
 	start.Alone = t.PullsService && (!fresh && hasRun || changed && s.StartedUnixUs > 0)
-	if fresh && !recurs && !s.Unfinished() && !missed {
+	owesRun := s.Unfinished() || missed
+	if fresh && !recurs && !owesRun {
 		// With a stamp, systemd would skip an OnBootSec= that has passed.
 		if len(t.AfterStart) > 0 && len(t.AfterBoot) == 0 {
 			return withFixedTimes(start, t, now)
@@ -74,7 +75,7 @@ func Resume(t unit.Timer, was *registry.TimerState, generation uint64, rebooted 
 	if recurs && (len(times) == 0 || next < times[0]) { // after an earlier run, systemd counts from that
 		times = slices.Insert(times, 0, next)
 	}
-	if s.Unfinished() || missed || len(times) > 0 && times[0] <= now {
+	if owesRun || len(times) > 0 && times[0] <= now {
 		// systemd elapses once, however much is overdue; and at once if that is by more than its
 		// default accuracy.
 		overdue := start.Stamp.Add(-time.Minute)

@@ -114,7 +114,8 @@ func (js *Controller) WaitsTooLong(u *state.Unit, id registry.MachineID) bool {
 // Running returns the assignment under which a launched job is at work, if that run also counts for
 // the job's present generation. The machine keeps it until the run has ended. Otherwise it returns nil.
 func (js *Controller) Running(u *state.Unit, id registry.MachineID) *registry.Assignment {
-	a, o := u.Assigned.At(id), u.Observed.At(id)
+	a := u.Assigned.At(id)
+	o := u.Observed.At(id)
 	isSameRun := a.GetGeneration() >= registry.RunGeneration(u.Record) && a.GetGeneration() < u.Record.Generation
 	if !isSameRun || !a.Live() || a.Target != registry.Target_LAUNCHED {
 		return nil

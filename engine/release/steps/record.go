@@ -153,7 +153,8 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 	if old.GetTarget() == registry.Target_GONE {
 		next.RestartGeneration = next.Generation // it may still wait for its turn to stop
 	}
-	if c.Interrupts && has != nil && (next.Target != registry.Target_LAUNCHED || state.Finished) {
+	staysLoaded := next.Target != registry.Target_LAUNCHED || state.Finished
+	if c.Interrupts && has != nil && staysLoaded {
 		next.RestartGeneration = next.Generation // new secrets alone would not end a timer's run
 	}
 	if again && c.NeverFinishes && hasLostWork(old) {

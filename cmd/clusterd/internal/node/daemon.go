@@ -364,12 +364,11 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 	a, err := agent.New(agent.Config{
 		Store: store, Manager: d.driver, ID: d.id.Machine, Machine: record,
 		Incarnation: d.bootID, ClusterID: d.id.Cluster, RunDir: d.RunDir, Faults: d.faults,
-		CutOff:  d.cutOffFile().Set,
+		CutOff: d.cutOffFile().Set, ExitedByItself: d.driver.ExitedByItself,
 		IsNsrun: agent.ResolveNsrun(d.NsrunPath), Stopping: d.driver.Stopping, Version: d.driver.Version, Reboot: d.driver.Reboot,
 		Checks: checks, ChecksListed: listed, CheckOf: d.healthOf, LastFinished: systemd.LastFinished,
-		ExitedByItself: d.driver.ExitedByItself,
-		RunsInPod:      func(pod unit.Name) bool { return d.containers.RunsInPodOf(string(pod)) },
-		Hooks:          d.hooks, Fence: fenced, End: fence.KillNow, Fenced: d.fences.Report, ProgramOf: programIn(d.containers),
+		RunsInPod: func(pod unit.Name) bool { return d.containers.RunsInPodOf(string(pod)) },
+		Hooks:     d.hooks, Fence: fenced, End: fence.KillNow, Fenced: d.fences.Report, ProgramOf: programIn(d.containers),
 		Halt:     halt,
 		LeaseTTL: d.MachineLease, LeaseLeft: store.LeaseLeft, KeepAlive: keepAliveOf(d.MachineLease), Log: d.log,
 	})
