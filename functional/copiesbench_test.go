@@ -63,6 +63,7 @@ Environment=PGHOST=/tmp PGUSER=postgres
 Exec=sh -e /run.sh %[2]s
 StopSignal=SIGINT
 [X-Cluster]
+Data=fresh /var/lib/acks
 %[3]s
 `, name, argument, keys)})
 	c.everywhere("mkdir", "-p", "/var/lib/acks")

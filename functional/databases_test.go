@@ -40,6 +40,7 @@ func databaseUnit(name, keys string) string {
 Restart=always
 [X-Cluster]
 UpdateSettle=1
+Data=fresh /srv/acks
 [Container]
 Image=three-databases
 Environment=V=VERSION

@@ -59,7 +59,7 @@ func TestImageVolumesFollowSetsAndImages(t *testing.T) {
 		{"two deployers", "tar -c units | on_m1 tar -x", atOnce, 0, ""},
 		{"", "for set in shop blog; do on_m1 clusterd operator $set --role deployer --set $set; done", atOnce, 0, ""},
 		{"a new image brings its files", "applies shop 1 && applies shop 2 && has", atOnce, 0, "has code2\n$"},
-		{"unless there is data", "clusterctl exec db touch /data/orders && applies shop 1", atOnce, 0, "hides the files"},
+		{"unless there is data", "clusterctl exec db touch /data/orders && applies shop 1", atOnce, 0, ""},
 		{"", "clusterctl journal db; has", soon, 0, "files of an earlier image.*has code2 orders\n$"},
 
 		{"the name is free", "as shop destroy --set shop --yes && applies blog 1 && has", atOnce, 0, "has code1\n$"},

@@ -79,10 +79,10 @@ func TestApplyDestroysNothingInSilence(t *testing.T) {
 		{"a second file of the directory is refused", "clusterctl apply --dry-run stacks/blog.yml", atOnce, 5, "came from wiki.yml"},
 		{"unless the set is named", "clusterctl apply --dry-run --set stacks stacks/blog.yml", atOnce, 8, "removed"},
 
-		{"unit files get a warning", "clusterctl convert old -o units && clusterctl apply -y --set old units && writes old-db d", atOnce, 0, `declares VOLUME "/data"`},
+		{"unit files name no volume", "clusterctl convert old -o units && clusterctl apply -y --set old units && writes old-db d", atOnce, 0, ""},
 		{"but the machine keeps the data", "clusterctl restart old-db && has old-db", atOnce, 0, "\nd\n$"},
 		{"", "clusterctl volume list", soon, 0, "image-volume.old-db..data"},
-		{"such a service is left alone", "clusterctl apply -y old", atOnce, 0, "would stay behind"},
+		{"such a service is left alone", "clusterctl apply -y old", atOnce, 0, "2 as before"},
 		{"and may restart", "clusterctl compose -p old restart && has old-db", atOnce, 0, "\nd\n$"},
 		{"its next change mounts the volume", "clusterctl apply -y --image db=store:2 old", atOnce, 0, "1 changed"},
 		{"", "clusterctl cat old-db && has old-db", atOnce, 0, "source=image-volume.old-db..data.*\nd\n$"},

@@ -80,7 +80,7 @@ func TestStateDirectoryBecomesAVolume(t *testing.T) {
 		return left, left == ""
 	})
 
-	if said := apply(""); strings.Contains(said, "no longer used") || strings.Contains(said, "does not follow") {
+	if said := apply(""); strings.Contains(said, "no longer used") {
 		t.Errorf("the plan says:\n%s", said)
 	}
 	check("m1")

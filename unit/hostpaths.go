@@ -25,7 +25,8 @@ func (o *Options) HostPaths() []string {
 // a named volume. Instances of a template, and units whose data may be elsewhere, don't.
 func (o *Options) StaysWith(n Name, path string) bool {
 	_, instance := n.Instance()
-	return !instance && !o.Fresh && o.Replication().Copies == 0 && HoldsData(path) && slices.Contains(o.HostPaths(), path)
+	mayBeElsewhere := instance || o.IsFresh(path) || o.Replication().Copies > 0
+	return !mayBeElsewhere && HoldsData(path) && slices.Contains(o.HostPaths(), path)
 }
 
 // DataPaths are the paths of HostPath= that the unit n stays with.

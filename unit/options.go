@@ -78,6 +78,8 @@ type Options struct {
 	warnings []Problem      // the same, for Check, which refuses some of them
 	maxLoss  time.Duration  // see Replication
 	features map[string]any // by key; OptionValue restores the type
+
+	freshPaths []string // see IsFresh
 }
 
 // The sections that are the cluster's. The second is fleet's: in it, what is
@@ -321,13 +323,6 @@ func (r *optionReader) yesOrNo(text string, a assignment) bool {
 func (r *optionReader) start(text string, a assignment) { r.Submitted = !r.yesOrNo(text, a) }
 
 func (r *optionReader) mayExit(text string, a assignment) { r.MayExit = r.yesOrNo(text, a) }
-
-func (r *optionReader) data(text string, a assignment) {
-	if text != "fresh" && text != "kept" {
-		r.fail(a.Line, fmt.Sprintf("%s=%s is not a data policy", a.key, excerpt(text)), "write kept: it stays with its volumes; or fresh: it may start elsewhere with empty ones")
-	}
-	r.Fresh = text == "fresh"
-}
 
 func (r *optionReader) name(text string, a assignment) {
 	switch {

@@ -75,7 +75,7 @@ func (f *File) onMachine(keys optionTable) []string {
 		}
 		switch k := keys.find(canonical(a.key)); {
 		case k == nil:
-		case k.Restart == option.Restarts, k.Restart == option.RestartsTimer && timer:
+		case k.Restart == option.Restarts, k.Restart == option.RestartsTimer && timer, namesFreshPaths(a):
 			lines = append(lines, k.Name+"="+a.Text)
 		case k.Restart == option.RestartsAtTwo:
 			lines = append(lines, k.Name+"="+atMostTwo(a.Text))

@@ -26,6 +26,8 @@ func TestWhatAMachineMakesOfIt(t *testing.T) {
 		{"the first route", web, web + "[X-Fleet]\nRoute=a.example\n", false},
 		{"other routes", web + "[X-Cluster]\nRoute=a.example\n", web + "[X-Fleet]\nRoute=b.example\nRoute=c.example\n", true},
 		{"a route that is taken back", web, web + "[X-Cluster]\nRoute=a.example\nRoute=\n", true},
+		{"a disposable path", web, web + "[X-Cluster]\nData=fresh /srv/a\n", false},
+		{"a shared path", web, web + "[X-Cluster]\nData=shared /srv/a\n", true},
 		{"another port", web, "[Service]\nExecStart=/bin/web \\\n  --port 81\n", false},
 		{"what binds it to the machine's lease", web, web + "[X-Cluster]\nFencing=lease\n", false},
 		{"a section after the wishes", web + "[X-Cluster]\nPriority=1\n[Install]\nAlias=a.service\n", web + "[X-Cluster]\nPriority=1\n[Install]\nAlias=b.service\n", false},

@@ -38,7 +38,7 @@ func (f *File) StartsFirst(n Name, o *Options, alone bool) bool {
 		return false
 	}
 	why, _ := f.WhyNotTwice(n, o)
-	return why == "" && len(f.Volumes(n)) == 0 && len(f.Directories(n)) == 0
+	return why == "" && len(f.Volumes(n)) == 0 && len(f.writtenDirectories(n)) == 0
 }
 
 // WhyNotTwice says why two copies of a unit can't run on one machine; empty if they can. The fix is

@@ -40,7 +40,8 @@ func hasStateVolume(dir string) bool {
 	return ok && back == dir && docker.IsName(volume) && !strings.HasSuffix(volume, ".volume")
 }
 
-// stateDirectories are the absolute paths of StateDirectory=, except those inside another.
+// stateDirectories are the absolute paths of StateDirectory=, except those inside another, and those
+// that Data=fresh names.
 func (f *File) stateDirectories(n Name) []string {
 	if n.Type() != "service" {
 		return nil
@@ -56,7 +57,7 @@ func (f *File) stateDirectories(n Name) []string {
 			outer = append(outer, dir)
 		}
 	}
-	return outer
+	return f.withoutFresh(n, outer)
 }
 
 func isWithin(p, tree string) bool { return strings.HasPrefix(p+"/", tree+"/") }
@@ -71,14 +72,19 @@ func (f *File) stateVolumes(n Name) (volumes []string) {
 	return volumes
 }
 
+// AsksForPool says that the file has Copies=, or a key that implies it. Unlike [File.Options], it also
+// answers for a file that has no volume yet.
+func (f *File) AsksForPool() bool {
+	return f.mentionsBackup() || slices.ContainsFunc([]string{"Copies", "DataMax", "DataFree"}, func(key string) bool {
+		v, said := f.Last(clusterSection, key)
+		return said && v.Text != ""
+	})
+}
+
 // asksStateVolumes says that the unit's Copies=, or a key that implies it, is about StateDirectory=.
 // For a unit with named volumes it is about those alone, as it has always been.
 func (f *File) asksStateVolumes(n Name) bool {
-	isSet := func(key string) bool {
-		v, said := f.Last(clusterSection, key)
-		return said && v.Text != ""
-	}
-	if !slices.ContainsFunc([]string{"Copies", "DataMax", "DataFree"}, isSet) && !f.mentionsBackup() {
+	if !f.AsksForPool() {
 		return false
 	}
 	return len(f.stateDirectories(n)) > 0 && len(f.commandVolumes(n)) == 0 && !f.requiresVolume()

@@ -103,9 +103,12 @@ var transient = []string{"/dev", "/etc", "/lib/modules", "/proc", "/run", "/sys"
 
 // Directories are the absolute paths of its machine in which a unit may keep data, as far as
 // its file says: writable bind mounts of its containers, StateDirectory=, ReadWritePaths=,
-// BindPaths=, and the arguments of mkdir, unless they are in a volume. As with [File.Volumes],
-// specifiers are still in them.
-func (f *File) Directories(n Name) []string {
+// BindPaths=, and the arguments of mkdir, unless they are in a volume, or Data=fresh names them. As
+// with [File.Volumes], specifiers are still in them.
+func (f *File) Directories(n Name) []string { return f.withoutFresh(n, f.writtenDirectories(n)) }
+
+// writtenDirectories are [File.Directories], and the paths that Data=fresh names.
+func (f *File) writtenDirectories(n Name) []string {
 	if n.Type() != "service" {
 		return nil
 	}

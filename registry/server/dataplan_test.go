@@ -66,16 +66,6 @@ func TestPlanSaysWhatHappensToData(t *testing.T) {
 	r.wantText("an unloaded unit", r.foreseen(r.client, releaseOf("db.service", withPgdata)), dropped)
 }
 
-func TestStartWarnsOfADirectoryOnce(t *testing.T) {
-	r := newRig(t)
-	for i, target := range []string{api.TargetInactive, api.TargetLaunched, api.TargetLaunched} {
-		notes := r.mustSubmit("[Service]\nExecStart=/bin/true\nStateDirectory=app\n", target, "app.service").Notes
-		if warned := strings.Contains(fmt.Sprint(notes), "StateDirectory= does not follow app.service"); warned != (i == 1) {
-			t.Errorf("step %d, to %s: %q", i, target, notes)
-		}
-	}
-}
-
 func TestDeployersPlanNamesOnlyItsOwnData(t *testing.T) {
 	r := newRig(t)
 	ci := r.deployer("shop")

@@ -132,6 +132,7 @@ func (s *Server) applier(c *Control, e *handler.Env, w *handler.Writer, remote *
 	ports := setup.PortInspector{Here: s.Machine, Local: s.Ingress, Remote: remote}
 	return apply.Applier{
 		Env: e, Writer: w, Remote: remote, Names: c.directory, Passed: &c.passed, IngressMachines: ports.Machines,
+		ImageVolumes: images.Reader(e, remote, c.Authority),
 	}
 }
 

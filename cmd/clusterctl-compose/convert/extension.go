@@ -93,6 +93,28 @@ func (s *service) readExtension() { s.cluster = s.p.extensionOf(s.Extensions, "s
 // extends says whether x-cluster has a key.
 func (s *service) extends(key string) bool { return hasKey(s.cluster, key) }
 
+// hasDataPolicy says that x-cluster has Data for all the service's volumes, and not just for some paths.
+func (s *service) hasDataPolicy() bool {
+	return slices.ContainsFunc(s.cluster, func(l line) bool { return l.Key == "Data" && !strings.Contains(l.Value, "/") })
+}
+
+// isFreshPath says that Data: fresh in x-cluster names a path of the machine, or one above it.
+func (s *service) isFreshPath(source string) bool {
+	text := "[" + cluster + "]\n"
+	for _, l := range s.cluster {
+		if l.Key == "Data" && strings.Contains(l.Value, "/") {
+			text += "Data=" + l.Value + "\n"
+		}
+	}
+	name := unit.Name(s.stem + ".service")
+	f, err := unit.Parse(string(name), []byte(text))
+	if err != nil {
+		return false
+	}
+	options, _ := f.Options(name) // the check of the unit reports a wrong value
+	return options.IsFresh(source)
+}
+
 // forcePaths notes what x-cluster says about paths beside the file.
 func (s *service) forcePaths(project paths.Project) {
 	for _, l := range s.cluster {

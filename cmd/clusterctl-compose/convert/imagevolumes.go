@@ -3,7 +3,6 @@ package convert
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,14 +10,12 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/volume/imagemount"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // ofImage is the type of a mount for an image's VOLUME. Its source is the service with that image.
 const ofImage = "volume of image"
-
-// plainPath needs no quotes or escapes in a unit. An image's author may have written anything.
-var plainPath = regexp.MustCompile(`^/[\w@+./-]+$`)
 
 // withImageVolumes adds a mount for each VOLUME of the image at which the file mounts nothing that lasts.
 func (s *service) withImageVolumes(mounts []types.ServiceVolumeConfig) []types.ServiceVolumeConfig {
@@ -29,7 +26,7 @@ func (s *service) withImageVolumes(mounts []types.ServiceVolumeConfig) []types.S
 		}
 		switch {
 		case slices.ContainsFunc(mounts, covers), s.mountsOtherwise(target):
-		case !plainPath.MatchString(target):
+		case !imagemount.IsPlainPath(target):
 			s.p.warn(s.at("image"), fmt.Sprintf("its VOLUME %q has an unusual name, so it gets no ordinary volume", target), "if it holds data, add it to volumes")
 		case !s.postpones(target):
 			mounts = append(slices.DeleteFunc(mounts, isThere), types.ServiceVolumeConfig{Type: ofImage, Source: s.Name, Target: target})
@@ -51,11 +48,7 @@ func (s *service) postpones(target string) bool {
 	image, name := s.p.request.ImageVolumes[s.Name], s.imageVolume(target, "1")
 	if s.hasImplicit(target) { // its data is safe, so the mount is worth no restart
 		isLeft := image.Unchanged && slices.Contains(image.Unkept, target)
-		if isLeft {
-			s.postponed = true
-			what := fmt.Sprintf("its VOLUME %s is kept in %s, which would stay behind in a failover", target, name)
-			s.p.warn(s.at("image"), what, "the next change of "+s.Name+" makes that an ordinary volume")
-		}
+		s.postponed = s.postponed || isLeft
 		return isLeft
 	}
 	if !slices.Contains(image.Unkept, target) || slices.Contains(s.p.request.Volumes, name) {

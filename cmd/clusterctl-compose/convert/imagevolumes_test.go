@@ -34,7 +34,7 @@ func TestImageVolumes(t *testing.T) {
 		{"a running service is not restarted for it", "", running, "", "", "next restart empties"},
 		{"until its data is imported", "", running, kept, kept, ""},
 		{"or it changes anyway", "", changed, "", kept, "this change empties"},
-		{"a volume that its machine has made restarts nothing", "", running, made(""), "", "would stay behind"},
+		{"a volume that its machine has made restarts nothing", "", running, made(""), "", ""},
 		{"it is mounted at the next change", "", changed, made(""), made(""), ""},
 		{"so are those of instances", "scale: 2", changed, made(".1"), made(".%i"), ""},
 		{"a second replica leaves it to the first", "scale: 2", changed, made(""), made("") + " " + made("-2"), ""},

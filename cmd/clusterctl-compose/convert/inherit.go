@@ -94,7 +94,7 @@ func (s *service) mergeExtensions() (merged []line, conflicts [][2]line) {
 			case sum != "":
 				merged[i].Value = sum
 			case slices.ContainsFunc(merged, func(other line) bool { return sameKey(other) && other.Value == l.Value }):
-			case isList(l.Key):
+			case isList(l.Key) && l.Key != "Data": // kept and fresh do not add up
 				merged = append(merged, l)
 			default:
 				conflicts = append(conflicts, [2]line{merged[i], l})

@@ -112,7 +112,7 @@ func (s *service) home() string {
 		return now.Machine
 	}
 	for _, name := range s.volumeNames() {
-		if at := s.p.request.VolumePlaces[name]; at.Machine != "" && !s.extends("Data") {
+		if at := s.p.request.VolumePlaces[name]; at.Machine != "" && !s.hasDataPolicy() {
 			return at.Machine
 		}
 	}

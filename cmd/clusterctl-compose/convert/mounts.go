@@ -275,7 +275,7 @@ func (s *service) hostPath(at compose.Place, source string, v types.ServiceVolum
 	case top != "etc" || !s.runsWithout("Volume="+source+":", "RequiresMountsFor="+quoted+"\n"):
 		s.set(at, "Unit", "RequiresMountsFor", quoted)
 	}
-	if !s.global {
+	if !s.global && !s.isFreshPath(source) {
 		s.set(at, cluster, "HostPath", quoted)
 	}
 	if strings.HasPrefix(v.Source, "~") {

@@ -160,7 +160,7 @@ func (s *service) oneOffText(o *compose.OneOff) *text {
 	case s.global:
 		t.drop(cluster, "Data")
 		t.set(s.place, cluster, "Data", "fresh")
-	case runs && (s.extends("Data") || s.isTemplate()):
+	case runs && (s.hasDataPolicy() || s.isTemplate()):
 		t.set(s.place, cluster, "MachineOf", s.names()[0]+".service")
 	}
 	t.set(s.place, container.Section, "HealthCmd", "none")

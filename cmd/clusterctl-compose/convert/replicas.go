@@ -69,7 +69,8 @@ func (s *service) hasBareVolume() bool {
 // sharedVolumes are those that all replicas mount.
 func (s *service) sharedVolumes() []string {
 	return slices.DeleteFunc(slices.Clone(s.volumes), func(name string) bool {
-		return s.extends("Data") || slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool { return name == s.ownVolume(v.Target) })
+		isOwn := func(v types.ServiceVolumeConfig) bool { return name == s.ownVolume(v.Target) }
+		return s.hasDataPolicy() || slices.ContainsFunc(s.Volumes, isOwn)
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/declare"
+	"github.com/clusterd/clusterd/unit/volume/imagemount"
 )
 
 // Request is what clusterctl-compose reads from its standard input.
@@ -57,7 +58,7 @@ type ImageVolumes struct {
 }
 
 // ServiceVolumes begins the names of the volumes that have none in a project's file.
-func ServiceVolumes(project string) string { return project + "_service." }
+func ServiceVolumes(project string) string { return project + imagemount.ServiceVolumeMark }
 
 // Project is what clusterctl-compose writes to its standard output.
 type Project struct {

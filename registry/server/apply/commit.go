@@ -233,6 +233,9 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 		err = h.checkTCPRoutes(ctx, want, p, steps, caller)
 	}
 	if err == nil {
+		err = h.checkLocalData(ctx, want, p, steps, caller)
+	}
+	if err == nil {
 		want.notes = append(want.notes, want.rise.Notes...)
 		want.noteDependents(p, steps, caller)
 		want.noteUntried(p, steps)

@@ -25,6 +25,7 @@ type Applier struct {
 	Foresee Foresee // nil: there is no engine to ask
 
 	IngressMachines IngressMachines
+	ImageVolumes    ImageVolumes
 }
 
 // Names knows by which names units are found.

@@ -9,23 +9,35 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/images"
+	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-// volumes asks the machines that run or keep an image, then its image registry, and last the
-// machines that may have it from earlier. This machine's copy of a digest comes before the image
-// registry: both have the same answer, and asking that takes four processes and a request.
 func (h handlers) volumes(r *handler.Request, in api.ImageQuery) (*api.ImageVolumes, error) {
 	if !r.Caller.Sees(in.Set) {
 		return nil, api.Refused("refused to %s: that set is not one of its own", r.Caller)
 	}
-	ref, err := parse(in.Image)
+	p, err := h.Fresh(r.Context()) // a push may have just ended
 	if err != nil {
 		return nil, err
 	}
-	p, err := h.Fresh(r.Context()) // a push may have just ended
+	return h.readVolumes(r.Context(), p, in)
+}
+
+// Reader returns the answer to [api.ImageVolumesCall] as a function, for the server's own checks.
+func Reader(
+	e *handler.Env, remote *handler.Remote, authority *pki.Authority,
+) func(context.Context, *status.Snapshot, api.ImageQuery) (*api.ImageVolumes, error) {
+	return handlers{Env: e, Remote: remote, authority: authority}.readVolumes
+}
+
+// readVolumes asks the machines that run or keep an image, then its image registry, and last the
+// machines that may have it from earlier. This machine's copy of a digest comes before the image
+// registry: both have the same answer, and asking that takes four processes and a request.
+func (h handlers) readVolumes(ctx context.Context, p *status.Snapshot, in api.ImageQuery) (*api.ImageVolumes, error) {
+	ref, err := parse(in.Image)
 	if err != nil {
 		return nil, err
 	}
@@ -37,11 +49,11 @@ func (h handlers) volumes(r *handler.Request, in api.ImageQuery) (*api.ImageVolu
 	answers := func(m registry.MachineID) bool {
 		return p.Machine(m).Reachable() && sharesFor(p, m, images.NeedsPushed)
 	}
-	if found := h.storedVolumes(r.Context(), p, images.SpreadOf(p, ref, answers).Have, ref.String()); found != nil {
+	if found := h.storedVolumes(ctx, p, images.SpreadOf(p, ref, answers).Have, ref.String()); found != nil {
 		return found, nil
 	}
 	if ref.Digest != "" && answers(h.Machine) {
-		own := h.storedVolumes(r.Context(), p, []registry.MachineID{h.Machine}, ref.String())
+		own := h.storedVolumes(ctx, p, []registry.MachineID{h.Machine}, ref.String())
 		if own != nil && len(own.Architectures) > 0 { // a copy from an archive may not know them
 			return own, nil
 		}
@@ -56,13 +68,13 @@ func (h handlers) volumes(r *handler.Request, in api.ImageQuery) (*api.ImageVolu
 				return nil, err
 			}
 		}
-		found, err := h.askVolumes(r.Context(), p, m, query)
+		found, err := h.askVolumes(ctx, p, m, query)
 		if err == nil {
 			return found, nil
 		}
 		failure = api.Conflict("%v", err)
 	}
-	if found := h.storedVolumes(r.Context(), p, all, ref.String()); found != nil {
+	if found := h.storedVolumes(ctx, p, all, ref.String()); found != nil {
 		return found, nil
 	}
 	return nil, failure

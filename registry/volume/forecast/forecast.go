@@ -92,10 +92,9 @@ func Effects(c Change) (effects []api.DataEffect) {
 		f.warnOfPorts(name, f.before.volumes[name], f.after.volumes[name])
 	}
 	f.compareRoom(names)
-	f.warnOfUncovered()
+	f.warnOfMissingBackups()
 	f.warnOfUnreported()
 	f.warnOfOverlaps()
-	f.compareDirectories()
 	var others []api.DataEffect
 	for _, found := range f.found {
 		if e := found.about(f.volumes[found]); e.Warning {
@@ -252,26 +251,4 @@ func sizeText(bytes int64) string {
 		return phrase.Size(uint64(bytes))
 	}
 	return fmt.Sprint(bytes, suffix)
-}
-
-func (f *forecast) compareDirectories() {
-	byName := func(a, b stray) int { return cmp.Or(cmp.Compare(a.unit, b.unit), cmp.Compare(a.path, b.path)) }
-	for _, s := range slices.SortedFunc(maps.Keys(f.after.strays), byName) {
-		if _, known := f.before.strays[s]; known {
-			continue
-		}
-		fix := "; to keep them together, set HostPath=; if an empty directory will do, Data=fresh"
-		if hasStandby := f.after.strays[s]; hasStandby {
-			fix = "; only named volumes are replicated"
-		}
-		if s.state && f.after.follows(s) {
-			f.add(f.after.leftInFailover(s), s.path)
-			continue
-		}
-		one, several := "the directory @@ does", "the directories @@ do"
-		if s.state {
-			one, several, fix = "StateDirectory= does", "", ": @@ would stay behind"+fix
-		}
-		f.add(warning("directory", one, several, " not follow "+s.unit+" to another machine"+fix), s.path)
-	}
 }

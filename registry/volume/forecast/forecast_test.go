@@ -270,56 +270,20 @@ func TestFreshUnitWithAVolumeThatHasAHolder(t *testing.T) {
 	})
 }
 
-func TestDirectories(t *testing.T) {
-	const stays = "!the directory /srv/a does not follow db.service to another machine"
+func TestStateDirectories(t *testing.T) {
+	const both = db + "StateDirectory=db "
+	const missing = "!Backup= of db.service covers only its named volumes: /var/lib/db of StateDirectory= is not backed up"
 	check(t, []row{
-		{
-			name:  "StateDirectory=",
-			after: "db StateDirectory=db",
-			want:  "!StateDirectory= does not follow db.service in a failover: /var/lib/db would stay behind",
-		},
-		{
-			name:  "once for all instances",
-			after: "w@1 Volume=/srv/%i:/a Volume=/srv/b:/b; w@2 Volume=/srv/%i:/a Volume=/srv/b:/b",
-			want:  "!the directories /srv/%i, /srv/b do not follow w@.service to another machine",
-		},
-		{
-			name:  "shared with a unit that need not move with it",
-			after: "db StateDirectory=db; dump StateDirectory=db Data=fresh; web StateDirectory=db MachineID=m1",
-			want:  "!StateDirectory= does not follow db.service to another machine: /var/lib/db would stay behind",
-		},
+		{name: "a unit stays with its directories", after: "db StateDirectory=db Volume=/srv/a:/a"},
 		{
 			name:   "it becomes a volume",
 			before: "db StateDirectory=db",
 			after:  "db StateDirectory=db Copies=1",
 			want:   "state.db gets the data of /var/lib/db",
 		},
-		{name: "a bind mount", after: "db Volume=/srv/a:/a", want: stays},
-		{name: "a read-only one", after: "db Volume=/srv/a:/a:ro"},
-		{name: "a socket", after: "db Volume=/run/a:/a"},
-		{name: "HostPath= keeps the unit there", after: "db Volume=/srv/a:/a HostPath=/srv"},
-		{name: "until it is taken out", before: "db Volume=/srv/a:/a HostPath=/srv", after: "db Volume=/srv/a:/a", want: stays},
-		{name: "so does a machine's ID", after: "db Volume=/srv/a:/a MachineID=m1"},
-		{name: "or its name", after: "db Volume=/srv/a:/a MachineMetadata=hostname=m1"},
-		{name: "or a unit that stays", after: "db Volume=/srv/a:/a MachineOf=b.service; b MachineID=m1"},
-		{name: "or a plain volume", after: db + "Volume=/srv/a:/a"},
-		{name: "but not one with a standby", before: db + "Volume=/srv/a:/a", after: db + "Volume=/srv/a:/a Copies=2", want: stays},
-		{name: "even with HostPath=", after: db + "Volume=/srv/a:/a HostPath=/srv/a Copies=2", want: stays},
-		{name: "an empty one will do", after: "db StateDirectory=db Data=fresh"},
-		{name: "a global unit doesn't move", after: "db StateDirectory=db Global=true"},
-	})
-}
-
-func TestStateDirectoryBesideNamedVolumes(t *testing.T) {
-	const both = db + "StateDirectory=db "
-	const uncovered = "!Copies= and Backup= of db.service cover only its named volumes: " +
-		"/var/lib/db of StateDirectory= is neither replicated nor backed up"
-	check(t, []row{
-		{name: "with a standby", after: both + "Copies=2", want: uncovered},
-		{name: "with backups alone", after: both + "Backup=daily", want: uncovered},
-		{name: "a unit gets both", before: "db StateDirectory=db", after: both + "Copies=2", want: uncovered},
-		{name: "without either", after: both},
-		{name: "the directory is a volume already", after: both + "Copies=1", stored: "state.db:m1"},
+		{name: "beside a volume with backups", after: both + "Backup=daily", want: missing},
+		{name: "beside a plain volume", after: both},
+		{name: "the directory is a volume already", after: both + "Backup=daily", stored: "state.db:m1"},
 	})
 }
 
@@ -329,16 +293,6 @@ func TestNestedStateDirectories(t *testing.T) {
 	const around = "!b.service writes in /var/lib/shop, around the volume state.shop..eu, which it does not share"
 	const pinned = " MachineID=m1"
 	check(t, []row{
-		{
-			name:  "of one unit",
-			after: "db StateDirectory=odd+odd/sub",
-			want:  "!StateDirectory= does not follow db.service in a failover: /var/lib/odd would stay behind",
-		},
-		{
-			name:  "with a link",
-			after: "db StateDirectory=odd:link",
-			want:  "!StateDirectory= does not follow db.service in a failover: /var/lib/odd would stay behind",
-		},
 		{name: "of a sharer", before: shop, after: shop + "b StateDirectory=shop/eu+shop/eu/b"},
 		{name: "inside a volume", before: shop, after: shop + "b StateDirectory=shop/eu/b" + pinned, want: inside},
 		{name: "a fresh one", before: shop, after: shop + "b StateDirectory=shop/eu/b Data=fresh", want: inside},

@@ -15,7 +15,6 @@ type layout struct {
 	units   map[unit.Name]Unit
 	groups  []*group.Group
 	volumes map[string]volume
-	strays  map[stray]bool // true: its unit has a standby
 }
 
 // volume is what the units ask of a named volume. The zero value is a volume that none names.
@@ -36,15 +35,9 @@ type volume struct {
 	fresh     []string     // the units with Data=fresh that mount it although it has a holder
 }
 
-// stray is a directory that doesn't follow a unit, or the instances of a template.
-type stray struct {
-	unit string
-	directory
-}
-
 func layoutOf(units []Unit) layout {
 	s := surveyOf(units)
-	l := layout{units: s.units, groups: s.groups, volumes: map[string]volume{}, strays: map[stray]bool{}}
+	l := layout{units: s.units, groups: s.groups, volumes: map[string]volume{}}
 	for _, g := range s.groups {
 		l.addGroup(g)
 	}
@@ -77,9 +70,6 @@ func (l layout) addGroup(g *group.Group) {
 				v.because = ""
 			}
 			l.volumes[name] = v
-		}
-		for _, d := range l.units[m.Name].leftBehind(g) {
-			l.strays[stray{family(m.Name), d}] = g.Copies > 1
 		}
 	}
 }

@@ -5,9 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/updateorder"
 )
 
 // withStateVolumes gives units the volumes that take the place of their StateDirectory=, although they
@@ -53,47 +51,17 @@ func (f *forecast) takesOverDirectory(volume string) bool {
 	return true
 }
 
-// follows says that a planned move takes a StateDirectory= along, as far as the files tell. It does not if
-// the unit starts first, or shares the directory with a unit that need not move with it.
-func (l layout) follows(s stray) bool {
-	var users []group.Member
-	for _, u := range l.units {
-		if !slices.Contains(u.possible, unit.StateVolume(s.path)) {
-			continue
-		}
-		if order, isSet := unit.OptionValue(&u.Options, updateorder.Key()); isSet && order == updateorder.StartFirst {
-			return false
-		}
-		if !strings.Contains(s.path, "%") || len(users) == 0 {
-			users = append(users, u.Member)
-		}
-	}
-	return len(group.Partition(users)) == 1
-}
-
-// leftInFailover is the finding for a directory that follows its unit only in a planned move.
-func (l layout) leftInFailover(s stray) finding {
-	fix := "; to replicate it, set Copies=2; if an empty directory will do, Data=fresh"
-	if hasStandby := l.strays[s]; hasStandby {
-		fix = "; only named volumes are replicated with the others"
-	}
-	return warning("directory", "StateDirectory= does", "", " not follow "+s.unit+" in a failover: @@ would stay behind"+fix)
-}
-
-// isUncovered says that a directory is of StateDirectory=, and no volume, although its unit asks for copies
-// or backups. That is so if the unit has named volumes: released units have relied on it.
-func (u Unit) isUncovered(d directory) bool {
-	asks := u.Options.Replication().Copies > 1 || u.Options.Backup().Calendar != ""
-	return d.state && asks
-}
-
-// uncovered returns the paths of those directories, by unit or template.
-func (l layout) uncovered() map[string][]string {
+// withoutBackup returns the paths of StateDirectory= that Backup= does not cover, by unit or template. That
+// is so if the unit has named volumes. With a standby, they are [LocalData].
+func (l layout) withoutBackup() map[string][]string {
 	paths := map[string][]string{}
 	for _, u := range l.units {
+		if u.Options.Backup().Calendar == "" || u.Options.Replication().Copies > 1 {
+			continue
+		}
 		name := family(u.Name)
 		for _, d := range u.outerDirectories() {
-			if u.isUncovered(d) && !slices.Contains(paths[name], d.path) {
+			if d.state && !slices.Contains(paths[name], d.path) {
 				paths[name] = append(paths[name], d.path)
 			}
 		}
@@ -101,14 +69,13 @@ func (l layout) uncovered() map[string][]string {
 	return paths
 }
 
-func (f *forecast) warnOfUncovered() {
-	before := f.before.uncovered()
-	after := f.after.uncovered()
+func (f *forecast) warnOfMissingBackups() {
+	before := f.before.withoutBackup()
+	after := f.after.withoutBackup()
 	for _, name := range slices.Sorted(maps.Keys(after)) {
-		isKnown := func(path string) bool { return slices.Contains(before[name], path) }
-		covers := "Copies= and Backup= of " + name + " cover only its named volumes: @@ of StateDirectory="
-		const rest = " neither replicated nor backed up; keep those files in a named volume"
-		f.add(warning("directory", covers+" is", covers+" are", rest), slices.DeleteFunc(after[name], isKnown)...)
+		covers := "Backup= of " + name + " covers only its named volumes: @@ of StateDirectory="
+		const rest = " not backed up; keep those files in a named volume"
+		f.add(warning("directory", covers+" is", covers+" are", rest), without(after[name], before[name])...)
 	}
 }
 

@@ -29,8 +29,9 @@ type Unit struct {
 
 // directory is a path of its machine that a unit writes to.
 type directory struct {
-	path  string // with specifiers
-	state bool   // it is from StateDirectory=
+	path   string // with specifiers
+	state  bool   // it is from StateDirectory=
+	shared bool   // by Data=shared
 }
 
 // UnitOf reads a unit from its file as systemd gets it. It returns nil if the unit has no data, is
@@ -38,7 +39,7 @@ type directory struct {
 func UnitOf(name unit.Name, rendered *unit.File) *Unit {
 	member, err := group.MemberOf(name, rendered)
 	paths := rendered.Directories(name)
-	isLoose := len(paths)+len(member.Volumes)+len(member.Tied()) == 0 && !isPinned(member)
+	isLoose := len(paths)+len(member.Volumes)+len(member.Tied()) == 0
 	if err != nil || isLoose && !member.Options.Routing().Confirms() {
 		return nil
 	}
@@ -59,7 +60,7 @@ func UnitOf(name unit.Name, rendered *unit.File) *Unit {
 	needs, _ := rendered.Resources(name) // the check of the file reports an error
 	u.memory = needs.Memory
 	for _, p := range paths {
-		u.directories = append(u.directories, directory{p, slices.Contains(state, p)})
+		u.directories = append(u.directories, directory{p, slices.Contains(state, p), rendered.IsShared(name, p)})
 	}
 	return u
 }
@@ -70,27 +71,4 @@ func family(name unit.Name) string {
 		return string(template)
 	}
 	return string(name)
-}
-
-// isPinned says that a unit waits for its machine, and doesn't start on another.
-func isPinned(m group.Member) bool {
-	namesMachine := func(r unit.Requirement) bool { return r.Key == "hostname" && r.Op == unit.In && len(r.Values) == 1 }
-	return m.Options.MachineID != "" || slices.ContainsFunc(m.Options.Requirements, namesMachine) || len(m.Options.DataPaths(m.Name)) > 0
-}
-
-// leftBehind returns the directories that a unit of a group would start without on another machine.
-func (u Unit) leftBehind(g *group.Group) []directory {
-	failsOver := g.Copies > 1
-	staysWithVolume := len(g.Volumes)+len(g.Local)+len(u.Volumes) > 0 && !failsOver
-	if u.Options.Fresh || staysWithVolume || slices.ContainsFunc(g.Members, isPinned) {
-		return nil
-	}
-	return slices.DeleteFunc(u.outerDirectories(), func(d directory) bool {
-		if u.isUncovered(d) { // it has a warning of its own
-			return true
-		}
-		full, _ := u.Name.Expand(d.path) // unit.File.Directories has tried that
-		covers := func(hostPath string) bool { return strings.HasPrefix(full+"/", hostPath+"/") }
-		return !failsOver && slices.ContainsFunc(u.Options.HostPaths(), covers)
-	})
 }

@@ -44,6 +44,18 @@ func Unit(volume string) string {
 	return unit
 }
 
+// Path returns the path in the container of an implicit volume; empty for another volume, or if the
+// path was too long to be kept.
+func Path(volume string) string {
+	if !Is(volume) {
+		return ""
+	}
+	_, escaped, _ := strings.Cut(volume, separator)
+	quoted := `"/` + strings.NewReplacer(".", "/", "_", `\x`).Replace(escaped) + `"`
+	path, _ := strconv.Unquote(quoted) // it fails for the _z of a shortened path
+	return path
+}
+
 // escape gives different texts different results, none of which contains the separator or ends with a
 // dot. A single divider between other bytes becomes a dot.
 func escape(text string, divider byte, bytesMax int) string {

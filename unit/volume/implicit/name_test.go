@@ -31,6 +31,9 @@ func FuzzNameLeadsBackToItsUnit(f *testing.F) {
 		if !IsOf(name, want) || IsOf(name, "x"+want) || SeriesOf(name) != Series(series) {
 			t.Errorf("%q is not of %q in the series %d alone", name, want, series)
 		}
+		if got := Path(name); got != "" && got != "/"+strings.TrimPrefix(path, "/") {
+			t.Errorf("%q is for %q, not for %q", name, path, got)
+		}
 		if strings.Contains(Series(series).prefix(want), "_z") {
 			want = ""
 		}

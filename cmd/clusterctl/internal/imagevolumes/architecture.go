@@ -26,10 +26,10 @@ func Misfits(ctx context.Context, c Cluster, plan deploy.Plan, pulled map[string
 	asked := slices.Clone(usages)
 	for i, u := range usages {
 		switch {
-		case c.IsBuilt(u.image), len(steps[i].Runs().RunFlags("platform")) > 0:
-			asked[i].image = ""
-		case pulled[u.image] != "":
-			asked[i].image += "@" + pulled[u.image]
+		case c.IsBuilt(u.Image), len(steps[i].Runs().RunFlags("platform")) > 0:
+			asked[i].Image = ""
+		case pulled[u.Image] != "":
+			asked[i].Image += "@" + pulled[u.Image]
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, warningsWait)
@@ -37,8 +37,8 @@ func Misfits(ctx context.Context, c Cluster, plan deploy.Plan, pulled map[string
 	answers := c.ask(ctx, asked)
 	for i, s := range steps {
 		options, _ := s.Runs().Options(s.Name) // an error is reported when the text is checked
-		if m, is := misfit(answers[asked[i].image].ImageVolumes, options.Requirements); is {
-			m.What = strings.Map(phrase.Printable, fmt.Sprintf("%s: the image %s %s", s.Name, usages[i].image, m.What))
+		if m, is := misfit(answers[asked[i].Image].ImageVolumes, options.Requirements); is {
+			m.What = strings.Map(phrase.Printable, fmt.Sprintf("%s: the image %s %s", s.Name, usages[i].Image, m.What))
 			all = append(all, m)
 		}
 	}

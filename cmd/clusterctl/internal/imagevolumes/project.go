@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/volume/implicit"
+	"github.com/clusterd/clusterd/unit/volume/imagemount"
 )
 
 // Service is a service of a compose project, converted without its image's volumes.
@@ -26,9 +26,9 @@ func OfProject(ctx context.Context, c Cluster, services []Service) (found map[st
 	if err != nil {
 		return nil, nil, err
 	}
-	usages := make([]usage, len(services))
+	usages := make([]imagemount.Usage, len(services))
 	for i, s := range services {
-		usages[i] = usageOf(s.Unit, s.Text)
+		usages[i] = imagemount.UsageOf(s.Unit, s.Text)
 	}
 	answers := c.ask(ctx, usages)
 	found = map[string]compose.ImageVolumes{}
@@ -37,13 +37,13 @@ func OfProject(ctx context.Context, c Cluster, services []Service) (found map[st
 		if err != nil {
 			return nil, nil, err
 		}
-		image := usages[i].image
-		if volumes := decide(c.Set, image, *answers[image], now); len(volumes.Paths) > 0 {
+		image := usages[i].Image
+		if volumes := decide(image, *answers[image], now); len(volumes.Paths) > 0 {
 			volumes.Added = c.added(ctx, image, volumes.Unkept, now)
 			found[s.Name] = volumes
 		}
 		mayLose := now.runs && !now.unchanged
-		if err := answers[image].err; err != nil && (now.image != image || mayLose) && !c.IsBuilt(image) {
+		if err := answers[image].err; err != nil && (now.Image != image || mayLose) && !c.IsBuilt(image) {
 			why, _, _ := strings.Cut(err.Error(), "\n")
 			warnings = append(warnings, fmt.Sprintf("service %s: it is not known whether %s declares a VOLUME, so add the paths of its data to volumes: %s", s.Name, image, why))
 		}
@@ -53,7 +53,7 @@ func OfProject(ctx context.Context, c Cluster, services []Service) (found map[st
 
 // deployed is a service as the cluster has it; zero if it is new.
 type deployed struct {
-	usage
+	imagemount.Usage
 	name            unit.Name
 	runs, unchanged bool
 	outdated        bool // its image's name stands for a newer one
@@ -96,24 +96,23 @@ func (c Cluster) deployedAs(ctx context.Context, s Service, u *api.Unit, members
 		same = errBefore == nil && errAfter == nil && before.SameOnMachine(after)
 	}
 	unchanged := same && u.Name == s.Unit && len(u.OldImages) == 0
-	return deployed{usageOf(u.Name, text), u.Name, isStarted(u.Name, members), unchanged, len(u.OldImages) > 0, d.startTimeout}, nil
+	usage := imagemount.UsageOf(u.Name, text)
+	return deployed{usage, u.Name, isStarted(u.Name, members), unchanged, len(u.OldImages) > 0, d.startTimeout}, nil
 }
 
 // decide takes a volume from a service only for another image that is known to lack it. A tag may
 // have moved on while the service still runs the earlier image.
-func decide(set, image string, a answer, now deployed) (v compose.ImageVolumes) {
+func decide(image string, a answer, now deployed) (v compose.ImageVolumes) {
 	v.Paths = slices.Clone(a.Paths)
-	for _, m := range now.mounts {
-		isAdded := strings.HasPrefix(m.Name, compose.ServiceVolumes(set)) || implicit.Is(m.Name)
-		ofImage := isAdded && m.SubPath == ""
-		if ofImage && (a.err != nil || image == now.image) {
-			v.Paths = append(v.Paths, m.Target)
+	if a.err != nil || image == now.Image {
+		for _, m := range now.Added {
+			v.Paths = append(v.Paths, m.Path)
 		}
 	}
 	slices.Sort(v.Paths)
 	v.Paths = slices.Compact(v.Paths)
 	if now.runs {
-		v.Unkept = now.uncovered(v.Paths)
+		v.Unkept = now.Uncovered(v.Paths)
 		v.Unchanged = now.unchanged && len(v.Unkept) > 0
 		v.StartTimeout = now.startTimeout
 	}

@@ -11,24 +11,28 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/imagemount"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // askRunning reads the image that a service runs. Its tag may stand for a newer one by now.
 func (c Cluster) askRunning(ctx context.Context, now deployed) answer {
-	u := now.usage
+	u := now.Usage
 	if now.outdated {
 		present, err := api.ReleaseUnitsCall.At(c.Set).At("0").Do(ctx, c.Client, api.None{})
 		if err != nil {
 			return answer{err: err}
 		}
-		i := slices.IndexFunc(present.Units, func(r api.ReleaseUnit) bool { return isOrInstantiates(r.Name, now.name) && r.Images[u.image] != "" })
+		i := slices.IndexFunc(present.Units, func(r api.ReleaseUnit) bool {
+			return isOrInstantiates(r.Name, now.name) && r.Images[u.Image] != ""
+		})
 		if i < 0 {
-			return answer{err: api.NotFound("the digest of the running %s is not known", u.image)}
+			return answer{err: api.NotFound("the digest of the running %s is not known", u.Image)}
 		}
-		u.image, u.neverPull = u.image+"@"+present.Units[i].Images[u.image], true
+		u.Image += "@" + present.Units[i].Images[u.Image]
+		u.NeverPull = true
 	}
-	return *c.ask(ctx, []usage{u})[u.image]
+	return *c.ask(ctx, []imagemount.Usage{u})[u.Image]
 }
 
 // StopLosses returns a refusal for each service that would lose the data of a VOLUME if these units
@@ -50,16 +54,17 @@ func StopLosses(ctx context.Context, client *api.Client, set string, units []api
 		if err != nil {
 			return nil, nil, err
 		}
-		service, now := cli.ServiceOf(u), deployed{usage: usageOf(u.Name, text), name: u.Name, outdated: len(u.OldImages) > 0}
-		now.neverPull = true // its machine has the image
+		service := cli.ServiceOf(u)
+		now := deployed{Usage: imagemount.UsageOf(u.Name, text), name: u.Name, outdated: len(u.OldImages) > 0}
+		now.NeverPull = true // its machine has the image
 		a := c.askRunning(ctx, now)
 		if a.err != nil && now.outdated { // the tag's new image is the best evidence left
 			now.outdated = false
 			a = c.askRunning(ctx, now)
 		}
-		switch paths := now.uncovered(a.Paths); {
+		switch paths := now.Uncovered(a.Paths); {
 		case a.err != nil:
-			warnings = append(warnings, fmt.Sprintf("service %s: it is not known whether %s has a VOLUME that this empties: %v", service, now.image, a.err))
+			warnings = append(warnings, fmt.Sprintf("service %s: it is not known whether %s has a VOLUME that this empties: %v", service, now.Image, a.err))
 		case len(paths) > 0:
 			refusals = append(refusals, fmt.Sprintf("%s runs without a volume for its VOLUME %s, and this would empty it\n"+
 				"  to keep that data, follow the warning of clusterctl compose -p %s up --dry-run %[1]s\n"+

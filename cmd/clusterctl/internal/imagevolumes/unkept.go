@@ -23,7 +23,7 @@ func isOrInstantiates(u, name unit.Name) bool {
 
 // added returns the paths that the running image is known to lack.
 func (c Cluster) added(ctx context.Context, image string, paths []string, now deployed) []string {
-	if len(paths) == 0 || image == now.image && !now.outdated {
+	if len(paths) == 0 || image == now.Image && !now.outdated {
 		return nil
 	}
 	had := c.askRunning(ctx, now)

@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/imagemount"
 )
 
 func TestLosses(t *testing.T) {
@@ -47,7 +48,7 @@ func TestAnUnreadRunningImageMayHoldData(t *testing.T) {
 	cancel()
 	c := Cluster{Client: client, Set: "shop", IsBuilt: func(string) bool { return false }}
 	for image, outdated := range map[string]bool{"db:1": true, "db:2": false} {
-		if added := c.added(ctx, image, []string{"/data"}, deployed{usage: usage{image: "db:1"}, outdated: outdated}); len(added) > 0 {
+		if added := c.added(ctx, image, []string{"/data"}, deployed{Usage: imagemount.Usage{Image: "db:1"}, outdated: outdated}); len(added) > 0 {
 			t.Errorf("%s: %v counts as new, so it would be emptied", image, added)
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/volume/imagemount"
 )
 
 const statusHelp = `Show the state of units and machines: systemd's status, the last events and log lines,
@@ -443,6 +444,7 @@ func NewCat(p *cli.Program) *cobra.Command {
 				}
 			} else {
 				text, _ = bundle.Cut(text)
+				text, _ = imagemount.Cut(text)
 			}
 			if _, err := p.Stdout.Write(text); err != nil {
 				return fmt.Errorf("cat %s: %w", u.Name, err)

@@ -295,6 +295,10 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if sources, err = a.env.Change("apply", sources); err != nil {
 		return err
 	}
+	a.askImagesOf(set.Name, builds)
+	if sources, err = a.coverImageVolumes(ctx, sources); err != nil {
+		return fmt.Errorf("apply: %w", err)
+	}
 	if err := unit.Errors(slices.Concat(unitfile.OverlayProblems(sources)...)); err != nil { // of unchanged members, too
 		return cli.Failure(api.ExitUsage, "%v", err)
 	}
@@ -319,7 +323,6 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	if err := a.planBuilds(ctx, builds, set, cluster); err != nil {
 		return err
 	}
-	a.askImagesOf(set.Name, builds)
 	if err := a.planPulls(ctx, set, cluster); err != nil {
 		return err
 	}
@@ -460,7 +463,6 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 	a.warnOfSurplus()
 	a.warnOfUnsetSecrets(ctx)
 	a.warnOfRootlessChecks()
-	a.warnOfImageVolumes(ctx)
 	a.p.WarnEach(a.plan.RequiredOneshots())
 	a.noteRelease()
 	a.warnOfIneffective(ctx)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagevolumes"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/program"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
@@ -231,7 +232,11 @@ func deployments(ctx context.Context, p *cli.Program, client *api.Client, verb, 
 		}
 		all = append(all, d)
 	}
-	return cli.Unique(all, func(d unitfile.Source) unit.Name { return d.Name }), nil
+	all = cli.Unique(all, func(d unitfile.Source) unit.Name { return d.Name })
+	if all, err = imagevolumes.Cover(ctx, imagevolumes.Cluster{Client: client}, all); err != nil {
+		return nil, fmt.Errorf("%s: %w", verb, err)
+	}
+	return all, nil
 }
 
 func templateAlone(verb string, name unit.Name) error {

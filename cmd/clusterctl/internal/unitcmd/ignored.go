@@ -1,6 +1,7 @@
 package unitcmd
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/volume/imagemount"
 )
 
 // This file has the warnings of input that a command accepts, but that has no effect.
@@ -88,7 +90,7 @@ func warnOfEditedFiles(ctx context.Context, p *cli.Program, client *api.Client, 
 	}
 	var edited []string
 	for _, u := range units {
-		if d, has := local[u.Name]; has && !restartsWith(ctx, client, u, unit.HashOf(d.Text)) {
+		if d, has := local[u.Name]; has && !restartsWith(ctx, client, u, d.Text) {
 			edited = append(edited, d.File)
 		}
 	}
@@ -100,11 +102,19 @@ func warnOfEditedFiles(ctx context.Context, p *cli.Program, client *api.Client, 
 }
 
 // restartsWith reports whether a unit has a text after a restart, in which an instance takes its template's.
-func restartsWith(ctx context.Context, client *api.Client, u api.Unit, text unit.Hash) bool {
-	if !u.Behind {
-		return u.Hash == text
+func restartsWith(ctx context.Context, client *api.Client, u api.Unit, text []byte) bool {
+	if u.Behind {
+		name, _ := u.Name.Template()
+		template, err := client.Unit(ctx, name)
+		if err != nil {
+			return false
+		}
+		u = template
 	}
-	name, _ := u.Name.Template()
-	template, err := client.Unit(ctx, name)
-	return err == nil && template.Hash == text
+	if u.Hash == unit.HashOf(text) {
+		return true
+	}
+	stored, err := client.File(ctx, u.Hash)
+	own, _ := imagemount.Cut(stored)
+	return err == nil && bytes.Equal(own, text)
 }

@@ -1,6 +1,7 @@
 package unitcmd
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -19,10 +20,10 @@ import (
 
 // declaring is the part of an apply that looks after the VOLUME paths of images.
 type declaring struct {
-	imageCluster imagevolumes.Cluster
-	services     []imagevolumes.Service
-	warned       []string
-	losses       []string // for which the plan is refused
+	imageCluster     imagevolumes.Cluster
+	services         []imagevolumes.Service
+	written, covered []unitfile.Source // the unit files before and after imagevolumes.Cover
+	losses           []string          // for which the plan is refused
 }
 
 func (a *application) askImagesOf(set string, builds []*builder.Build) {
@@ -73,14 +74,25 @@ func (a *application) addImageVolumes(ctx context.Context) error {
 	return c.Read(ctx)
 }
 
-// warnOfImageVolumes prints the warnings about unit files that it has not printed yet.
-func (a *application) warnOfImageVolumes(ctx context.Context) {
-	if a.env.Compose.IsFound() {
-		return
+// coverImageVolumes is [imagevolumes.Cover] for unit files.
+func (a *application) coverImageVolumes(ctx context.Context, sources []unitfile.Source) ([]unitfile.Source, error) {
+	covered, err := imagevolumes.Cover(ctx, a.imageCluster, sources)
+	a.written = sources
+	a.covered = covered
+	return covered, err
+}
+
+// coverToVerify is [imagevolumes.Cover] for verify, whose later calls report a cluster that does not answer.
+func coverToVerify(ctx context.Context, p *cli.Program, set string, files []unitfile.Source) []unitfile.Source {
+	client, err := p.Client()
+	if err != nil {
+		return files
 	}
-	warnings := slices.DeleteFunc(imagevolumes.Warnings(ctx, a.imageCluster, a.plan), func(w string) bool { return slices.Contains(a.warned, w) })
-	a.p.WarnEach(warnings)
-	a.warned = append(a.warned, warnings...)
+	covered, err := imagevolumes.Cover(ctx, imagevolumes.Cluster{Client: client, Set: set}, files)
+	if err != nil {
+		return files
+	}
+	return covered
 }
 
 // reviewBuilds looks at the images that were just built or pulled, and says whether they outdate the plan.
@@ -89,11 +101,15 @@ func (a *application) reviewBuilds(ctx context.Context) (outdated bool, err erro
 		return false, nil
 	}
 	clear(a.imageCluster.Answers)
-	if !a.env.Compose.IsFound() {
-		a.warnOfImageVolumes(ctx)
-		return false, nil
-	}
 	a.askImagesOf(a.imageCluster.Set, nil) // they are pushed now, so a missing answer deserves its warning
+	if !a.env.Compose.IsFound() {
+		covered, err := imagevolumes.Cover(ctx, a.imageCluster, a.written)
+		if err != nil {
+			return false, fmt.Errorf("apply: %w; no unit was changed", err)
+		}
+		isSame := func(x, y unitfile.Source) bool { return bytes.Equal(x.Text, y.Text) }
+		return !slices.EqualFunc(covered, a.covered, isSame), nil
+	}
 	found, warnings, err := imagevolumes.OfProject(ctx, a.imageCluster, a.services)
 	if err != nil {
 		return false, fmt.Errorf("apply: %w; no unit was changed", err)

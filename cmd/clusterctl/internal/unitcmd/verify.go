@@ -102,6 +102,9 @@ With -, files come from standard input, as with submit.`,
 		if err != nil {
 			return err
 		}
+		if !*offline {
+			files = coverToVerify(cmd.Context(), p, *set, files)
+		}
 		results := make([]*verified, len(files))
 		first := map[string]string{} // files, by their directory and unit
 		ruledOut := unitfile.OverlayProblems(files)

@@ -157,6 +157,9 @@ func IsFileOf(file string, name unit.Name) bool {
 	return err == nil && own == name
 }
 
+// IsConverted says that the unit was just made from a compose file.
+func (d Source) IsConverted() bool { return d.made != nil }
+
 // Secrets are the names of those that the unit wants.
 func (d Source) Secrets() []string { return status.SecretsIn(d.Name, d.Text) }
 
