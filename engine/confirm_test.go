@@ -28,11 +28,16 @@ func (w *groupWorld) confirmers() string {
 
 func TestDatasetsConfirmForTheRoutedUnitsOfTheirApplication(t *testing.T) {
 	const (
-		db  = "unit db.service launched g1 set:shop Copies=2 Volume=base\n"
-		web = "unit web.service launched g1 set:shop Confirm=a.org\n"
+		db   = "unit db.service launched g1 set:shop Copies=2 Volume=base\n"
+		web  = "unit web.service launched g1 set:shop Confirm=a.org\n"
+		bare = "unit web.service launched g1 set:shop Route=a.org"
 	)
 	for name, steps := range map[string][]string{ // pairs of what happens, and what the records say then
-		"no option":             {db + "unit web.service launched g1 set:shop Route=a.org", ""},
+		"no option":                            {db + "unit web.service launched g1 set:shop Route=a.org", ""},
+		"by default":                           {db + bare + " by-default", "[base] [web]"},
+		"the default comes without a new file": {db + bare, "", bare + " by-default", "[base] [web]"},
+		"by default without a set": {"unit app.service launched g1 Copies=2 Volume=base Route=a.org by-default\n" +
+			"unit far.service launched g1 Route=b.org by-default", "[base] [app]"},
 		"one set":               {db + web, "[base] [web]"},
 		"the database is later": {web, "", db, "[base] [web]"},
 		"the route is later":    {db, "", web, "[base] [web]"},

@@ -27,6 +27,8 @@ func TestAlwaysMakesOneDataset(t *testing.T) {
 	for name, steps := range map[string][]string{ // pairs of what happens, and the datasets then
 		"all is new":          {both + unitedWeb, unitedBoth, "drain m1", "[base keys] on m2"},
 		"the option is added": {both, unitedApart, unitedWeb, unitedBoth},
+		"by default": {both + "unit web.service launched g1 set:shop Route=a.org", unitedApart,
+			"unit web.service launched g1 set:shop Route=a.org by-default", unitedBoth},
 		"it is weakened": {both + unitedWeb, unitedBoth,
 			"unit web.service launched g2 set:shop Prefer=hostname=m3 Confirm=a.org", "[base] on m1; [keys] on m1"},
 		"three datasets": {both + "unit up.service launched g1 set:shop Prefer=hostname=m3 Copies=2 Volume=up",

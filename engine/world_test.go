@@ -334,6 +334,7 @@ func (w *world) unit(name, to string, words []string) {
 		rec.History = []*registry.UnitVersion{{File: rec.File, Number: 1}}
 		rec.Number = 1
 	}
+	rec.ConfirmsByDefault = slices.Contains(words, "by-default")
 	if slices.Contains(words, "restored") {
 		rec.Release = &registry.ReleaseMark{Generation: rec.Generation, Stage: registry.ReleaseStage_STAGE_UNDONE, PlacedBefore: true}
 	}

@@ -143,6 +143,9 @@ func (s *agingSite) deploy(size releaseSize) {
 		s.check(s.lab.Push(s.Context(), map[string]v1.Image{"library/" + tag: image}))
 	}
 	project := strings.NewReplacer("IMAGE", tag, "OPTION", s.option).Replace(agingProject)
+	if s.option == "confirm=no" {
+		project = strings.Replace(project, "Copies: 2", "Copies: 2, MaxLoss: 1min", 1)
+	}
 	s.check(os.WriteFile(filepath.Join(s.workDir, "compose.yaml"), []byte(project), 0o644))
 	s.ctl(s.asDeployer("apply", "--yes", filepath.Join(s.workDir, "compose.yaml"))...)
 	if got := s.ctl(s.asDeployer("exec", "site-web", "cat", "/release")...); got != number {

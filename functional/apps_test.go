@@ -21,7 +21,7 @@ type application struct {
 	// leaderCheck is a script that succeeds only in the member that takes the writes. With it, the
 	// machine of that member fails.
 	leaderCheck string
-	// confirmed writes pass a route with confirm=, so a power cut may lose none.
+	// confirmed writes pass a route, so a power cut may lose none.
 	confirmed bool
 	// unsaved is how long the program itself may keep an acknowledged write in memory only.
 	unsaved time.Duration

@@ -106,7 +106,7 @@ func BenchmarkCalm(b *testing.B) {
 func BenchmarkCalmReplicated(b *testing.B) {
 	c := ownCluster(b, lab.Options{Name: "calmcopies"})
 	c.push(databasesImage)
-	c.startDatabases("db", "write", "Copies=2")
+	c.startDatabases("db", "write", "Copies=2\nMaxLoss=1min")
 	restarts := func(fault func(machine string) error) (n int) {
 		for range 3 {
 			holder, _ := c.inSync("db-pg")

@@ -22,7 +22,7 @@ services:
     depends_on: {db: {condition: service_healthy}}
   far: {image: busybox, profiles: [tools], x-cluster: {Prefer: hostname=m2}}
 volumes:
-  store: {x-cluster: {Copies: 2}}
+  store: {x-cluster: {Copies: 2, MaxLoss: 1min}}
 -- .env --
 PASSWORD=swordfish
 -- till/compose.yaml --

@@ -20,16 +20,16 @@ services:
     x-cluster:
       RoutePort: 8080
       Route:
-        - till.example.test confirm=always
+        - till.example.test
         - till.example.test/admin
-        - till.example.test/paid confirm=always confirm-get=yes
+        - till.example.test/paid confirm-get=yes
         - till.example.test/search confirm=no
 volumes:
   data:
     x-cluster: {Copies: 2}
 `
 
-// TestWritesPauseWithoutAStandby turns off the second of two machines under confirm=always.
+// TestWritesPauseWithoutAStandby turns off the second of two machines, under routes that wait by default.
 func TestWritesPauseWithoutAStandby(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "pause", Machines: 2})).with("", "m1")
@@ -71,7 +71,7 @@ func TestWritesPauseWithoutAStandby(t *testing.T) {
 	}
 
 	c.cutPower("m2")
-	says("status", "pauses the writes of confirm=always: its standby on m2")
+	says("status", "pauses the writes of its routes: its standby on m2")
 	answers(503, "POST", "", "refused")
 	waited := time.Now()
 	answers(503, "POST", "admin", "inherited")

@@ -89,7 +89,7 @@ func (c *cluster) answers(name, but string) (machine string) {
 func BenchmarkReplicatedSpeed(b *testing.B) {
 	c := ownCluster(b, lab.Options{Name: "pgbench"})
 	c.push(databasesImage)
-	kinds := map[string]string{"plain": "", "pooled": "Copies=1", "replicated": "Copies=2"}
+	kinds := map[string]string{"plain": "", "pooled": "Copies=1", "replicated": "Copies=2\nMaxLoss=1min"}
 	rates := map[string][]float64{}
 	for name, keys := range kinds {
 		c.startDatabases(name, "", keys)
@@ -115,7 +115,7 @@ func BenchmarkReplicatedSpeed(b *testing.B) {
 func BenchmarkReplicatedFaults(b *testing.B) {
 	c := ownCluster(b, lab.Options{Name: "datafaults"})
 	c.push(databasesImage)
-	c.startDatabases("db", "write", "Copies=2")
+	c.startDatabases("db", "write", "Copies=2\nMaxLoss=1min")
 	_, standby := c.inSync("db-pg")
 	c.eventually("the copy is from after initdb, which survives no power cut", copyFailover, func() (string, bool) {
 		found, _ := c.on(standby, "sh", "-c", "ls /var/lib/nsrun/pool/*/snapshots/*/db-lite/db")
@@ -192,7 +192,7 @@ func (c *cluster) checkDatabases(machine string) {
 func BenchmarkReplicatedIdle(b *testing.B) {
 	const volumes, during = 100, 30 * time.Second
 	c := ownCluster(b, lab.Options{Name: "idlevolumes", Machines: 2})
-	c.ctl("submit", c.file("idle@.container", "[Container]\nImage=busybox\nNetwork=none\nVolume=idle-%i:/data\nExec=sleep infinity\n[X-Cluster]\nCopies=2\nPrefer=hostname=m1\n"))
+	c.ctl("submit", c.file("idle@.container", "[Container]\nImage=busybox\nNetwork=none\nVolume=idle-%i:/data\nExec=sleep infinity\n[X-Cluster]\nCopies=2\nMaxLoss=1min\nPrefer=hostname=m1\n"))
 	c.ctl("scale", "idle@", strconv.Itoa(volumes), "--timeout", "5m")
 	c.eventually("all standbys are in sync", 5*time.Minute, func() (string, bool) {
 		said := c.ctl("volume", "list", "-o", "json")
@@ -223,6 +223,7 @@ WorkingDir=/data
 Exec=sh -c 'touch started; trap "touch stopped; exit" TERM; while :; do head -c 100000 /dev/urandom >>log; sleep 0.1 & wait; done'
 [X-Cluster]
 Copies=2
+MaxLoss=1min
 `))
 	c.ctl("exec", "big", "dd", "if=/dev/urandom", "of=/data/big", "bs=1M", "count=1024", "conv=fsync")
 	paused := func(machine string) (seconds float64) {

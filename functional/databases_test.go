@@ -52,7 +52,7 @@ Exec=sh /db.sh ` + name + " serve\n" + keys
 // databaseSets are PostgreSQL with two .volume files, and a pod in which only MariaDB asks for
 // copies, and SQLite must get them too.
 func (c *cluster) databaseSets() []*databaseSet {
-	const copies = "[X-Cluster]\nCopies=COPIES\n"
+	const copies = "[X-Cluster]\nCopies=COPIES\nMaxLoss=1min\n"
 	sets := []*databaseSet{{
 		name: "pg", volumes: []string{"pg-data", "pg-wal"}, ledgers: map[string]*acks.Ledger{"postgres": {}},
 		files: map[string]string{

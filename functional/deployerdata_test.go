@@ -20,7 +20,7 @@ volumes: {rows: {}}
 -- desk/db.conf --
 port=8080
 -- desk/prod.yaml --
-volumes: {rows: {x-cluster: {Copies: 2, Backup: yearly}}}
+volumes: {rows: {x-cluster: {Copies: 2, MaxLoss: 1min, Backup: yearly}}}
 -- desk/site.yaml --
 services:
   db:

@@ -69,7 +69,7 @@ func TestReplicatedUnitLeavesADeadLink(t *testing.T) {
 	}
 	l.awaitNetworkOf(address + "/24")
 	l.ctl("start", l.file("rows.volume", "[Volume]\nVolumeName=rows\n"),
-		l.file("ledger.container", ledgerUnit+"Copies=2\nAddress="+address+"/24\n"))
+		l.file("ledger.container", ledgerUnit+"Copies=2\nMaxLoss=1min\nAddress="+address+"/24\n"))
 	holder, standby := l.inSync("rows")
 	l.write("first")
 	l.must(holder, "ip", "link", "set", "cable", "down")

@@ -13,7 +13,7 @@ func TestJoinInAReleaseIsReadyForAFailover(t *testing.T) {
 	l := ledger{ownCluster(t, servers(lab.Options{Name: "joins"})).with("", "m1")}
 	const media = idleBox + "Volume=media:/media\n[X-Cluster]\nPrefer=hostname=m3\n"
 	files := map[string]string{
-		"rows.volume":      "[Volume]\nVolumeName=rows\n[X-Cluster]\nCopies=2\n",
+		"rows.volume":      "[Volume]\nVolumeName=rows\n[X-Cluster]\nCopies=2\nMaxLoss=1min\n",
 		"ledger.container": ledgerUnit,
 		"cache.container":  idleBox + "Volume=rows.volume:/rows\n[X-Cluster]\nData=fresh\n",
 		"web.container":    media,

@@ -47,6 +47,7 @@ Volume=wal:/wal
 Exec=sh -c 'while date >>/rows/clock && sync /rows/clock; do sleep 1; done'
 [X-Cluster]
 Copies=2
+MaxLoss=1min
 Fencing=lease
 `
 

@@ -256,7 +256,7 @@ func (p *powerCuts) move() operation {
 	if name == "plain" {
 		p.addData(name, "")
 	} else {
-		p.addData(name, "Copies=2\n")
+		p.addData(name, "Copies=2\nMaxLoss=1min\n")
 		p.awaitReplicated(name)
 	}
 	from := p.holderOf(name)

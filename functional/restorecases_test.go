@@ -40,6 +40,7 @@ Volume=wiki:/data
 [X-Cluster]
 Prefer=hostname=m2
 Copies=2
+MaxLoss=1min
 DataMax=64M
 Backup=yearly
 BackupSecret=other

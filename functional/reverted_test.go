@@ -17,7 +17,7 @@ func TestNothingStartsOnOldData(t *testing.T) {
 	phrase, saved := l.file("phrase", "correct horse\n"), filepath.Join(t.TempDir(), "backup")
 	l.ctl("backup", "--passphrase-file", phrase, saved)
 	// Manual fencing rules out an ordinary failover, however long the lab takes to copy the disk.
-	text := strings.Replace(ledgerUnit, "rows.volume", "rows", 1) + "Copies=2\nFencing=manual\n"
+	text := strings.Replace(ledgerUnit, "rows.volume", "rows", 1) + "Copies=2\nMaxLoss=1min\nFencing=manual\n"
 	l.ctl("machine", "cordon", "m1")
 	l.ctl("start", l.file("ledger.container", text))
 	l.write("old")

@@ -23,7 +23,7 @@ services:
     volumes: ["data:/data"]
     configs: [{source: order, target: /www/cgi-bin/order, mode: 0755}]
     secrets: [price]
-    x-cluster: {Route: till.example.test confirm=always, RoutePort: 8080}
+    x-cluster: {Route: till.example.test, RoutePort: 8080}
 configs:
   order: {file: order}
 secrets:

@@ -62,7 +62,7 @@ func TestStateDirectoryBecomesAVolume(t *testing.T) {
 	c.seenBy("named.service", "umask 077; echo 3 >/var/lib/named/row")
 	c.must("m1", "sh", "-c", "mkdir /var/lib/named; echo stale >/var/lib/named/row")
 
-	if said := apply("Copies=2"); !strings.Contains(said, "state.named gets the data of /var/lib/named") {
+	if said := apply("Copies=2\nMaxLoss=1min"); !strings.Contains(said, "state.named gets the data of /var/lib/named") {
 		t.Errorf("the plan says:\n%s", said)
 	}
 	volumes := []string{"state.dynamic", "state.apart..deep", "state.named"}

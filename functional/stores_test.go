@@ -115,7 +115,11 @@ func (c *cluster) openStore(kind, option string, copies int) orderStore {
 	if kind == "keys" {
 		project = keysProject
 	}
-	project = strings.NewReplacer("KIND", kind, "OPTION", option, "COPIES", fmt.Sprint(copies)).Replace(project)
+	keys := fmt.Sprint(copies)
+	if option == "confirm=no" {
+		keys += ", MaxLoss: 1min"
+	}
+	project = strings.NewReplacer("KIND", kind, "OPTION", option, "COPIES", keys).Replace(project)
 	c.ctl("apply", "--yes", c.dir(map[string]string{"compose.yaml": project}))
 	s := c.orderStore(kind)
 	s.project = project

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,7 +21,7 @@ var tcpFaultCount = flag.Int("tcp-faults", len(tcpFaults), "how many faults Test
 // name without a pause, while the machine with their data loses its power or is cut off. After each
 // fault, each client must read back all that it has ever seen acknowledged.
 //
-// Gitea, PostgreSQL and RabbitMQ are behind routes with confirm=always, and their volumes have three
+// Gitea, PostgreSQL and RabbitMQ are behind routes, and their volumes have three
 // copies. In half of the faults, the machine also has the floating address. For a long run:
 //
 //	make test-all TESTS=TestNoWriteThroughATCPRouteIsLost ARGS=-tcp-faults=50
@@ -110,7 +111,9 @@ func beginTCPCampaign(t *testing.T, labName string, confirmed bool) *tcpCampaign
 	a := application{name: "tcp-routes", labName: labName}.boot(t)
 	c := &tcpCampaign{appTrial: a, random: rand.New(rand.NewPCG(*seed, 0))}
 	if !confirmed {
-		c.writeFile("compose.yaml", strings.ReplaceAll(c.readFile("compose.yaml"), " confirm=always", ""))
+		routes := regexp.MustCompile(`(?m)(app\.example\.test|tcp://).*$`)
+		project := routes.ReplaceAllString(c.readFile("compose.yaml"), "$0 confirm=no")
+		c.writeFile("compose.yaml", strings.ReplaceAll(project, "Copies: 3", "Copies: 3, MaxLoss: 1min"))
 	}
 	c.demoteWitness()
 	c.enableIngress()

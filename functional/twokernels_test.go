@@ -17,6 +17,7 @@ Exec=sleep infinity
 Volume=files:/data
 [X-Cluster]
 Copies=%d
+MaxLoss=1min
 Prefer=hostname=m2
 `
 

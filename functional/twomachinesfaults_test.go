@@ -155,7 +155,7 @@ func TestTwoMachinesGrowAndShrink(t *testing.T) {
 
 	c.ctl("machine", "remove", "--force", "m2")
 	c.controls("m1", "m3")
-	db := c.file("db.container", idleBox+"Volume=rows:/rows\n[X-Cluster]\nCopies=2\nPrefer=hostname=m1\n")
+	db := c.file("db.container", idleBox+"Volume=rows:/rows\n[X-Cluster]\nCopies=2\nMaxLoss=1min\nPrefer=hostname=m1\n")
 	if r := c.try("start", db); !strings.Contains(r.stderr, "clusterctl machine demote --keep-copy m3") {
 		t.Errorf("with two control machines: %s", r)
 	}

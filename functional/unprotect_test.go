@@ -16,7 +16,7 @@ services:
     init: true
     command: sh -c 'trap "echo closed >/data/state; exit" TERM; echo ${VERSION:-1} >/data/state; sleep infinity & wait'
     volumes: ["data:/data"]
-    x-cluster: {Copies: "${COPIES:-1}", Backup: yearly, UpdateSettle: 1s}
+    x-cluster: {Copies: "${COPIES:-1}", MaxLoss: 1min, Backup: yearly, UpdateSettle: 1s}
 volumes:
   data:
 -- ledger/second.env --

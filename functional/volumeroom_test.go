@@ -33,14 +33,14 @@ func TestAProgramFindsItsRoom(t *testing.T) {
 		{"that docker has", "in_docker; clusterctl apply --dry-run queue", atOnce, 5, "although docker on m1"},
 		{"the advice works", `eval "$(clusterctl apply --dry-run queue 2>&1 | sed -n 's/.*and run: //p')"`, atOnce, 0, ""},
 		{"", "clusterctl apply -y queue && clusterctl exec queue-app cat /store/file", atOnce, 0, "kept\n$"},
-		{"the fair share", "with 'Copies: 2' && saw", atOnce, 0, "falls from 3. GiB to about 8.0 GiB.*saw 8 GiB"},
-		{"a reservation", "with 'Copies: 2, DataFree: 20G' && saw", atOnce, 0, "saw 20 GiB"},
+		{"the fair share", "with 'Copies: 2, MaxLoss: 1min' && saw", atOnce, 0, "falls from 3. GiB to about 8.0 GiB.*saw 8 GiB"},
+		{"a reservation", "with 'Copies: 2, MaxLoss: 1min, DataFree: 20G' && saw", atOnce, 0, "saw 20 GiB"},
 		{"the standby has it too", "ssh m2 'df -BG --output=avail /var/lib/nsrun/pool'", soon, 0, "21G"},
 		{"a move", "clusterctl volume move queue_store m2", atOnce, 0, ""},
 		{"", "saw", soon, 0, "saw 20 GiB"},
-		{"too much", "with 'Copies: 2, DataFree: 50G'", atOnce, 0, "the standby m1 can spare.*: m2 can spare"},
+		{"too much", "with 'Copies: 2, MaxLoss: 1min, DataFree: 50G'", atOnce, 0, "the standby m1 can spare.*: m2 can spare"},
 		{"", "clusterctl status || true", soon, 0, "lacks its 50 GiB of free room on m1"},
-		{"less", "with 'Copies: 2'", atOnce, 0, ""},
+		{"less", "with 'Copies: 2, MaxLoss: 1min'", atOnce, 0, ""},
 		{"the standby's disk gets it back", "ssh m1 'df -BG --output=avail /var/lib/nsrun/pool'", failover, 0, " 9G"},
 	})
 }

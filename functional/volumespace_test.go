@@ -13,7 +13,7 @@ func TestOneVolumeLeavesRoomForOthers(t *testing.T) {
 	takeTurn(t)
 	l := ledger{ownCluster(t, lab.Options{Name: "space", Machines: 2, Machine: lab.Kind{DiskBytes: 6 << 30}})}
 	const sleeps = "[Container]\nImage=busybox\nRunInit=yes\nExec=sleep infinity\n"
-	const volume = "[Volume]\nVolumeName=spool\n[X-Cluster]\nCopies=2\nUpdateSettle=0\nDataMax="
+	const volume = "[Volume]\nVolumeName=spool\n[X-Cluster]\nCopies=2\nMaxLoss=1min\nUpdateSettle=0\nDataMax="
 	const pool = "/var/lib/nsrun/pool"
 	awaitOn := func(machine, what, script string) {
 		t.Helper()

@@ -29,7 +29,7 @@ services:
     x-cluster: {UpdateSettle: 2s}
   cache: {<<: *base, command: httpd -f}
   worker: {<<: *base, command: httpd -f, deploy: {replicas: 4}}
-  db: {<<: *base, command: httpd -f, volumes: ["orders:/data"], x-cluster: {Copies: 2, Prefer: hostname=m2}}
+  db: {<<: *base, command: httpd -f, volumes: ["orders:/data"], x-cluster: {Copies: 2, MaxLoss: 1min, Prefer: hostname=m2}}
 volumes: {orders: {}}
 -- wiki/compose.yaml --
 x-base: &base {image: busybox, restart: always, stop_signal: SIGKILL, command: httpd -f}

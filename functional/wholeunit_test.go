@@ -18,7 +18,7 @@ ExecStart=./shop files ${STATE_DIRECTORY}
 DynamicUser=yes
 StateDirectory=shop
 [X-Cluster]
-Route=shop.example.test port=8080 confirm=always
+Route=shop.example.test port=8080
 Copies=3
 Backup=daily
 `

@@ -19,7 +19,7 @@ func TestWokenServiceOfASet(t *testing.T) {
 		return []string{"apply", "--yes", "--timeout", "3m", "--set", "lazy", c.dir(map[string]string{
 			"lazy.socket": "[Socket]\nListenStream=8090\n",
 			"lazy.service": "[Service]\nExecStart=" + command + "\nStateDirectory=lazy\n" +
-				"[X-Cluster]\nRoute=lazy.example.test port=8090 confirm=always\nCopies=2\nUpdateSettle=1\n",
+				"[X-Cluster]\nRoute=lazy.example.test port=8090\nCopies=2\nUpdateSettle=1\n",
 		})}
 	}
 	takesWrite := func(version string) {

@@ -176,17 +176,19 @@ type Dataset struct {
 	MissedBarrier  []string `protobuf:"bytes,102,rep,name=missed_barrier,json=missedBarrier,proto3" json:"missed_barrier,omitempty"`     // standbys that may lack what a barrier has confirmed
 	BarrierSkipped uint64   `protobuf:"varint,103,opt,name=barrier_skipped,json=barrierSkipped,proto3" json:"barrier_skipped,omitempty"` // the last one that an operation went on without
 	// Answers that wait for the standbys. The other fields end soon after confirms_for has lost its last unit.
-	ConfirmsFor    []string    `protobuf:"bytes,140,rep,name=confirms_for,json=confirmsFor,proto3" json:"confirms_for,omitempty"`           // the units with confirm= whose application has it
+	ConfirmsFor    []string    `protobuf:"bytes,140,rep,name=confirms_for,json=confirmsFor,proto3" json:"confirms_for,omitempty"`           // the units with waiting routes whose application has it
 	Stretch        uint64      `protobuf:"varint,141,opt,name=stretch,proto3" json:"stretch,omitempty"`                                     // rises whenever a write may have been lost; 0: the holder has not reported yet
 	StretchBoot    string      `protobuf:"bytes,142,opt,name=stretch_boot,json=stretchBoot,proto3" json:"stretch_boot,omitempty"`           // of the holder, in this stretch
 	Confirming     *Confirming `protobuf:"bytes,143,opt,name=confirming,proto3" json:"confirming,omitempty"`                                // the standbys that may be promoted without an operator
 	ConfirmsAlways bool        `protobuf:"varint,144,opt,name=confirms_always,json=confirmsAlways,proto3" json:"confirms_always,omitempty"` // one of confirms_for has confirm=always
 	// The standbys that can show whether the holder came back from its reboot with all confirmed writes.
 	// The list is empty once the holder has been compared with one of them.
-	Witnesses   []string      `protobuf:"bytes,145,rep,name=witnesses,proto3" json:"witnesses,omitempty"`
-	LapseUnixMs int64         `protobuf:"varint,146,opt,name=lapse_unix_ms,json=lapseUnixMs,proto3" json:"lapse_unix_ms,omitempty"` // since when confirm=replicated goes on without a standby; 0: it does not
-	Lapses      uint64        `protobuf:"varint,147,opt,name=lapses,proto3" json:"lapses,omitempty"`                                // how many such periods have begun
-	Grant       *StandbyGrant `protobuf:"bytes,150,opt,name=grant,proto3" json:"grant,omitempty"`                                   // absent: its holder has never had a lease from standbys
+	Witnesses       []string      `protobuf:"bytes,145,rep,name=witnesses,proto3" json:"witnesses,omitempty"`
+	LapseUnixMs     int64         `protobuf:"varint,146,opt,name=lapse_unix_ms,json=lapseUnixMs,proto3" json:"lapse_unix_ms,omitempty"`           // since when confirm=replicated goes on without a standby; 0: it does not
+	Lapses          uint64        `protobuf:"varint,147,opt,name=lapses,proto3" json:"lapses,omitempty"`                                          // how many such periods have begun
+	ConfirmsImplied bool          `protobuf:"varint,170,opt,name=confirms_implied,json=confirmsImplied,proto3" json:"confirms_implied,omitempty"` // confirms_always is only the default, which keeps the default MaxLoss=
+	GoesAlone       bool          `protobuf:"varint,171,opt,name=goes_alone,json=goesAlone,proto3" json:"goes_alone,omitempty"`                   // confirms_always is suspended, because the last standby is confirmed dead
+	Grant           *StandbyGrant `protobuf:"bytes,150,opt,name=grant,proto3" json:"grant,omitempty"`                                             // absent: its holder has never had a lease from standbys
 	// A former holder that is still lost, and those of its units that can no longer write there.
 	Deposed      string   `protobuf:"bytes,151,opt,name=deposed,proto3" json:"deposed,omitempty"`
 	DeposedUnits []string `protobuf:"bytes,152,rep,name=deposed_units,json=deposedUnits,proto3" json:"deposed_units,omitempty"`
@@ -574,6 +576,20 @@ func (x *Dataset) GetLapses() uint64 {
 		return x.Lapses
 	}
 	return 0
+}
+
+func (x *Dataset) GetConfirmsImplied() bool {
+	if x != nil {
+		return x.ConfirmsImplied
+	}
+	return false
+}
+
+func (x *Dataset) GetGoesAlone() bool {
+	if x != nil {
+		return x.GoesAlone
+	}
+	return false
 }
 
 func (x *Dataset) GetGrant() *StandbyGrant {
@@ -2169,7 +2185,7 @@ var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xa3\x16\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xef\x16\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -2222,7 +2238,10 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x0fconfirms_always\x18\x90\x01 \x01(\bR\x0econfirmsAlways\x12\x1d\n" +
 	"\twitnesses\x18\x91\x01 \x03(\tR\twitnesses\x12#\n" +
 	"\rlapse_unix_ms\x18\x92\x01 \x01(\x03R\vlapseUnixMs\x12\x17\n" +
-	"\x06lapses\x18\x93\x01 \x01(\x04R\x06lapses\x126\n" +
+	"\x06lapses\x18\x93\x01 \x01(\x04R\x06lapses\x12*\n" +
+	"\x10confirms_implied\x18\xaa\x01 \x01(\bR\x0fconfirmsImplied\x12\x1e\n" +
+	"\n" +
+	"goes_alone\x18\xab\x01 \x01(\bR\tgoesAlone\x126\n" +
 	"\x05grant\x18\x96\x01 \x01(\v2\x1f.clusterd.registry.StandbyGrantR\x05grant\x12\x19\n" +
 	"\adeposed\x18\x97\x01 \x01(\tR\adeposed\x12$\n" +
 	"\rdeposed_units\x18\x98\x01 \x03(\tR\fdeposedUnits\x12K\n" +

@@ -91,7 +91,7 @@ var optionKeys = sync.OnceValue(func() optionTable {
 		feature(quorumKey()),
 		feature(copiesKey()),
 		field("MaxLoss", option.WholeValue, option.NoRestart, "30s",
-			"With `Copies=`: a standby copy that may be further behind than this is not used without an operator. The default is 1 min.",
+			"With `Copies=`: a standby copy that may be further behind than this is not used without an operator. The default is 1 min. It is required where [no route covers the writes](confirm.md#writes-that-no-route-covers).",
 			each((*optionReader).readMaxLoss), func(r *optionReader) { r.maxLoss = 0 }),
 		feature(backupKey()),
 		feature(backupSecretKey()),

@@ -106,3 +106,20 @@ func withoutInnerVariable(s string) string {
 	}
 	return s
 }
+
+// Bypass names a way by which clients reach a unit past the ingress, such as "the published port 5432";
+// empty: its file declares none. f is the file as systemd gets it, and o are its options.
+func (f *File) Bypass(n Name, o *Options) string {
+	if len(o.Addresses()) > 0 {
+		return "Address="
+	}
+	for _, v := range f.Values("Service", "ExecStart") {
+		if ports := flagValues(v.Text, "publish"); len(ports) > 0 {
+			return "the published port " + ports[0]
+		}
+	}
+	if f.listener(n, o).publishesAll {
+		return "the published ports"
+	}
+	return ""
+}

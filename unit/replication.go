@@ -1,6 +1,7 @@
 package unit
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"strconv"
@@ -38,6 +39,9 @@ func (o *Options) Replication() Replication {
 	}
 	return Replication{max(n, 1), cmp.Or(o.maxLoss, MaxLossDefault)}
 }
+
+// MayHaveCopies reports whether a unit's text may have Copies=. It parses nothing.
+func MayHaveCopies(text []byte) bool { return bytes.Contains(text, []byte("Copies")) }
 
 // HasMaxLoss says that the unit sets MaxLoss= itself.
 func (o *Options) HasMaxLoss() bool { return o.maxLoss != 0 }

@@ -11,8 +11,25 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// MayConfirm reports whether a unit's text may have confirm= in Route=. It parses nothing.
-func MayConfirm(text []byte) bool { return bytes.Contains(text, []byte("confirm=")) }
+// MayConfirm reports whether a unit's text may have confirm=, or an option that goes with it. It
+// parses nothing.
+func MayConfirm(text []byte) bool {
+	return bytes.Contains(text, []byte("confirm=")) || bytes.Contains(text, []byte("confirm-"))
+}
+
+// MayHaveRoute reports whether a unit's text may have Route=. It parses nothing.
+func MayHaveRoute(text []byte) bool { return bytes.Contains(text, []byte("Route")) }
+
+// Waiting returns the rules whose responses wait for the standbys of their application. byDefault
+// says whether a route without confirm= does.
+func (r Routing) Waiting(byDefault bool) (rules []route.Rule) {
+	for _, rule := range r.Rules {
+		if rule.Confirm || byDefault && rule.ImpliesConfirm() {
+			rules = append(rules, rule)
+		}
+	}
+	return rules
+}
 
 // Confirms reports whether a route has confirm=replicated or confirm=always.
 func (r Routing) Confirms() bool { return slices.ContainsFunc(r.Rules, hasConfirm) }

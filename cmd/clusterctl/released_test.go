@@ -48,6 +48,13 @@ var departures = []struct {
 	{"verify", []int{36, 87}, "a misspelt key in [X-Fleet] is refused"},
 }
 
+// upgradeSteps are the edits that the changelog asks of the last release's scripts.
+var upgradeSteps = []struct{ script, old, next string }{
+	{"unprotect", "\nCopies=2\n", "\nCopies=2\nMaxLoss=1min\n"},
+	{"unprotect", "s/confirm=replicated//", "s/confirm=replicated/confirm=no/"},
+	{"unprotect-compose", "x-cluster: {Copies:", "x-cluster: {MaxLoss: 1min, Copies:"},
+}
+
 // TestReleasedScripts runs the scripts of the last release, from git, against the present clusterctl.
 // Exit codes, kinds of errors, tables and other data count; the wording of messages does not.
 //
@@ -60,6 +67,10 @@ func TestReleasedScripts(t *testing.T) {
 	released := needs.Built(t, "../../"+lastRelease+"/clusterctl", lastRelease)
 	scripts := scriptsAt(t, releasedCommit(t))
 	invertDepartures(t, scripts)
+	for _, step := range upgradeSteps {
+		text := string(txtar.Format(scripts[step.script]))
+		scripts[step.script] = txtar.Parse([]byte(strings.ReplaceAll(text, step.old, step.next)))
+	}
 	params := scriptParams(t.TempDir())
 	for name, script := range scripts {
 		script.Comment = withoutWording(withPresentMachines(script.Comment))

@@ -35,6 +35,12 @@ func Survival(ctx context.Context, eng *engine.Engine, p *status.Snapshot, in su
 	}
 	s := survey{eng: eng, facts: loss.Read(p, eng.Brake())}
 	s.Machines = len(s.facts.Candidates)
+	for _, e := range p.Exposures() {
+		if len(e.Standbys) > 0 {
+			limit := time.Duration(e.MaxLossMs) * time.Millisecond
+			s.Unconfirmed = append(s.Unconfirmed, survival.Unconfirmed{Volumes: e.Volumes, MaxLoss: limit})
+		}
+	}
 	var err error
 	if len(in.Lose) > 0 {
 		err = s.together(ctx, in.Lose)

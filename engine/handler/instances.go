@@ -72,6 +72,7 @@ func whyHandler(user unit.Name) string { return string(user) + " names it as a h
 
 // copyTemplate gives an instance its template's text as a new version.
 func copyTemplate(instance, template *registry.Unit, handler bool) {
+	instance.ConfirmsByDefault = instance.ConfirmsByDefault || template.ConfirmsByDefault
 	registry.AddVersion(instance, &registry.UnitVersion{
 		File: template.File, Secrets: template.Secrets, Images: registry.Pinned(template), AllowUnknown: template.AllowUnknown, VerifiedBy: template.VerifiedBy,
 		NeedsSystemd: template.NeedsSystemd, SubmittedUnixMs: instance.ChangedUnixMs, Who: instance.Who, Why: instance.Why, Handler: handler,

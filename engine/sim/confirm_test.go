@@ -127,7 +127,7 @@ func (c *callers) keepCalling() {
 // forward lets a request write after a delay. With confirm=always, the holder is asked first.
 func (c *callers) forward(stretch uint64, delay time.Duration) {
 	write := func() { c.write(stretch) }
-	if !c.l.always {
+	if !c.l.always || c.dataset().GetGoesAlone() {
 		c.after(delay, write)
 		return
 	}
@@ -203,7 +203,8 @@ func (c *callers) checkCopies(n state, result confirm.Result) {
 	if result == confirm.Alone {
 		c.alone++
 	}
-	if !c.l.always || c.l.writes[n].accepted {
+	mayBeAlone := result == confirm.Alone && c.hasConfirmedDeath
+	if !c.l.always || c.l.writes[n].accepted || mayBeAlone {
 		return
 	}
 	copies := 0

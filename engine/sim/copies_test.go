@@ -374,6 +374,7 @@ func (w *world) diedWhileAway() bool {
 func (w *world) confirmDead() { w.confirmDeathOf(w.dead) }
 
 func (w *world) confirmDeathOf(m *machine) {
+	w.hasConfirmedDeath = true
 	w.write(func() { w.say("operator: confirm-dead %s", m.name) }, func() []registry.Op {
 		mark := &registry.Away{SinceUnixMs: time.Now().UnixMilli(), Shutdown: true, ConfirmedBy: "operator"}
 		if stored, isAway := w.latest[registry.AwayKey(m.id)]; isAway {

@@ -65,7 +65,10 @@ type world struct {
 	texts    *status.Files           // a cache for operations
 	jobBegan func()                  // is called when a job begins; nil: nothing is
 	machines []*machine
-	dead     *machine                   // it doesn't come back; nil: all do
+	dead     *machine // it doesn't come back; nil: all do
+
+	hasConfirmedDeath bool // an operator has run confirm-dead
+
 	told     int                        // how much of past the rules have seen
 	names    []unit.Name                // of units that there are, or were
 	latest   map[string]registry.Record // the registry, as it is

@@ -28,7 +28,7 @@ type Files struct {
 
 	AnyNetworks bool // some file has, or had, NetworkSuffix in it
 	AnyFloats   bool // the same for the word Address
-	AnyConfirms bool // the same for confirm=
+	AnyRoutes   bool // the same for the word Route
 	AnyQuorum   bool // some file has had the word Quorum
 }
 
@@ -50,7 +50,7 @@ type File struct {
 	composed   bool              // it is there, and mentions unit.ComposeSection
 	service    *composed.Service // set when first asked
 	Floats     bool              // it is there, and has the word Address
-	Confirms   bool              // it is there, and has confirm= in it
+	Routes     bool              // it is there, and has the word Route
 	NoHandlers bool              // it is there, and has neither OnFailure= nor OnSuccess=
 
 	MayHaveQuorum bool // it is there, and has the word Quorum
@@ -157,8 +157,8 @@ func (fs *Files) Apply(h unit.Hash, e registry.Event) {
 	f.networks = !e.Deleted && bytes.Contains(e.Value, []byte(NetworkSuffix))
 	f.composed, f.service = !e.Deleted && bytes.Contains(e.Value, []byte(unit.ComposeSection)), nil
 	f.Floats = !e.Deleted && unit.MayHaveAddress(e.Value)
-	f.Confirms = !e.Deleted && unit.MayConfirm(e.Value)
-	fs.AnyConfirms = fs.AnyConfirms || f.Confirms
+	f.Routes = !e.Deleted && unit.MayHaveRoute(e.Value)
+	fs.AnyRoutes = fs.AnyRoutes || f.Routes
 	f.MayHaveQuorum = !e.Deleted && bytes.Contains(e.Value, []byte("Quorum"))
 	fs.AnyQuorum = fs.AnyQuorum || f.MayHaveQuorum
 	fs.AnyFloats = fs.AnyFloats || f.Floats

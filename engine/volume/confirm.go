@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/clusterd/clusterd/engine/placement"
@@ -10,26 +11,27 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// confirmer is a unit whose newest file has confirm=.
+// confirmer is a unit whose newest file has a route that waits for the standbys of its application.
 type confirmer struct {
 	group.Application
-	file    string
-	inForce bool // it runs, or is about to: a unit that was only submitted moves no data
-	leaving bool // it is in no group any more, but may still finish requests
+	file      string
+	byDefault bool // see [registry.Unit.ConfirmsByDefault]
+	inForce   bool // it runs, or is about to: a unit that was only submitted moves no data
+	leaving   bool // it is in no group any more, but may still finish requests
 }
 
 // mayConfirm parses nothing, since it is asked of every unit.
 func (ds *Controller) mayConfirm(u *state.Unit, _ *placement.Unit) bool {
-	if !ds.Files.AnyConfirms {
+	if !ds.Files.AnyRoutes {
 		return false
 	}
 	f := ds.Files.ByHash[unit.Hash(u.Record.GetFile())]
-	return f != nil && f.Confirms
+	return f != nil && f.Routes
 }
 
-// noteConfirmer follows the units that have the option, and has all datasets decided when they change.
+// noteConfirmer follows the units with waiting routes.
 func (ds *Controller) noteConfirmer(u *state.Unit, is *placement.Unit) {
-	if !ds.Files.AnyConfirms {
+	if !ds.Files.AnyRoutes {
 		return
 	}
 	if u.Name.IsTemplate() { // the instances that scale has added are in its set
@@ -57,28 +59,81 @@ func (ds *Controller) readOption(u *state.Unit, is *placement.Unit) confirmer {
 	if !ds.mayConfirm(u, is) {
 		return confirmer{}
 	}
-	if known := ds.confirmers[u.Name]; known.file == u.Record.File {
+	byDefault := u.Record.ConfirmsByDefault
+	if known := ds.confirmers[u.Name]; known.file == u.Record.File && known.byDefault == byDefault {
 		return known
 	}
 	asks, _ := ds.Files.DemandsOf(u, unit.Hash(u.Record.File), *is) // a bad file asks nothing
 	routing := asks.Options.Routing()
-	if !routing.Confirms() {
+	if len(routing.Waiting(byDefault)) == 0 {
 		return confirmer{}
 	}
-	return confirmer{file: u.Record.File, Application: group.ApplicationOf(u.Name, "", routing)}
+	application := group.ApplicationOf(u.Name, "", routing, byDefault)
+	return confirmer{file: u.Record.File, byDefault: byDefault, Application: application}
 }
 
-func (ds *Controller) confirmsAlways(name string) bool { return ds.confirmers[unit.Name(name)].Always }
+// describeConfirmers puts into a dataset's record whose responses wait for it, and how.
+func (ds *Controller) describeConfirmers(rec *registry.Dataset) {
+	rec.ConfirmsFor = ds.confirmsFor(rec)
+	if len(rec.ConfirmsFor) == 0 { // the rest ends with the stretch, since answers may still be waiting
+		return
+	}
+	var always, isWritten bool
+	for _, name := range rec.ConfirmsFor {
+		c := ds.confirmers[unit.Name(name)]
+		always = always || c.Always
+		isWritten = isWritten || c.Always && !c.IsImplied
+	}
+	rec.ConfirmsAlways = always
+	rec.ConfirmsImplied = always && !isWritten
+}
 
-// setConfirmer takes the zero value for a unit without the option.
+// reach is where the volumes of a confirmer can be: in a set, in the group of a unit without one, or,
+// if it is zero, anywhere. Every routed unit is a confirmer, so a dataset must not look at them all.
+type reach struct {
+	set  string
+	unit unit.Name
+}
+
+func (c confirmer) reach() reach {
+	if c.With != "" {
+		return reach{}
+	}
+	return reach{c.Set, c.Key().Unit}
+}
+
+// confirmersNear returns the confirmers that may wait for a group's volumes.
+func (ds *Controller) confirmersNear(g *group.Group, setOf group.SetOf) (names []unit.Name) {
+	reaches := map[reach]bool{{}: true}
+	for _, m := range g.Members {
+		reaches[reach{set: setOf(m.Name)}] = true
+		reaches[reach{unit: m.Name}] = true
+	}
+	for r := range reaches {
+		names = slices.AppendSeq(names, maps.Keys(ds.byReach[r]))
+	}
+	return names
+}
+
+// setConfirmer takes the zero value for a unit without a waiting route. It has all datasets decided again.
 func (ds *Controller) setConfirmer(name unit.Name, c confirmer) {
-	if ds.confirmers[name] == c {
+	was := ds.confirmers[name]
+	if was == c {
 		return
 	}
 	ds.countUniter(c, 1)
-	ds.countUniter(ds.confirmers[name], -1)
-	if delete(ds.confirmers, name); c != (confirmer{}) {
+	ds.countUniter(was, -1)
+	delete(ds.confirmers, name)
+	delete(ds.byReach[was.reach()], name)
+	if len(ds.byReach[was.reach()]) == 0 {
+		delete(ds.byReach, was.reach())
+	}
+	if c != (confirmer{}) {
 		ds.confirmers[name] = c
+		if ds.byReach[c.reach()] == nil {
+			ds.byReach[c.reach()] = map[unit.Name]bool{}
+		}
+		ds.byReach[c.reach()][name] = true
 	}
 	ds.wake()
 }
@@ -100,26 +155,38 @@ func (ds *Controller) recordedSet(name unit.Name) string {
 	return state.Read[registry.Unit](ds.Records, rec).GetSet()
 }
 
-// confirmsFor returns the units with the option whose application uses a dataset, sorted.
+// confirmsFor returns the confirmers whose application uses a dataset, sorted.
 func (ds *Controller) confirmsFor(rec *registry.Dataset) (names []string) {
 	isReplicated := rec.Copies >= 2 && !rec.Removed
 	if len(ds.confirmers) == 0 || !isReplicated {
 		return nil
 	}
 	setOf := ds.cachedSetOf()
-	needed := map[group.Application]bool{}
 	isStopping := slices.ContainsFunc(rec.Units, ds.isLeaving)
-	for name, c := range ds.confirmers {
-		if _, known := needed[c.Key()]; !known {
-			needed[c.Key()] = ds.needsAny(c.Application, rec.Volumes, setOf)
-		}
-		stays := (c.leaving || isStopping) && slices.Contains(rec.ConfirmsFor, string(name))
-		if stays || needed[c.Key()] {
-			names = append(names, string(name))
+	for _, name := range rec.ConfirmsFor {
+		if c, exists := ds.confirmers[unit.Name(name)]; exists && (c.leaving || isStopping) {
+			names = append(names, name)
 		}
 	}
-	slices.Sort(names)
-	return names
+	needed := map[group.Application]bool{}
+	seen := map[*group.Group]bool{nil: true}
+	for _, volume := range rec.Volumes {
+		g := ds.groups.byVolume[volume]
+		if seen[g] {
+			continue
+		}
+		seen[g] = true
+		for _, name := range ds.confirmersNear(g, setOf) {
+			a := ds.confirmers[name].Key()
+			if _, known := needed[a]; !known {
+				needed[a] = ds.needsAny(a, rec.Volumes, setOf)
+			}
+			if needed[a] {
+				names = append(names, string(name))
+			}
+		}
+	}
+	return sortedSet(names)
 }
 
 // needsAny says whether an application's answers wait for one of a dataset's volumes.

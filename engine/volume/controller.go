@@ -29,7 +29,8 @@ type Controller struct {
 	copies     map[registry.MachineID]int // how many each machine is to have
 	groups     groups
 	confirmers map[unit.Name]confirmer
-	uniters    map[group.Application]int // by their keys: how many of the confirmers have confirm=always in force
+	byReach    map[reach]map[unit.Name]bool // the confirmers
+	uniters    map[group.Application]int    // by their keys: how many of the confirmers have confirm=always in force
 	dirty      map[string]bool
 	due        map[string]time.Time
 	moves      map[string]*registry.Operation // that have spare copies, by ID
@@ -68,6 +69,7 @@ func New(s *state.State) *Controller {
 		moves: map[string]*registry.Operation{}, locked: map[string][]string{},
 		discarded: map[string]discarded{}, confirmers: map[unit.Name]confirmer{},
 		uniters: map[group.Application]int{}, carriers: map[unit.Name][2]registry.MachineID{},
+		byReach: map[reach]map[unit.Name]bool{},
 	}
 }
 
@@ -259,10 +261,7 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 		return c
 	}
 	rec.BarrierAsked = max(rec.BarrierAsked, d.barrier)
-	rec.ConfirmsFor = ds.confirmsFor(rec)
-	if len(rec.ConfirmsFor) > 0 { // otherwise it ends with the stretch, since answers may still be waiting
-		rec.ConfirmsAlways = slices.ContainsFunc(rec.ConfirmsFor, ds.confirmsAlways)
-	}
+	ds.describeConfirmers(rec)
 	view := &datasetView{Controller: ds, volumes: ds.withGroups(rec.Volumes), now: now}
 	view.fencing = draft.Fencing
 	d.wanted = draft.Wanted

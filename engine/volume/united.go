@@ -26,6 +26,12 @@ func (ds *Controller) countUniter(c confirmer, by int) {
 
 // markGroupsOf has the groups that an application unites found again.
 func (ds *Controller) markGroupsOf(a group.Application, setOf group.SetOf) {
+	if a.Set == "" && a.With == "" {
+		if ds.groups.byUnit[a.Unit] != nil {
+			ds.groups.stale = append(ds.groups.stale, a.Unit)
+		}
+		return
+	}
 	for volume, g := range ds.groups.byVolume {
 		if volume == g.Volumes[0] && a.Unites(g, setOf) {
 			ds.groups.stale = append(ds.groups.stale, g.Members[0].Name)
@@ -68,8 +74,12 @@ type uniting struct {
 
 // markPartners has the groups found again with which a new one is to be united.
 func (u uniting) markPartners(g *group.Group) {
-	for a := range u.uniters {
-		if !u.concerned[a] && a.Unites(g, u.sets) {
+	if len(u.uniters) == 0 || len(g.Volumes) == 0 {
+		return
+	}
+	for _, name := range u.confirmersNear(g, u.sets) {
+		a := u.confirmers[name].Key()
+		if u.uniters[a] > 0 && !u.concerned[a] && a.Unites(g, u.sets) {
 			u.concerned[a] = true
 			u.markGroupsOf(a, u.sets)
 		}

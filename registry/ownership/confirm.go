@@ -5,10 +5,40 @@ import (
 	"path"
 	"slices"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
+
+// waitsByDefault says that a dataset confirms the responses of a stored unit's routes without confirm=.
+func (l *Ledger) waitsByDefault(name unit.Name) bool {
+	if l.confirmed == nil {
+		l.confirmed = map[string]bool{}
+		for _, rec := range registry.Under[string](l.view, registry.DatasetsPrefix) {
+			d, _ := registry.Decode[registry.Dataset](rec) // one that can't be read confirms nothing
+			for _, routed := range d.GetConfirmsFor() {
+				l.confirmed[routed] = true
+			}
+		}
+	}
+	if !l.confirmed[string(name)] {
+		return false
+	}
+	return registry.Lookup[registry.Unit](l.view, registry.UnitKey(name)).GetConfirmsByDefault()
+}
+
+// confirmingBefore returns the present rules for a request, with confirm=always where that is implied.
+func (s *setRoutes) confirmingBefore(request route.Route) []unitRule {
+	rules := s.before.confirming(request)
+	for i, r := range rules {
+		if r.ImpliesConfirm() && s.waitsByDefault(r.unit) {
+			rules[i].Confirm = true
+			rules[i].ConfirmAlways = true
+		}
+	}
+	return rules
+}
 
 // confirming is match with the confirm= that each rule inherits from a shorter path.
 func (t routeTable) confirming(request route.Route) []unitRule {
@@ -36,7 +66,7 @@ type confirmDrop struct {
 
 // dropsConfirm lets a unit go on relying on another one that keeps the option, as with guards.
 func (s *setRoutes) dropsConfirm(request route.Route) confirmDrop {
-	was := s.before.confirming(request)
+	was := s.confirmingBefore(request)
 	is := s.after.confirming(request)
 	for _, old := range was {
 		isKept := slices.ContainsFunc(is, func(r unitRule) bool { return route.LostConfirm(old.Rule, r.Rule) == "" })
@@ -119,5 +149,7 @@ func (l *Ledger) mayConfirmWith(set, volume string, always bool) bool {
 }
 
 func confirmsAlways(rules []unit.AtLine[route.Rule]) bool {
-	return slices.ContainsFunc(rules, func(r unit.AtLine[route.Rule]) bool { return r.Value.ConfirmAlways })
+	return slices.ContainsFunc(rules, func(r unit.AtLine[route.Rule]) bool {
+		return r.Value.ConfirmAlways || r.Value.ImpliesConfirm()
+	})
 }

@@ -18,6 +18,8 @@ type setRoutes struct {
 	before, after routeTable
 	grant         *registry.Grant
 	required      []route.Rule // one without guards is an exception
+
+	waitsByDefault func(unit.Name) bool
 }
 
 // routeTable has routes by their hosts and paths. Several units may have the same one.
@@ -63,6 +65,7 @@ func (l *Ledger) routesOf(set string) *setRoutes {
 		return known
 	}
 	s := &setRoutes{before: routeTable{}, after: routeTable{}, grant: registry.GrantOf(l.view, set)}
+	s.waitsByDefault = l.waitsByDefault
 	s.required = RequiredGuards(s.grant)
 	stays := map[unit.Name]bool{}
 	for _, u := range l.unitsOf(set) {

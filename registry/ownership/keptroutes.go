@@ -34,7 +34,7 @@ func (s *setRoutes) protectionOf(request route.Route, old unitRule, next []unitR
 
 // keepsRoute refuses a deployer's change after which no route protects a request.
 func (s *setRoutes) keepsRoute(set string, request route.Route) []unit.SyntaxError {
-	for _, old := range s.before.confirming(request) {
+	for _, old := range s.confirmingBefore(request) {
 		if lost := s.protectionOf(request, old, s.after.match(request)); lost != "" {
 			what := fmt.Sprintf("in a strict cluster, a deployer may not remove %s, which has %s", old.Route, lost)
 			return []unit.SyntaxError{{File: string(old.unit), What: what, Fix: UnprotectFix("keep that route", set)}}
@@ -48,7 +48,7 @@ func (s *setRoutes) keepsRoute(set string, request route.Route) []unit.SyntaxErr
 func ProtectedRoutes(view registry.View, set string) (routes []string) {
 	s := New(view, nil).routesOf(set)
 	for _, request := range s.requests() {
-		for _, old := range s.before.confirming(request) {
+		for _, old := range s.confirmingBefore(request) {
 			if s.protectionOf(request, old, nil) != "" {
 				routes = append(routes, old.Route.String())
 			}

@@ -37,6 +37,7 @@ type Ledger struct {
 	stored    map[string][]*storedUnit     // by set; see unitsOf
 	routes    map[string]*setRoutes        // see routesOf
 	authHosts map[route.Host][]string      // the sets that rely on each; nil until it is needed
+	confirmed map[string]bool              // the units for which a dataset confirms; nil until it is needed
 	running   bool                         // see JudgeRunning
 	images    map[string][]*registry.Image // by digest; nil until it is needed
 }

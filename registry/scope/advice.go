@@ -61,7 +61,17 @@ func (s *Scope) ConfirmProblems(p *status.Snapshot) (found []api.CopyProblem) {
 			found = append(found, problem)
 		}
 	}
+	for _, problem := range whole.ExposureProblems() { // the deployer's own files can end these
+		if !slices.ContainsFunc(problem.Units, s.Hides) && s.ownsAll(strings.Split(problem.Volume, ", ")) {
+			problem.What = s.Mask(problem.What)
+			found = append(found, problem)
+		}
+	}
 	return found
+}
+
+func (s *Scope) ownsAll(volumes []string) bool {
+	return !slices.ContainsFunc(volumes, func(name string) bool { return !s.ownsVolume(name) })
 }
 
 // Usage returns what the sets' units use on a machine. That is also given as the machine's total.

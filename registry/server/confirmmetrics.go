@@ -16,7 +16,7 @@ func newConfirmMetrics(s *Server) *confirmMetrics {
 		server: s,
 		alone:  desc("clusterd_volume_confirm_alone", "1 while confirm=replicated goes on without a standby."),
 		lapses: desc("clusterd_volume_confirm_lapses_total", "How often confirm=replicated has gone on without a standby."),
-		paused: desc("clusterd_volume_confirm_paused", "1 while confirm=always takes no writes."),
+		paused: desc("clusterd_volume_confirm_paused", "1 while the routes that wait for the volume take no writes."),
 	}
 }
 

@@ -45,7 +45,7 @@ func TestPlanSaysWhatHappensToData(t *testing.T) {
 	r := newRig(t)
 	must(t, r.beginRelease(r.client, releaseOf("db.service", withPgdata)))
 	r.editRelease(func(first *registry.Release) { first.Phase = registry.ReleasePhase_RELEASE_GOOD })
-	const keys = "[X-Cluster]\nCopies=2\nBackup=daily\n"
+	const keys = "[X-Cluster]\nCopies=2\nMaxLoss=1min\nBackup=daily\n"
 	r.applyTo("shop", "db.service", withPgdata+keys)
 	r.heldBy(machineB, "pgdata")
 	const dropped = "backups of pgdata end | pgdata keeps no standby: the copy on alpha is deleted"
@@ -73,7 +73,7 @@ func TestDeployersPlanNamesOnlyItsOwnData(t *testing.T) {
 	first.Changes[0].Target = api.TargetLaunched
 	must(t, errOf(ci.Apply(r.ctx, first)))
 	r.put(registry.VolumeKey(machineA, "pgdata"), &registry.Volume{Units: []string{"db.service"}})
-	r.applyTo("zebra", "zebra.service", confinedBase+"Volume=zebra-data:/z\n[X-Cluster]\nCopies=2\n[Unit]\nRequires=db.service\n")
+	r.applyTo("zebra", "zebra.service", confinedBase+"Volume=zebra-data:/z\n[X-Cluster]\nCopies=2\nMaxLoss=1min\n[Unit]\nRequires=db.service\n")
 	r.heldBy(machineB, "zebra-data", "pgdata")
 	request := releaseOf("db.service", confinedBase+"Volume=pg18:/d\n")
 	if got := r.foreseen(r.client, request); !strings.Contains(got, "zebra") {

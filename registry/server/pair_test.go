@@ -11,7 +11,7 @@ import (
 )
 
 func TestPlanWarnsWhereTheEngineWouldPutAHolder(t *testing.T) {
-	const copies = "[X-Cluster]\nCopies=2\n"
+	const copies = "[X-Cluster]\nCopies=2\nMaxLoss=1min\n"
 	barred := func(r *rig) { r.put(registry.GrantKey("shop"), &registry.Grant{WorkersOnly: true}) }
 	for _, test := range []struct {
 		name, options string

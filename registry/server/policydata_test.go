@@ -85,7 +85,11 @@ func TestPolicy_NoPathEndsProtection(t *testing.T) {
 	}
 	r.mustAllow(grant.Policy{MayUnprotect: true})
 	for _, tt := range changes {
-		r.expect(tt.about+", when it may", r.tries(r.ci, tt.request), "0")
+		want := "0"
+		if tt.about == "the default loss" {
+			want = "2 add MaxLoss="
+		}
+		r.expect(tt.about+", when it may", r.tries(r.ci, tt.request), want)
 	}
 	r.expect("the deployer is told", r.plans(r.ci, releases["apply"]), "0 backups of shop-pg end")
 	r.expect("also of copies", r.plans(r.ci, releases["apply"]), "0 shop-pg keeps no standby")
@@ -138,7 +142,7 @@ func TestPolicy_DataKeysNeedGrants(t *testing.T) {
 func TestPolicy_VolumeFilesAndInstances(t *testing.T) {
 	r := newPolicyRig(t)
 	const file = "[Volume]\n[X-Cluster]\nBackup=daily\n"
-	part := keeping("shop-part-%i", "Copies=2")
+	part := keeping("shop-part-%i", "Copies=2 MaxLoss=1min")
 	r.mustApplyAll(intoSet("shop", "shop-data-volume.service", file, "shop-idle.service", keeping("shop-idle", "Backup=daily")),
 		shopRuns("shop-db.service", keeping("shop-data.volume", ""), "shop-part@.service", part, "shop-part@1.service", part, "shop-log.service", keeping("shop-log", "DataMax=1G")))
 	for _, tt := range []struct {

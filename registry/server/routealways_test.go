@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/grant"
 )
 
@@ -13,11 +12,9 @@ const alwaysRoute = "a.s.example confirm=always"
 // alwaysRig has two replicated volumes in the deployer's set, and one in another.
 func alwaysRig(t *testing.T) policyRig {
 	r := confirmedRig(t)
-	m := &registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422"}
-	m.Facts = map[string]string{registry.FactPool: registry.PoolBtrfs}
-	r.put(registry.MachineKey(machineA), m)
-	r.mustApplyAll(shopRuns("shop-keys.service", keeping("shop-keys", "Copies=2")))
-	r.mustApplyAll(startedIn("blog", "blog-db.service", keeping("posts", "Copies=2")))
+	r.addTwoPools()
+	r.mustApplyAll(shopRuns("shop-keys.service", keeping("shop-keys", "Copies=2 MaxLoss=1min")))
+	r.mustApplyAll(startedIn("blog", "blog-db.service", keeping("posts", "Copies=2 MaxLoss=1min")))
 	return r
 }
 
@@ -30,7 +27,8 @@ func TestRouteConfirm_DeployerKeepsAlways(t *testing.T) {
 		{alwaysRoute, alwaysRoute + " confirm-get=yes confirm-except=shop-later", "0"},
 		{alwaysRoute, "a.s.example confirm=replicated", needsGrant},
 		{alwaysRoute, alwaysRoute + "; a.s.example/pay confirm=no", needsGrant},
-		{alwaysRoute + "; a.s.example/pay", "a.s.example/pay", needsGrant},
+		{alwaysRoute + "; a.s.example/pay", "a.s.example/pay", "0"},
+		{alwaysRoute + " confirm-get=yes; a.s.example/pay", "a.s.example/pay", needsGrant},
 		{alwaysRoute + " confirm-get=yes", alwaysRoute, needsGrant},
 		{alwaysRoute + " confirm-with=posts", alwaysRoute, needsGrant},
 		{alwaysRoute, alwaysRoute + " confirm-except=shop-k*", needsGrant},
@@ -62,7 +60,7 @@ func TestRouteConfirm_AnotherSetNeedsAGrant(t *testing.T) {
 // The routed unit is not on the other set's network. A unit without data is.
 func TestRouteConfirm_FindsOtherSetsOnItsNetworks(t *testing.T) {
 	r := alwaysRig(t)
-	onBlog := strings.Replace(fronted("blog", "Copies=2"), "[X-Cluster]", "Volume=posts:/d\n[X-Cluster]", 1)
+	onBlog := strings.Replace(fronted("blog", "Copies=2\nMaxLoss=1min"), "[X-Cluster]", "Volume=posts:/d\n[X-Cluster]", 1)
 	r.mustApplyAll(startedIn("blog", "blog-db.service", onBlog))
 	r.mustApplyAll(shopRuns("shop-api.service", fronted("blog", "")))
 	r.expect("unnamed", r.tries(r.client, webRoutes(alwaysRoute)), "2 write confirm-with=posts")

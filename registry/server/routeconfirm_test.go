@@ -76,17 +76,18 @@ func confirmedRig(t *testing.T) policyRig {
 	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422",
 		Facts: map[string]string{registry.FactPool: registry.PoolBtrfs}})
 	r.mustAllow(grant.Policy{Copies: 2})
-	must(t, errOf(r.ci.Apply(r.ctx, shopRuns("shop-db.service", keeping("shop-data", "Copies=2")))))
+	must(t, errOf(r.ci.Apply(r.ctx, shopRuns("shop-db.service", keeping("shop-data", "Copies=2 MaxLoss=1min")))))
 	return r
 }
 
 func TestRouteConfirm_RemovalIsAWeakening(t *testing.T) {
 	const a, confirmed = "a.s.example", "a.s.example confirm=replicated"
+	const no = " confirm=no"
 	r := confirmedRig(t)
 	r.mustApplyAll(webRoutes(confirmed))
 	for routes, want := range map[string]string{
-		a: weakens, "*.s.example": weakens, confirmed + "; " + a + "/pay": weakens,
-		confirmed + " port=81": "0", confirmed + "; b.s.example": "0", "b.s.example confirm=replicated": "0",
+		a + no: weakens, "*.s.example" + no: weakens, confirmed + "; " + a + "/pay" + no: weakens,
+		confirmed + " port=81": "0", confirmed + "; b.s.example" + no: "0", "b.s.example confirm=replicated": "0",
 	} {
 		r.expect(routes, r.tries(r.ci, webRoutes(routes)), want)
 		r.mustApplyAll(webRoutes(confirmed))
@@ -97,11 +98,11 @@ func TestRouteConfirm_RemovalIsAWeakening(t *testing.T) {
 		}
 	}
 	r.mustAllow(grant.Policy{MayUnprotect: true})
-	r.expect("when it may", r.tries(r.ci, webRoutes(a)), "0")
+	r.expect("when it may", r.tries(r.ci, webRoutes(a+no)), "0")
 
-	const alone = confinedBase + "Network=host\nVolume=wiki:/d\n[X-Cluster]\nCopies=2\nRoute=wiki.test port=81"
+	const alone = confinedBase + "Network=host\nVolume=wiki:/d\n[X-Cluster]\nCopies=2\nMaxLoss=1min\nRoute=wiki.test port=81"
 	r.mustApplyAll(startedIn("", "wiki.service", alone+" confirm=replicated\n"))
-	plan, err := api.DryRunApplyCall.Do(r.ctx, r.client, startedIn("", "wiki.service", alone+"\n"))
+	plan, err := api.DryRunApplyCall.Do(r.ctx, r.client, startedIn("", "wiki.service", alone+no+"\n"))
 	if got := fmt.Sprint(plan.Data, err); !strings.Contains(got, "answers of wiki.test no longer wait") {
 		t.Errorf("without a set, the plan says %s", got)
 	}
@@ -117,7 +118,7 @@ func TestRouteConfirm_DeployerLearnsOfAMissingStandby(t *testing.T) {
 	}
 	web := webRoutes("a.s.example confirm=replicated")
 	for want, change := range map[string]api.Apply{
-		"shop-new can have only 1 of 2 copies; bring m2 back": shopRuns("shop-new.service", keeping("shop-new", "Copies=2")),
+		"shop-new can have only 1 of 2 copies; bring m2 back": shopRuns("shop-new.service", keeping("shop-new", "Copies=2 MaxLoss=1min")),
 		"shop-data has no standby in sync":                    web,
 	} {
 		plan, err := api.DryRunApplyCall.Do(r.ctx, r.ci, change)

@@ -78,7 +78,7 @@ func TestStrictSets_OffControlMachinesOnlyAtNoCost(t *testing.T) {
 func TestStrictSets_ProtectedRouteIsNotRemoved(t *testing.T) {
 	inBothModes(t, func(t *testing.T, switchOn func(*rig), ifStrict func(string, string) string) {
 		r := guardedRig(t)
-		r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422"})
+		r.addTwoPools()
 		r.mustApplyAll(startedIn("shop", "shop-db.service", withPgdata+"[X-Cluster]\nCopies=2\n",
 			"shop-admin.service", shopRoutes("a.s.example"+fromOffice),
 			"shop-web.service", shopRoutes("b.s.example confirm=replicated"),
@@ -184,7 +184,8 @@ func TestStrictSets_ConversionLearnsOfTheSwitch(t *testing.T) {
 func TestStrictSets_DryRunNamesWhatStays(t *testing.T) {
 	const wide = "a.s.example allow=10.0.0.0/8"
 	r := guardedRig(t)
-	r.mustApplyAll(webRoutes(wide), shopRuns("shop-db.service", keeping("shop-pg", "Copies=2")))
+	r.mustApplyAll(shopRuns("shop-db.service", keeping("shop-pg", "Copies=2 MaxLoss=1min")))
+	r.mustApplyAll(webRoutes(wide + " confirm=no"))
 	r.mustAllow(grant.Policy{Isolated: true, RunImages: []string{"docker.io/library/*"}})
 	copied := releaseOf("test-web.service", "[Service]\nExecStart=/bin/web\n[X-Cluster]\nAppliedAs=test\n")
 	must(t, api.ReleaseCall.At("test").Send(r.ctx, r.client, copied))
@@ -206,6 +207,6 @@ func TestStrictSets_DryRunNamesWhatStays(t *testing.T) {
 	}
 
 	r.switchStrict(true)
-	r.expect("another unit with the route", r.tries(r.client, shopRuns("shop-b.service", shopRoutes(wide))), "0 !strict")
-	r.expect("other networks", r.tries(r.client, webRoutes(wide+",192.0.2.0/24")), "0 refuses the cluster's own containers")
+	r.expect("another unit with the route", r.tries(r.client, shopRuns("shop-b.service", shopRoutes(wide+" confirm=no"))), "0 !strict")
+	r.expect("other networks", r.tries(r.client, webRoutes(wide+",192.0.2.0/24 confirm=no")), "0 refuses the cluster's own containers")
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-const protectedPgdata = withPgdata + "[X-Cluster]\nCopies=2\nBackup=daily\n"
+const protectedPgdata = withPgdata + "[X-Cluster]\nCopies=2\nMaxLoss=1min\nBackup=daily\n"
 
 // strictRig has a strict cluster, whose set shop has got a standby and backups since its first release.
 func strictRig(t *testing.T) *rig {
@@ -89,7 +89,7 @@ func TestRollbackKeepsProtectionsUnlessItHasConsent(t *testing.T) {
 		check := func(what string, file unit.Hash) {
 			text, err := r.client.File(ctx, file)
 			must(t, err)
-			hasKeys := strings.Contains(string(text), "Copies=2\nBackup=daily")
+			hasKeys := strings.Contains(string(text), "Copies=2\nMaxLoss=1min\nBackup=daily")
 			if !strings.Contains(string(text), "Exec=first") || hasKeys != wantsKeys {
 				t.Errorf("%s with consent %t: got\n%s", what, isGiven, text)
 			}

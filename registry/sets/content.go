@@ -112,6 +112,7 @@ func StateOf(u *registry.Unit) *registry.UnitState {
 	state := &registry.UnitState{Target: u.Target, Set: u.Set, Finished: registry.IsFinished(u), Version: &registry.UnitVersion{
 		File: u.File, Secrets: u.Secrets, Images: registry.Pinned(u), AllowUnknown: u.AllowUnknown, VerifiedBy: u.VerifiedBy, NeedsSystemd: u.NeedsSystemd,
 	}}
+	state.ConfirmsByDefault = u.ConfirmsByDefault
 	if state.Finished {
 		state.Failure = u.Failure
 	}

@@ -203,6 +203,7 @@ func compare(view Records, r Request, present map[unit.Name]*registry.Unit, unfi
 		has, want := StateOf(present[w.Name]), proto.CloneOf(w.State)
 		want.Target = cmp.Or(want.Target, unfinished[w.Name].target, has.GetTarget(), registry.Target_INACTIVE)
 		same := has != nil && Has(has.Version, want.Version) && has.Target == want.Target && has.Set == want.Set
+		same = same && has.ConfirmsByDefault == want.ConfirmsByDefault
 		add(w.Name, &registry.ReleaseUnits{Want: want, Before: has, Again: w.Again, Touched: !same || w.Again})
 	}
 	for _, name := range slices.Sorted(maps.Keys(removed)) {

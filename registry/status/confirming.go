@@ -30,6 +30,9 @@ func (p *Snapshot) ConfirmProblems(d Dataset) []api.CopyProblem {
 		return paused
 	}
 	copies := 1 + len(slices.DeleteFunc(slices.Clone(d.Standbys), d.lacksConfirmed))
+	if d.GoesAlone { // the dead standby stays listed until the next write
+		copies = 1
+	}
 	if copies >= int(d.Copies) || copies == 1 && d.ConfirmsAlways {
 		return nil
 	}
@@ -37,7 +40,7 @@ func (p *Snapshot) ConfirmProblems(d Dataset) []api.CopyProblem {
 		What: fmt.Sprintf("has its answers confirmed with only %d of %d copies", copies, d.Copies),
 		Next: p.regainStandby(d)}
 	if copies == 1 {
-		found.Bad = d.LapseUnixMs != 0
+		found.Bad = d.LapseUnixMs != 0 || d.GoesAlone
 		found.Kind, found.What = "none confirms", "has its answers confirmed without a standby: they would be lost with its machine"
 	}
 	return []api.CopyProblem{found}

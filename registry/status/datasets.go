@@ -117,7 +117,7 @@ func (p *Snapshot) CopyProblems() (found []api.CopyProblem) {
 			found = append(found, p.historyProblems(d)...)
 		}
 	}
-	return slices.Concat(found, p.localDataProblems(all), p.unknownCopies(), p.sharedProblems())
+	return slices.Concat(found, p.localDataProblems(all), p.ExposureProblems(), p.unknownCopies(), p.sharedProblems())
 }
 
 // unknownCopies are copies on machines that their dataset's record doesn't name, or without a record.

@@ -66,6 +66,7 @@ type About struct {
 	Networks  map[unit.Network][]unit.ServiceName
 	Naming    Naming // zero without Networks
 	Routing   unit.Routing
+	bypass    string          // see unit.File.Bypass
 	Listening *unit.Listening // nil without routes
 	Data      *forecast.Unit  // see [forecast.UnitOf]
 	// OwnVolumes are its [unit.File.MountedVolumes] that are not external. A template has none.
@@ -167,6 +168,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)
 		about.OwnVolumes = ownVolumes(name, runs, &o)
 		about.Routing = o.Routing()
+		about.bypass = runs.Bypass(name, &o)
 		for _, secret := range f.Frontend(name).Secrets() {
 			about.routeSecrets = append(about.routeSecrets, secret.Value)
 		}

@@ -107,10 +107,27 @@ func (p *Snapshot) pauseForStandby(d Dataset) Pause {
 		pause.Why = "its standby on " + p.someCalled(d.Standbys) + " is out of reach"
 	}
 	if len(d.Standbys) > 0 || !p.mayGetStandby(d) { // a machine that fits would have replaced them at once
-		pause.Next = p.findStandby(d)
+		pause.Next = p.findStandby(d) + p.goAlone(d)
 		pause.Lasts = true
 	}
 	return pause
+}
+
+// goAlone ends the advice for a dataset without a standby in reach.
+func (p *Snapshot) goAlone(d Dataset) string {
+	lost := d.Standbys
+	if len(lost) == 0 { // as after a restore
+		lost = slices.DeleteFunc(slices.Clone(d.Dropped), p.isInReach)
+	}
+	if len(lost) == 0 {
+		return "; to take writes on one machine, give its routes confirm=replicated"
+	}
+	var names []string
+	for _, id := range lost {
+		names = append(names, p.Called(registry.MachineID(id)))
+	}
+	return "; to take writes on one machine, make sure that " + phrase.SomeOf(names) + " is off, and run: " +
+		"clusterctl machine confirm-dead " + strings.Join(names, " ")
 }
 
 // repairStandby is for a standby that fails although its machine counts as alive.
@@ -137,5 +154,5 @@ func (p *Snapshot) pauseProblems(d Dataset) []api.CopyProblem {
 		return nil
 	}
 	return []api.CopyProblem{{Volume: strings.Join(d.Volumes, ", "), Units: d.unitsWithRouted(), Kind: "paused", Bad: true,
-		What: "pauses the writes of confirm=always: " + pause.Why, Next: pause.Next}}
+		What: "pauses the writes of its routes: " + pause.Why, Next: pause.Next}}
 }

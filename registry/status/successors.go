@@ -23,7 +23,8 @@ func Successors(d *registry.Dataset, reportOf func(id string) *registry.DatasetC
 		if !own.WasSeenInThisBoot() || own.Broken != "" {
 			continue
 		}
-		if slices.Contains(holder.GetInSync(), id) || own.Complete && !hasMaxLoss() {
+		mayBeBehind := own.Complete && !d.ConfirmsImplied
+		if slices.Contains(holder.GetInSync(), id) || mayBeBehind && !hasMaxLoss() {
 			found = append(found, id)
 		}
 	}

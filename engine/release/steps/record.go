@@ -130,10 +130,12 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 	if same && has.Target == state.Target && !again {
 		next := proto.CloneOf(old)
 		next.Set = state.Set
+		next.ConfirmsByDefault = next.ConfirmsByDefault || state.ConfirmsByDefault
 		return next
 	}
 	next, alike := c.begin(), has != nil && c.files.Alike(old.File, version.File)
 	next.Target, next.Set = state.Target, state.Set
+	next.ConfirmsByDefault = next.ConfirmsByDefault || state.ConfirmsByDefault
 	if !same {
 		if alike && len(version.Images) == 0 {
 			version.Images = has.Version.Images

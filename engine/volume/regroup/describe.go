@@ -54,7 +54,7 @@ func (p *planner) describe(d *Dataset) {
 // noteUrgency has services restarted for a join that a failover needs. That takes a change of the
 // group's units: an upgrade of clusterd restarts nothing.
 func (d *Dataset) noteUrgency(hasChanged bool) {
-	isAsked := d.JoinsNow || hasChanged || d.ConfirmsAlways
+	isAsked := d.JoinsNow || hasChanged || d.ConfirmsAlways || d.GoesAlone
 	d.JoinsNow = isAsked && d.Copies > 1 && len(d.Apart) > 0
 }
 

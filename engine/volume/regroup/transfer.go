@@ -135,6 +135,8 @@ func (p *planner) retire(d *Dataset) {
 	}
 	d.ConfirmsFor = nil // or answers would wait for a dataset that has no holder
 	d.ConfirmsAlways = false
+	d.ConfirmsImplied = false
+	d.GoesAlone = false
 	d.Phase, d.Units, d.Erased = registry.DatasetPhase_DATASET_ELECTING, nil, nil
 	d.Removed = d.Removed || !slices.ContainsFunc(p.Datasets, func(other *Dataset) bool {
 		return slices.Contains(slices.Collect(maps.Values(other.GetSources())), d.Name)

@@ -17,8 +17,11 @@ func (k *decider) noteConfirming() {
 		k.d.Stretch, k.d.StretchBoot, k.d.Confirming = 0, "", nil
 		k.d.Witnesses = nil
 		k.d.ConfirmsAlways = false
+		k.d.ConfirmsImplied = false
+		k.d.GoesAlone = false
 		return
 	}
+	k.noteAlone()
 	if k.d.Confirming == nil { // nothing is confirmed yet
 		k.d.Confirming = &registry.Confirming{Standbys: slices.Clone(k.Reports[k.d.Holder].GetInSync())}
 	}

@@ -2,13 +2,40 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
 // firstCopyMax is how long a new dataset may lack its first standby before that counts as a lapse.
 const firstCopyMax = 30 * time.Second
 
-// noteLapse records the beginning and the end of a time in which confirm=replicated has no standby.
+// noteAlone suspends confirm=always from an operator's confirmation that the last standby is dead, until
+// a standby has all confirmed writes again. The dataset has the rules of confirm=replicated meanwhile,
+// so its holder takes the dead machine off the confirming list before it confirms a write alone.
+func (k *decider) noteAlone() {
+	if len(k.d.ConfirmsFor) == 0 { // the record keeps its rules until the stretch ends
+		return
+	}
+	isAlive := func(id string) bool { return !k.machine(id).Confirmed }
+	hasStandby := slices.ContainsFunc(k.d.Confirming.GetStandbys(), isAlive)
+	k.d.GoesAlone = k.d.ConfirmsAlways && !hasStandby && (k.d.GoesAlone || k.isLastStandbyDead())
+	if k.d.GoesAlone {
+		k.d.ConfirmsAlways = false
+	}
+}
+
+// isLastStandbyDead says that a standby is confirmed dead, and that all others are new and empty.
+func (k *decider) isLastStandbyDead() bool {
+	standbys := k.d.Standbys
+	if len(standbys) == 0 { // a restore from backups drops the former members
+		standbys = k.d.Dropped
+	}
+	isDead := func(id string) bool { return k.machine(id).Confirmed }
+	mayHaveData := func(id string) bool { return !isDead(id) && (k.machine(id).Lost || k.Reports[id].HasData()) }
+	return !k.d.InElection() && slices.ContainsFunc(standbys, isDead) && !slices.ContainsFunc(k.d.Standbys, mayHaveData)
+}
+
+// noteLapse records the beginning and the end of a time in which answers are confirmed without a standby.
 func (k *decider) noteLapse() {
 	// A decision has one event. The changed record leads to another decision.
 	if k.Event != "" || k.d.InElection() || k.Decision.Dataset == nil {

@@ -38,8 +38,11 @@ func (k *decider) hasProof(best string) bool {
 }
 
 // ignoresMaxLoss says that a copy with all confirmed writes may be promoted however old it is. The
-// default limit would turn each long burst into a time without failover.
-func (k *decider) ignoresMaxLoss() bool { return k.d.ConfirmsAlways && !k.HasMaxLoss }
+// default limit would turn each long burst into a time without failover. Only a written confirm=always
+// chooses that, since writes that no route covers have no limit then.
+func (k *decider) ignoresMaxLoss() bool {
+	return k.d.ConfirmsAlways && !k.HasMaxLoss && !k.d.ConfirmsImplied
+}
 
 // confirmedObstacle says why only a person may promote the best copy; empty: confirmed writes are no reason.
 func (k *decider) confirmedObstacle(best, absent string) string {

@@ -1,3 +1,3 @@
 volumes:
   data:
-    x-cluster: {Copies: 2, Backup: daily}
+    x-cluster: {Copies: 2, MaxLoss: 1min, Backup: daily}

@@ -1,3 +1,3 @@
 volumes:
   store:
-    x-cluster: {Copies: 2, Backup: daily}
+    x-cluster: {Copies: 2, MaxLoss: 1min, Backup: daily}

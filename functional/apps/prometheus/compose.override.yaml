@@ -1,7 +1,3 @@
-services:
-  prometheus:
-    x-cluster: {Route: app.example.test confirm=always}
-
 volumes:
   data:
     x-cluster: {Copies: 2, Backup: daily}

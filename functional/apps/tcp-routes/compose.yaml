@@ -1,4 +1,4 @@
-# Three programs behind TCP routes. confirm=always keeps their volumes on one machine.
+# Three programs behind TCP routes, which keep their volumes on one machine.
 services:
   git:
     image: gitea/gitea:1.25
@@ -11,8 +11,8 @@ services:
     volumes: ["git:/data"]
     x-cluster:
       Route:
-        - app.example.test port=3000 confirm=always
-        - tcp://:2222 port=22 confirm=always
+        - app.example.test port=3000
+        - tcp://:2222 port=22
 
   db:
     image: postgres:15
@@ -22,7 +22,7 @@ services:
     volumes: ["db:/var/lib/postgresql/data"]
     healthcheck: {test: pg_isready -h 127.0.0.1 -U postgres, interval: 5s, start_period: 2m}
     x-cluster:
-      Route: tcp://:5432 confirm=always
+      Route: tcp://:5432
 
   broker:
     image: rabbitmq:3
@@ -37,7 +37,7 @@ services:
       interval: 2s
       start_period: 3m
     x-cluster:
-      Route: tcp://:5672 confirm=always
+      Route: tcp://:5672
 
 volumes:
   git:

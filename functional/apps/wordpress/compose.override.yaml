@@ -1,7 +1,3 @@
-services:
-  web:
-    x-cluster: {Route: app.example.test confirm=always}
-
 volumes:
   db:
     x-cluster: {Copies: 2, Backup: daily}

@@ -29,7 +29,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	say("Start the shop. With confirm=always, an order succeeds only when it is on two machines.")
+	say("Start the shop. An order succeeds only when it is on two machines.")
 	shop, err := demoshop.Open(ctx, demoshop.Config{
 		Lab: l, Clusterctl: "bin/clusterctl", File: "functional/testdata/demoshop/compose.yaml", Versions: 2, Terminal: os.Stdout,
 	})

@@ -19,7 +19,7 @@ services:
       update_config:
         monitor: 1s
     x-cluster:
-      Route: shop.example.org confirm=always
+      Route: shop.example.org
 
   migrate:
     image: shop:${SHOP_VERSION:-1}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -33,6 +34,14 @@ type Report struct {
 	Shared []Shared `json:"shared,omitempty"`
 	// Quorums are those whose members should be further apart.
 	Quorums []api.Quorum `json:"quorums,omitempty"`
+	// Unconfirmed are the volumes that fail over without their last writes.
+	Unconfirmed []Unconfirmed `json:"unconfirmed,omitempty"`
+}
+
+// Unconfirmed is a dataset that takes writes for which no route waits.
+type Unconfirmed struct {
+	Volumes []string      `json:"volumes"`
+	MaxLoss time.Duration `json:"maxLossNanoseconds"`
 }
 
 // Loss is what would follow if machines were lost, and no operator acted.
@@ -119,7 +128,7 @@ func (r Report) Line() string {
 	text := "not the loss of " + strings.Map(phrase.Printable, phrase.SomeOf(losses))
 	switch {
 	case r.AnyOne():
-		return "the loss of any one machine"
+		text = "the loss of any one machine"
 	case r.Checked == 0:
 		text = "not known"
 	case len(losses) == 0:
@@ -127,6 +136,13 @@ func (r Report) Line() string {
 	}
 	if r.Checked < r.Machines {
 		text += fmt.Sprintf("; %d of %d machines were checked, and clusterctl status --full checks more", r.Checked, r.Machines)
+	}
+	var exposed []string
+	for _, u := range r.Unconfirmed {
+		exposed = append(exposed, fmt.Sprintf("%gs of writes to %s", u.MaxLoss.Seconds(), phrase.SomeOf(u.Volumes)))
+	}
+	if len(exposed) > 0 {
+		text += "; a failover can lose up to " + strings.Map(phrase.Printable, phrase.SomeOf(exposed))
 	}
 	return text
 }

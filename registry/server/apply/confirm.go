@@ -7,13 +7,17 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/unprotect"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
@@ -23,21 +27,67 @@ import (
 type confirmCheck struct {
 	dataFiles
 	reader   ownership.FrontendReader
-	mentions map[string]bool            // by file: it may have the option
+	mentions map[string]mentions        // by file
 	rendered map[claimedFile]*unit.File // see render
 }
 
-// checkConfirm refuses the steps after which a route's confirm= could not keep its promise, and notes
-// what the option does not cover; see [forecast.JudgeConfirm]. It reads all sets, also for a deployer.
+// mentions is what a file may have.
+type mentions struct {
+	option bool // confirm=
+	copies bool
+	entry  bool // a way in for clients
+}
+
+// confirmByDefault sets [registry.Unit.ConfirmsByDefault] in each new definition, and in the instances of a
+// template that has it. The release of an application with Copies= sets it in all its units, since a
+// route must wait also if only the database's file has changed. Each case implies that the floor is, or
+// becomes, this release, so no control machine ignores the field.
+func (c *changeSet) confirmByDefault(view registry.View, steps []step) {
+	isNew := func(s step) bool { return !c.restoresRelease && c.isNewDefinition(view, s) }
+	mayHaveCopies := func(s step) bool { return unit.MayHaveCopies(c.text(view, fileInForce(s.result))) }
+	isForAll := c.isRelease && !c.restoresRelease && slices.ContainsFunc(steps, mayHaveCopies)
+	isForAll = isForAll && (version.Floor(view) >= version.Current || slices.ContainsFunc(steps, isNew))
+	followsTemplate := func(s step) bool {
+		template, isInstance := s.name.Template()
+		if !isInstance || s.record == nil {
+			return false
+		}
+		of := registry.Lookup[registry.Unit](view, registry.UnitKey(template))
+		return of.GetConfirmsByDefault() && of.File == s.record.File
+	}
+	for i, s := range steps {
+		if fileInForce(s.result) == "" || s.result.ConfirmsByDefault {
+			continue
+		}
+		if !isForAll && !followsTemplate(s) && !isNew(s) {
+			continue
+		}
+		if s.record == nil {
+			s.record = proto.CloneOf(s.result)
+			s.result = s.record
+			s.file = unit.Hash(s.record.File)
+		}
+		s.record.ConfirmsByDefault = true
+		steps[i] = s
+	}
+}
+
+// checkConfirm refuses the steps after which a waiting route could not keep its promise, or a failover
+// could lose acknowledged writes without MaxLoss=. It notes what the routes do not cover; see
+// [forecast.JudgeConfirm]. It reads all sets, also for a deployer.
 func (c *changeSet) checkConfirm(p *status.Snapshot, steps []step, caller handler.Caller) error {
 	x := confirmCheck{
 		dataFiles: dataFiles{c, p, map[string]deploy.File{}, map[string]bool{}},
 		reader:    ownership.NewFrontendReader(func(h unit.Hash) []byte { return c.text(p.View, h) }),
-		mentions:  map[string]bool{},
+		mentions:  map[string]mentions{},
 		rendered:  map[claimedFile]*unit.File{},
 	}
 	x.noteEnds(steps)
-	concerns := func(s step) bool { return x.mayConfirm(s.record) || x.concernsData(s) || x.changesSet(s) }
+	concerns := func(s step) bool {
+		isDropped := c.isRelease && s.record.GetTarget() == registry.Target_GONE
+		mayMatter := isPlaced(s.record) && x.mentionsOf(s.record) != mentions{}
+		return mayMatter || isDropped || x.concernsData(s) || x.changesSet(s)
+	}
 	if !slices.ContainsFunc(steps, concerns) {
 		return nil
 	}
@@ -78,6 +128,9 @@ func (x confirmCheck) noteEnds(steps []step) {
 		if old := registry.Lookup[registry.Unit](x.p.View, registry.UnitKey(s.name)); s.record != nil && x.mayConfirm(old) {
 			sets[old.Set] = true
 		}
+		if x.mayConfirm(s.record) { // it may end the default
+			sets[s.record.Set] = true
+		}
 	}
 	if len(sets) == 0 {
 		return
@@ -110,14 +163,28 @@ func (x confirmCheck) changesSet(s step) bool {
 	return s.record != nil && old != nil && old.Set != s.record.Set
 }
 
-func (x confirmCheck) mayConfirm(u *registry.Unit) bool {
-	if !isPlaced(u) {
+func (x confirmCheck) mayConfirm(u *registry.Unit) bool { return isPlaced(u) && x.mentionsOf(u).option }
+
+func (x confirmCheck) mentionsOf(u *registry.Unit) mentions {
+	if _, known := x.mentions[u.GetFile()]; !known {
+		text := x.want.text(x.p.View, unit.Hash(u.GetFile()))
+		x.mentions[u.GetFile()] = mentions{
+			option: unit.MayConfirm(text),
+			copies: unit.MayHaveCopies(text),
+			entry:  unit.MayHaveRoute(text) || unit.MayHaveAddress(text) || exposure.MayPublish(text),
+		}
+	}
+	return x.mentions[u.GetFile()]
+}
+
+// defines says that a step is a user's choice of a unit's file or application. Stops, restarts and
+// rollbacks are not, and must work whatever a file lacks.
+func (x confirmCheck) defines(s step, old *registry.Unit) bool {
+	if !s.result.GetConfirmsByDefault() || x.want.restoresRelease {
 		return false
 	}
-	if _, known := x.mentions[u.File]; !known {
-		x.mentions[u.File] = unit.MayConfirm(x.want.text(x.p.View, unit.Hash(u.File)))
-	}
-	return x.mentions[u.File]
+	isOther := old.GetFile() != s.result.File || old.GetSet() != s.result.Set
+	return x.want.isRelease || isOther || !isPlaced(old)
 }
 
 // describe puts the file and line of its route before a refusal.
@@ -135,21 +202,25 @@ func (x confirmCheck) describe(r forecast.Refusal, steps []step) string {
 	return fmt.Sprintf("%s: %s", r.Unit, r.Text)
 }
 
-// changeOf returns a change without units if none has the option after the steps.
+// changeOf returns a change without units if none has confirm= or Copies= after the steps.
 func (x confirmCheck) changeOf(steps []step) forecast.ConfirmChange {
 	change := forecast.ConfirmChange{Changed: map[unit.Name]bool{}, RolledBack: map[unit.Name]bool{}}
+	change.Defined = map[unit.Name]bool{}
 	before := map[unit.Name]*registry.Unit{}
 	for name, rec := range registry.Under[unit.Name](x.p.View, registry.UnitsPrefix) {
 		before[name], _ = registry.Decode[registry.Unit](rec) // one that can't be read isn't placed
 	}
 	after := maps.Clone(before)
-	for _, s := range steps {
+	for i, s := range steps {
 		after[s.name] = s.result
 		change.Changed[s.name] = s.record != nil
 		_, keeps := x.want.protections.kept[s.name]
 		change.RolledBack[s.name] = keeps || returnsToEarlier(before[s.name], s.result)
+		isRollback := keeps || x.want.Changes[i].Version != 0
+		change.Defined[s.name] = !isRollback && x.defines(s, before[s.name])
 	}
-	if !slices.ContainsFunc(slices.Collect(maps.Values(after)), x.mayConfirm) {
+	mayWait := func(u *registry.Unit) bool { return x.mayConfirm(u) || x.mentionsOf(u).copies }
+	if !slices.ContainsFunc(slices.Collect(maps.Values(after)), mayWait) {
 		return change
 	}
 	change.Stored = storedVolumes(x.p)
@@ -162,8 +233,8 @@ func (x confirmCheck) changeOf(steps []step) forecast.ConfirmChange {
 		}
 	}
 	kept := keptVolumes(x.p)
-	change.Before = x.unitsOf(before, kept)
-	change.After = x.unitsOf(after, kept)
+	change.Before, _ = x.unitsOf(before, kept)
+	change.After, change.Submitted = x.unitsOf(after, kept)
 	change.Machines = poolMachines(x.p)
 	return change
 }
@@ -190,31 +261,47 @@ func keptVolumes(p *status.Snapshot) map[unit.Name][]string {
 	return kept
 }
 
-// unitsOf returns the units with data or ties, and all others of the sets that have the option. It leaves
-// out one-off units, whose data no answer depends on.
-func (x confirmCheck) unitsOf(records map[unit.Name]*registry.Unit, kept map[unit.Name][]string) []forecast.Unit {
-	units := x.placed(records)
+// unitsOf returns the units with data or ties, and all others of the sets that have confirm= or a
+// standby. It leaves out one-off units, whose data no answer depends on.
+func (x confirmCheck) unitsOf(records unitRecords, kept map[unit.Name][]string) (units, submitted []forecast.Unit) {
+	units = x.placed(records)
 	listed := map[unit.Name]bool{}
 	confirming := map[string]bool{}
-	for _, u := range units {
+	for i, u := range units {
 		listed[u.Name] = true
-		confirming[u.Set] = confirming[u.Set] || u.Set != "" && u.Confirms()
+		mayWait := u.Confirms() || u.Options.Replication().Copies > 1
+		confirming[u.Set] = confirming[u.Set] || u.Set != "" && mayWait
+		if record := records[u.Name]; x.mentionsOf(record).entry && x.read(u.Name, record).Data == nil {
+			units[i] = x.frontOf(u.Name, record, u.Set) // such as a pod, which another unit has brought along
+			units[i].Options.Global = u.Options.Global
+		}
 	}
 	for name, record := range records {
 		template, _ := name.Template()
 		set := cmp.Or(record.GetSet(), records[template].GetSet())
-		if confirming[set] && isPlaced(record) && !listed[name] {
-			u := forecast.Unit{Set: set}
-			u.Name = name
-			u.Options, _ = x.render(name, record).Options(name) // they were checked
-			units = append(units, u)
+		mayName := x.mentionsOf(record).option // confirm-with= names volumes outside its set
+		switch {
+		case listed[name], name.IsTemplate(), fileInForce(record) == "", !confirming[set] && !mayName:
+		case isPlaced(record):
+			units = append(units, x.frontOf(name, record, set))
+		default:
+			submitted = append(submitted, x.frontOf(name, record, set))
 		}
 	}
 	for i, u := range units {
 		units[i].Kept = kept[u.Name]
+		units[i].ConfirmsByDefault = records[u.Name].GetConfirmsByDefault()
 		units[i].Networks = x.networksOf(u.Name, records[u.Name])
 	}
-	return slices.DeleteFunc(units, func(u forecast.Unit) bool { return records[u.Name].GetOneOff() })
+	isOneOff := func(u forecast.Unit) bool { return records[u.Name].GetOneOff() }
+	return slices.DeleteFunc(units, isOneOff), submitted
+}
+
+func (x confirmCheck) frontOf(name unit.Name, record *registry.Unit, set string) forecast.Unit {
+	u := forecast.FrontOf(name, x.render(name, record))
+	u.Set = set
+	u.ConfirmsByDefault = record.GetConfirmsByDefault()
+	return u
 }
 
 func (x confirmCheck) networksOf(name unit.Name, u *registry.Unit) []unit.Network {

@@ -154,6 +154,7 @@ func (c *changeSet) plan(view registry.View, who string, now time.Time) ([]step,
 		}
 		steps = append(steps, s)
 	}
+	c.confirmByDefault(view, steps)
 	return steps, nil
 }
 

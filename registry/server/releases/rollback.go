@@ -175,6 +175,7 @@ func (p *plan) restore(snapshot *status.Snapshot, name unit.Name, state, earlier
 		earlier = proto.CloneOf(earlier) // instances share it
 		earlier.Version.File = file
 	}
+	state.ConfirmsByDefault = state.ConfirmsByDefault || earlier.ConfirmsByDefault // the unit may have been removed
 	p.Notes = append(p.Notes, restore(snapshot, name, state, earlier)...)
 	if keeps {
 		state.Version.File = file

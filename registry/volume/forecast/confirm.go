@@ -13,12 +13,14 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// ConfirmChange is a change of units, as the routes with confirm= see it.
+// ConfirmChange is a change of units, as the waiting routes see it.
 type ConfirmChange struct {
-	// Before and After also have the units without data of the sets that have such a route.
+	// Before and After also have the units without data of the sets that have confirm= or Copies=.
 	Before, After []Unit
+	Submitted     []Unit // the units of those sets that are not placed after the change
 	Changed       map[unit.Name]bool
 	RolledBack    map[unit.Name]bool // those of them that get an earlier version
+	Defined       map[unit.Name]bool // those whose files the user has at hand, and can give MaxLoss=
 	Stored        map[string]Stored  // by volume
 	Machines      []Machine          // that can keep copies
 	// Hides says that the caller may learn nothing about a set.
@@ -35,7 +37,7 @@ type Verdict struct {
 	Effects    []api.DataEffect
 }
 
-// Refusal is why a route can't have its confirm=, and the fix.
+// Refusal is why a route can't have its confirm=, or why a unit needs MaxLoss=, and the fix.
 type Refusal struct {
 	Unit  unit.Name
 	Set   string
@@ -43,7 +45,7 @@ type Refusal struct {
 	Text  string
 }
 
-// confirmJudge judges one unit with confirm=.
+// confirmJudge judges one unit with a waiting route.
 type confirmJudge struct {
 	ConfirmChange
 	*Verdict
@@ -69,6 +71,7 @@ func JudgeConfirm(c ConfirmChange) (v Verdict) {
 			j.judge()
 		}
 	}
+	j.checkMaxLoss()
 	return v
 }
 
@@ -76,13 +79,19 @@ func (j *confirmJudge) begin(u Unit) {
 	j.routed = u
 	j.is = j.after.coverageOf(u.application())
 	j.was = &coverage{}
-	rules := u.Options.Routing().Rules
-	j.rule = rules[slices.IndexFunc(rules, func(r route.Rule) bool { return r.Confirm && r.ConfirmAlways == j.is.Always })]
+	rules := u.waiting()
+	j.rule = rules[slices.IndexFunc(rules, func(r route.Rule) bool {
+		if j.is.IsImplied {
+			return r.ImpliesConfirm()
+		}
+		return r.ConfirmAlways == j.is.Always
+	})]
 	former, had := j.predecessor(j.rule.Route)
 	if own := j.before.units[u.Name]; own.Confirms() && own.Set == u.Set {
 		former = own
 		had = true
 	}
+	had = had && !j.before.coverageOf(former.application()).isIdle()
 	if had {
 		j.was = j.before.coverageOf(former.application())
 	}
@@ -96,10 +105,10 @@ func (j *confirmJudge) begin(u Unit) {
 func (j *confirmJudge) predecessor(of route.Route) (former Unit, found bool) {
 	longest := 0
 	for _, u := range j.before.routed {
-		for _, r := range u.Options.Routing().Rules {
+		for _, r := range u.waiting() {
 			serves := r.Host.Includes(of.Host) && (r.Path == "/" || strings.HasPrefix(of.Path+"/", r.Path+"/"))
 			isCloser := len(r.Path) > longest || len(r.Path) == longest && family(u.Name) == family(j.routed.Name)
-			hasConfirmed := r.Confirm && u.Set == j.routed.Set && serves
+			hasConfirmed := u.Set == j.routed.Set && serves
 			if hasConfirmed && isCloser {
 				former = u
 				longest = len(r.Path)
@@ -110,6 +119,9 @@ func (j *confirmJudge) predecessor(of route.Route) (former Unit, found bool) {
 }
 
 func (j *confirmJudge) judge() {
+	if j.is.isIdle() {
+		return
+	}
 	if j.Hides(j.routed.Set) {
 		j.noteForOtherSet()
 		return
@@ -124,15 +136,25 @@ func (j *confirmJudge) judge() {
 		j.noteGaps()
 		return
 	}
-	j.checkPlain()
-	j.checkForeign()
+	if j.is.IsImplied {
+		j.noteUncovered()
+	} else {
+		j.checkPlain()
+		j.checkForeign()
+	}
 	if len(j.is.groups) > 0 {
 		j.checkUnion(j.is.groups[0])
 	}
 }
 
-// option is the route's confirm=, and subject also names its unit.
-func (j *confirmJudge) option() string  { return "confirm=" + j.rule.ConfirmValue() }
+// option is the route's confirm=, or else the route.
+func (j *confirmJudge) option() string {
+	if j.rule.ImpliesConfirm() {
+		return "Route=" + j.rule.Route.String()
+	}
+	return "confirm=" + j.rule.ConfirmValue()
+}
+
 func (j *confirmJudge) subject() string { return j.option() + " of " + family(j.routed.Name) }
 
 // object refuses the application's own change if refuses is set, and else warns. The text follows the option's name.
@@ -161,7 +183,11 @@ func (j *confirmJudge) news(is, was []string) []string {
 
 // visible leaves out the volumes that only hidden sets use, unless the route names them.
 func (j *confirmJudge) visible(volumes []string) []string {
-	seen := j.is.With.Names()
+	return j.visibleOr(j.is.With.Names(), volumes)
+}
+
+// visibleOr leaves out the volumes that only hidden sets use, unless they are among seen.
+func (j *confirmJudge) visibleOr(seen, volumes []string) []string {
 	for _, u := range j.after.sorted {
 		if !j.Hides(u.Set) {
 			seen = slices.Concat(seen, u.volumeNames(), u.Kept)
@@ -189,7 +215,7 @@ func (j *confirmJudge) checkAnyVolume() bool {
 	}
 	var why string
 	switch exempt := j.visible(without(j.is.known, slices.Concat(j.is.plain, j.is.foreign))); {
-	case !j.isNew && len(j.was.replicated) == 0:
+	case j.is.IsImplied, !j.isNew && len(j.was.replicated) == 0:
 		return false
 	case len(exempt) > 0 && len(j.is.plain) == 0:
 		why = "confirm-except= or Quorum= exempts " + phrase.SomeOf(exempt) + "; leave it a volume with Copies=2"
@@ -215,8 +241,7 @@ func matching(pattern string, volumes []string) []string {
 
 // exemption returns the first route that does not exempt all of some volumes, and the word that it needs.
 func (j *confirmJudge) exemption(volumes []string) (route.Rule, string) {
-	rules := slices.Clone(j.routed.Options.Routing().Rules)
-	rules = slices.DeleteFunc(rules, func(r route.Rule) bool { return !r.Confirm })
+	rules := slices.DeleteFunc(j.routed.waiting(), func(r route.Rule) bool { return !r.HasConfirmOption() })
 	for _, r := range rules {
 		lacking := slices.DeleteFunc(slices.Clone(volumes), func(v string) bool { return group.Matches(r.ConfirmExcept, v) })
 		if len(lacking) == 0 {
@@ -224,11 +249,11 @@ func (j *confirmJudge) exemption(volumes []string) (route.Rule, string) {
 		}
 		word := "confirm-except=" + strings.Join(append(r.ConfirmExcept.Names(), j.is.patternsFor(lacking)...), ",")
 		if len(rules) > 1 {
-			word += " in each Route= with confirm=always or confirm=replicated"
+			word += " in each Route= that waits and has an option of confirmed writes"
 		}
 		return r, word
 	}
-	return j.rule, "confirm-except=" + strings.Join(volumes, ",")
+	return j.rule, "confirm-except=" + strings.Join(j.is.patternsFor(volumes), ",")
 }
 
 func (j *confirmJudge) checkPlain() {
@@ -263,8 +288,8 @@ func addition(r route.Rule, volumes []string) string {
 
 // checkExemptions finds the volumes for which the unit's requests have waited, and that become exempt.
 func (j *confirmJudge) checkExemptions() {
-	for _, r := range j.routed.Options.Routing().Rules {
-		if !r.Confirm || !j.isOwn || j.Hides(j.routed.Set) {
+	for _, r := range j.routed.waiting() {
+		if !j.isOwn || j.Hides(j.routed.Set) {
 			continue
 		}
 		former, had := j.predecessor(r.Route)
@@ -350,8 +375,8 @@ func (j *confirmJudge) noteNotInSync() {
 	j.say(warning("not-in-sync", "@@ has", "@@ have", " no standby in sync; until that changes, "+result), lacking)
 }
 
-// noteGaps says what confirm=replicated leaves open.
-func (j *confirmJudge) noteGaps() {
+// noteUncovered names the volumes for which a written confirm=always would be refused.
+func (j *confirmJudge) noteUncovered() {
 	if len(j.news(j.is.plain, j.was.plain)) > 0 {
 		j.say(remark("unconfirmed", "@@ has no standby", "@@ have no standby",
 			", and "+j.subject()+" covers only volumes with Copies=2"), j.is.plain)
@@ -360,9 +385,14 @@ func (j *confirmJudge) noteGaps() {
 		j.say(warning("unconfirmed", j.subject()+" does not cover @@ of another set on its networks", "",
 			"; if requests write there, write "+addition(j.rule, foreign)), foreign)
 	}
+}
+
+// noteGaps says what confirm=replicated leaves open.
+func (j *confirmJudge) noteGaps() {
+	j.noteUncovered()
 	if len(j.is.groups) > max(len(j.was.groups), 1) {
 		j.say(warning("can-part", "@@ can go back to different instants in a failover, which can lose writes that ", "",
-			family(j.routed.Name)+" has confirmed; confirm=always keeps them together"), j.is.needed)
+			family(j.routed.Name)+" has confirmed; without confirm=replicated they stay together"), j.is.needed)
 	}
 	isStrict := func(c *coverage) bool { return slices.ContainsFunc(c.groups, (*group.Group).IsUnited) }
 	if isStrict(j.is) && (!isStrict(j.was) || j.was.Always) {

@@ -1,6 +1,7 @@
 package forecast
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -10,7 +11,8 @@ import (
 
 // judged has all units on one network. In their texts, + stands for a blank within a line.
 func judged(t *testing.T, before, after string, edit func(*ConfirmChange)) string {
-	c := ConfirmChange{Before: units(t, before), After: units(t, after), Changed: map[unit.Name]bool{}}
+	read := func(name unit.Name, f *unit.File) *Unit { return cmp.Or(UnitOf(name, f), new(FrontOf(name, f))) }
+	c := ConfirmChange{Before: unitsBy(t, before, read), After: unitsBy(t, after, read), Changed: map[unit.Name]bool{}}
 	c.Hides = func(string) bool { return false }
 	for _, all := range [][]Unit{c.Before, c.After} {
 		for i := range all {
@@ -18,7 +20,7 @@ func judged(t *testing.T, before, after string, edit func(*ConfirmChange)) strin
 		}
 	}
 	for one := range strings.SplitSeq(after, "; ") {
-		for _, u := range units(t, one) {
+		for _, u := range unitsBy(t, one, read) {
 			c.Changed[u.Name] = !slices.Contains(strings.Split(before, "; "), one)
 		}
 	}
@@ -64,7 +66,7 @@ func TestJudgeConfirm(t *testing.T) {
 	}{
 		{"three machines", "", web, "until a new copy is complete", nil},
 		{"two", "", web, "until it returns", machines(2)},
-		{"one", "", web, "no write is taken", machines(1)},
+		{"one", "", web, "REFUSED|would take no write|confirm=replicated", machines(1)},
 		{"three copies", "", strings.Replace(web, "=2", "=3", 1), "!pause", nil},
 		{"nothing is said twice", web + keys, web + " Priority=1" + keys, "! ", nil},
 		{"nor after a rename", web + keys, strings.Replace(web, "web", "www", 1) + keys, "! ", nil},
@@ -112,15 +114,19 @@ func TestJudgeConfirm(t *testing.T) {
 			"keys, pg can go back to different instants|cache has no standby|confirm-with=x,posts", nil},
 		{"beside always", web, web + "; api Route=b.org+port=80+confirm=replicated", "acts as confirm=always", nil},
 	} {
-		said := judged(t, tt.before, tt.after, tt.edit)
-		parts := strings.Split(tt.want, "|")
-		for _, mark := range without([]string{"REFUSED", "WEAKENS"}, parts) {
-			parts = append(parts, "!"+mark)
-		}
-		for _, part := range parts {
-			if text, isAbsent := strings.CutPrefix(part, "!"); strings.Contains(said, text) == isAbsent {
-				t.Errorf("%s: want %q, got:\n%s", tt.name, part, said)
-			}
+		wantParts(t, tt.name, judged(t, tt.before, tt.after, tt.edit), tt.want)
+	}
+}
+
+func wantParts(t *testing.T, name, said, want string) {
+	t.Helper()
+	parts := strings.Split(want, "|")
+	for _, mark := range without([]string{"REFUSED", "WEAKENS"}, parts) {
+		parts = append(parts, "!"+mark)
+	}
+	for _, part := range parts {
+		if text, isAbsent := strings.CutPrefix(part, "!"); strings.Contains(said, text) == isAbsent {
+			t.Errorf("%s: want %q, got:\n%s", name, part, said)
 		}
 	}
 }

@@ -7,13 +7,14 @@ import (
 
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // survey is the groups of all units, before or after a change.
 type survey struct {
 	units  map[unit.Name]Unit
 	sorted []Unit
-	routed []Unit // those with confirm=; one stands for the instances that are alike
+	routed []Unit // those with a waiting route; one stands for the instances that are alike
 	groups []*group.Group
 
 	coverages map[group.Application]*coverage // by their keys
@@ -48,11 +49,13 @@ func (s survey) repeatsLast(u Unit) bool {
 
 func (s survey) setOf(name unit.Name) string { return s.units[name].Set }
 
-// Confirms reports whether one of the unit's routes has confirm=always or confirm=replicated.
-func (u Unit) Confirms() bool { return u.Options.Routing().Confirms() }
+// Confirms reports whether one of the unit's routes waits for the standbys of its application, if it has any.
+func (u Unit) Confirms() bool { return len(u.waiting()) > 0 }
+
+func (u Unit) waiting() []route.Rule { return u.Options.Routing().Waiting(u.ConfirmsByDefault) }
 
 func (u Unit) application() group.Application {
-	return group.ApplicationOf(u.Name, u.Set, u.Options.Routing())
+	return group.ApplicationOf(u.Name, u.Set, u.Options.Routing(), u.ConfirmsByDefault)
 }
 
 // coverage is the named volumes in and around an application. Its lists of volumes are sorted.
@@ -71,6 +74,9 @@ type coverage struct {
 	stores []string // exempt by Quorum=
 	known  []string // all for which confirm-except= has a meaning
 }
+
+// isIdle says that the routes wait only by default, and have nothing to wait for.
+func (c *coverage) isIdle() bool { return c.IsImplied && c.With == "" && len(c.replicated) == 0 }
 
 func (s survey) coverageOf(a group.Application) *coverage {
 	if c := s.coverages[a.Key()]; c != nil {

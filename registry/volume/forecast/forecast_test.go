@@ -11,7 +11,12 @@ import (
 
 // units reads a list such as "db Volume=pgdata:/d Copies=2; blog/web StateDirectory=web". A name may
 // begin with a set other than shop, and is that of a .volume file if it ends in -volume.
-func units(t *testing.T, text string) (all []Unit) {
+func units(t *testing.T, text string) []Unit {
+	t.Helper()
+	return unitsBy(t, text, UnitOf)
+}
+
+func unitsBy(t *testing.T, text string, read func(unit.Name, *unit.File) *Unit) (all []Unit) {
 	t.Helper()
 	sections := map[string]string{"Volume": "Container", "Requires": "Unit", "StateDirectory": "Service", "Device": "Volume", "Type": "Volume"}
 	sections["PublishPort"] = "Container"
@@ -45,7 +50,7 @@ func units(t *testing.T, text string) (all []Unit) {
 		if _, err := loaded.File.Options(name); err != nil {
 			t.Fatal(err)
 		}
-		if u := UnitOf(name, loaded.File); u != nil {
+		if u := read(name, loaded.File); u != nil {
 			u.Set = set
 			all = append(all, *u)
 		}

@@ -32,9 +32,12 @@ func (j *confirmJudge) checkUnion(g *group.Group) {
 		text := "keeps all replicated volumes on one machine and its standby, but " + o.why + "; " + o.fix
 		if own := without(j.visible(o.volumes), j.is.With.Names()); len(own) > 0 && len(o.volumes) < len(g.Volumes) {
 			_, word := j.exemption(own)
-			text += ", or, if a failover may lose these writes, write " + word
+			text += ", or, if a failover may lose these writes, add " + SuggestedMaxLoss + " to their units and write " + word
 		}
 		j.object(true, j.rule, j.visible(g.Volumes), text)
+		return
+	}
+	if !j.checkRegrouping(g) {
 		return
 	}
 	j.noteSharing(was, g)
@@ -176,6 +179,34 @@ func (j *confirmJudge) programs(s survey, members []group.Member) string {
 	return phrase.SomeOf(sortedSet(names))
 }
 
+// checkRegrouping refuses, and returns false, if the default alone would restart units: a route that has
+// served without waiting begins to wait, and the volumes of its application are apart.
+func (j *confirmJudge) checkRegrouping(g *group.Group) bool {
+	former, existed := j.before.units[j.routed.Name]
+	getsDefault := existed && !former.ConfirmsByDefault && former.Options.Routing().Serves()
+	hasChosen := func(u Unit) bool { return u.Options.Routing().ConfirmsAlways() }
+	if !getsDefault || !j.Defined[j.routed.Name] || slices.ContainsFunc(j.is.own, hasChosen) {
+		return true
+	}
+	var datasets []string
+	for _, volume := range g.Volumes {
+		datasets = append(datasets, j.Stored[volume].Dataset)
+	}
+	if len(without(sortedSet(datasets), []string{""})) < 2 {
+		return true
+	}
+	words := "confirm=always"
+	if uncovered := slices.Concat(j.is.plain, j.visible(j.is.foreign)); len(uncovered) > 0 {
+		_, exception := j.exemption(uncovered)
+		words += " " + exception
+	}
+	volumes := j.visible(g.Volumes)
+	j.object(true, j.rule, volumes, fmt.Sprintf("now waits for the standby, which brings %s together on one machine, "+
+		"and may restart %s; to do that, write %s; to keep them apart, write confirm=replicated",
+		phrase.SomeOf(volumes), j.programs(j.after, g.Users(g.Volumes...)), words))
+	return false
+}
+
 // noteSharing says which units come together, and whether some restart for that.
 func (j *confirmJudge) noteSharing(was, g *group.Group) {
 	if len(g.Parts()) < 2 || len(without(g.Volumes, was.Volumes)) == 0 {
@@ -197,7 +228,7 @@ func (j *confirmJudge) noteSharing(was, g *group.Group) {
 	j.say(warning("united", text, "", rest), j.visible(g.Volumes))
 }
 
-// notePauses says when the application takes no writes, because only one machine could have them.
+// notePauses says when the application takes no writes, and refuses a route that would never take one.
 func (j *confirmJudge) notePauses(was, g *group.Group) {
 	machines := min(j.countFitting(j.after, g), 3)
 	isNews := was.Copies != g.Copies || machines != min(j.countFitting(j.before, was), 3)
@@ -205,11 +236,12 @@ func (j *confirmJudge) notePauses(was, g *group.Group) {
 	switch volumes := j.visible(g.Volumes); {
 	case !isNews, j.OnlyFiles:
 	case machines < 2:
-		j.say(warning("confirm-pauses", begin+"no write is taken: no machine can keep a standby of @@", "",
-			"; add one that has btrfs-progs and fits the units, or use confirm=replicated"), volumes)
+		j.object(!j.RolledBack[j.routed.Name], j.rule, volumes, "would take no write, because no machine can keep a standby of "+
+			phrase.SomeOf(volumes)+"; add one that has btrfs-progs and fits the units, or write confirm=replicated "+
+			"to take writes on one machine until then")
 	case machines == 2:
 		j.say(remark("confirm-pauses", begin+"writes pause after the death of a machine with @@", "",
-			" until it returns; a third machine avoids that"), volumes)
+			" until it returns or is confirmed dead; a third machine avoids that, and so does confirm=replicated"), volumes)
 	case g.Copies == 2:
 		j.say(remark("confirm-pauses", begin+"writes pause after the death of a machine with @@", "",
 			" until a new copy is complete; Copies=3 avoids that"), volumes)

@@ -16,8 +16,11 @@ type Unit struct {
 	group.Member
 	Set string
 	// The caller of [JudgeConfirm] fills these in.
-	Networks []unit.Network
-	Kept     []string // the volumes with data that machines have made for its image's VOLUME
+	Networks          []unit.Network
+	Kept              []string // the volumes with data that machines have made for its image's VOLUME
+	ConfirmsByDefault bool     // as in its record
+
+	Bypass string // see unit.File.Bypass
 
 	ports           []unit.Port
 	memory          unit.Resource
@@ -51,6 +54,7 @@ func UnitOf(name unit.Name, rendered *unit.File) *Unit {
 		}
 	}
 	u := &Unit{Member: member, derivesHostName: derivesHostName(name, rendered)}
+	u.Bypass = rendered.Bypass(name, &member.Options)
 	u.service = composed.Read(name, rendered).Name
 	u.possible = rendered.PossibleVolumes(name)
 	u.ports = rendered.Ports(name)
@@ -62,6 +66,14 @@ func UnitOf(name unit.Name, rendered *unit.File) *Unit {
 	for _, p := range paths {
 		u.directories = append(u.directories, directory{p, slices.Contains(state, p), rendered.IsShared(name, p)})
 	}
+	return u
+}
+
+// FrontOf reads a unit for which [UnitOf] returns nil, as far as [JudgeConfirm] needs it.
+func FrontOf(name unit.Name, rendered *unit.File) (u Unit) {
+	u.Name = name
+	u.Options, _ = rendered.Options(name) // they were checked
+	u.Bypass = rendered.Bypass(name, &u.Options)
 	return u
 }
 

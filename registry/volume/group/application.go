@@ -14,32 +14,37 @@ import (
 //
 // All routes of a unit wait for the same volumes. Where their options differ, the strictest counts.
 type Application struct {
-	Unit   unit.Name
-	Set    string
-	Always bool          // a route has confirm=always
-	With   route.Volumes // of all its routes
+	Unit      unit.Name
+	Set       string
+	Always    bool          // a route has confirm=always, or acts so by default
+	IsImplied bool          // Always is only the default
+	With      route.Volumes // of all its routes
 
-	except string // the confirm-except= of each route that confirms, with spaces between them
+	except string // the confirm-except= of each waiting route that has options, with spaces between them
 }
 
 // SetOf returns a unit's set; empty if it has none.
 type SetOf func(unit.Name) string
 
-// ApplicationOf reads the routes of a unit.
-func ApplicationOf(name unit.Name, set string, routing unit.Routing) Application {
+// ApplicationOf reads the routes of a unit. byDefault is as in [unit.Routing.Waiting].
+func ApplicationOf(name unit.Name, set string, routing unit.Routing, byDefault bool) Application {
 	var with, except []string
-	for _, r := range routing.Rules {
-		if r.Confirm {
+	waiting := routing.Waiting(byDefault)
+	always := routing.ConfirmsAlways()
+	isImplied := !always && slices.ContainsFunc(waiting, route.Rule.ImpliesConfirm)
+	for _, r := range waiting {
+		if r.HasConfirmOption() {
 			with = append(with, r.ConfirmWith.Names()...)
 			except = append(except, string(r.ConfirmExcept))
 		}
 	}
 	return Application{
-		Unit:   name,
-		Set:    set,
-		Always: routing.ConfirmsAlways(),
-		With:   route.Volumes(strings.Join(sortedSet(with), ",")),
-		except: strings.Join(sortedSet(except), " "),
+		Unit:      name,
+		Set:       set,
+		Always:    always || isImplied,
+		IsImplied: isImplied,
+		With:      route.Volumes(strings.Join(sortedSet(with), ",")),
+		except:    strings.Join(sortedSet(except), " "),
 	}
 }
 
@@ -54,7 +59,7 @@ func (a Application) Key() Application {
 // Adds reports whether confirm-with= names a volume.
 func (a Application) Adds(volume string) bool { return slices.Contains(a.With.Names(), volume) }
 
-// Exempts reports whether every route that confirms has a volume in its confirm-except=.
+// Exempts reports whether every waiting route with options has a volume in its confirm-except=.
 func (a Application) Exempts(volume string) bool {
 	for list := range strings.SplitSeq(a.except, " ") {
 		if !Matches(route.Volumes(list), volume) {

@@ -3,7 +3,7 @@
 // Units are tied by what they require (which covers pods and .volume files), by MachineOf=, and by
 // volumes that they share. [Partition] follows these ties. Each [Group] that asks for copies gets one
 // dataset, with all its named volumes and the strictest settings of its units. [Unite] then joins the
-// groups of an [Application] with confirm=always.
+// groups of an [Application] with confirm=always, which is the default for a route.
 //
 // Package engine/volume/regroup makes the datasets match the groups.
 //

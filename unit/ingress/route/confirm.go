@@ -9,7 +9,7 @@ import (
 // Confirmation is what a route says about confirmed writes, beyond a plain confirm=replicated.
 type Confirmation struct {
 	ConfirmAlways bool    // confirm=always
-	ConfirmNo     bool    // confirm=no: the route does not inherit confirm=always from a shorter path
+	ConfirmNo     bool    // confirm=no
 	ConfirmGet    bool    // confirm-get=yes: the answers to all methods wait
 	ConfirmWith   Volumes // confirm-with=: volumes of other sets that answers wait for, too
 	ConfirmExcept Volumes // confirm-except=: volumes that answers don't wait for
@@ -46,6 +46,13 @@ func (o Options) ConfirmValue() string {
 	return ""
 }
 
+// HasConfirmOption reports whether the route has confirm=, or an option that goes with it.
+func (o Options) HasConfirmOption() bool { return o.Confirm || o.Confirmation != Confirmation{} }
+
+// ImpliesConfirm reports whether the route leaves confirm= to the default: its responses wait as with
+// confirm=always while its application has a replicated volume.
+func (o Options) ImpliesConfirm() bool { return o.Forwards() && o.ConfirmValue() == "" }
+
 func (o Options) confirmWords() string {
 	var get string
 	if o.ConfirmGet {
@@ -58,8 +65,9 @@ func (o Options) confirmWords() string {
 // LostConfirm returns an option of confirmed writes that one rule has and the next lacks; empty if there
 // is none. Package forecast judges confirm-except=, whose effect depends on the volumes.
 func LostConfirm(was, is Rule) string {
+	isWeaker := was.Confirm && !is.Confirm || was.ConfirmAlways && !is.ConfirmAlways
 	switch {
-	case was.Confirm && !is.Confirm, was.ConfirmAlways && !is.ConfirmAlways:
+	case isWeaker && !is.ImpliesConfirm():
 		return "confirm=" + was.ConfirmValue()
 	case was.ConfirmGet && !is.ConfirmGet:
 		return "confirm-get=yes"

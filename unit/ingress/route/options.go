@@ -111,9 +111,8 @@ func ParseOptions(words []string) (Options, error) {
 		return Options{}, &Error{given["preflight"], what, "take it out: the program gets these requests"}
 	}
 	for _, name := range []string{"confirm-get", "confirm-with", "confirm-except"} {
-		if given[name] != "" && !o.Confirm {
-			const fix = "add confirm=always to this line, or take it out"
-			return Options{}, &Error{given[name], "it has no effect unless answers wait", fix}
+		if given[name] != "" && (o.ConfirmNo || !o.Forwards()) {
+			return Options{}, &Error{given[name], "it has no effect unless answers wait", "take it out"}
 		}
 	}
 	for _, name := range []string{"port", "backend", "confirm", "sticky", "preflight"} {

@@ -23,7 +23,8 @@ type confirmingRoute struct {
 }
 
 func newConfirmingRoute(from ingress.Route, before confirmingRoute) confirmingRoute {
-	r := confirmingRoute{datasets: from.Datasets, always: from.ConfirmAlways, obstacle: obstacleOf(from)}
+	r := confirmingRoute{datasets: from.Datasets, obstacle: obstacleOf(from)}
+	r.always = from.ConfirmAlways && !from.GoesAlone
 	r.blockedSince = time.Now()
 	if before.obstacle != nil {
 		r.blockedSince = before.blockedSince

@@ -17,7 +17,7 @@ import (
 // pauseWaitMax covers a merge of small volumes, and their first copy. Large ones can take hours.
 const pauseWaitMax = 2 * time.Minute
 
-// Writes waits until the routes of some units with confirm=always take writes, and says whether they do.
+// Writes waits until the routes of some units take writes, and says whether they do.
 // A pause that goes on is only a warning, since its cause may be a dead machine, and not the change.
 func (f *Flags) Writes(ctx context.Context, p *cli.Program, client *api.Client, units []unit.Name) bool {
 	if f.NoBlock || len(units) == 0 {

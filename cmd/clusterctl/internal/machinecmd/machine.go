@@ -51,6 +51,7 @@ func newMachineConfirmDead(p *cli.Program) *cobra.Command {
 		Long: `Confirm that machines which have lost their lease are dead, so that their units move at once:
 without waiting for the grace period or AwayLimit=, and also while so many machines are missing that
 nothing moves. Only these machines' units move; the cluster still waits for other missing machines.
+A volume whose last standby was there takes writes on one machine, until it has a standby again.
 
 Turn the machine off first. If it still runs, its units run twice until it is back in the cluster.
 A machine that comes back is used as before.` + cli.MachineLong,

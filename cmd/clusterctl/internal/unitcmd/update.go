@@ -171,9 +171,9 @@ func newUpdate(
 		if c.targetAfter() == api.TargetLaunched && mayHaveRoute(request.Files[c.File]) {
 			u.routed = append(u.routed, c.Name)
 		}
-		if c.targetAfter() == api.TargetLaunched && mayConfirmAlways(request.Files[c.File]) {
-			u.confirming = append(u.confirming, c.Name)
-		}
+	}
+	if slices.ContainsFunc(slices.Collect(maps.Values(request.Files)), mayPauseWrites) {
+		u.confirming = u.routed
 	}
 	return u, nil
 }

@@ -1,6 +1,7 @@
 package unitcmd
 
 import (
+	"cmp"
 	"os"
 	"slices"
 
@@ -9,13 +10,15 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// verifyConfirm finds a confirm= that does not fit the volumes of the files. That is an error
-// if they are a whole application, and else a warning: the cluster may have the rest.
+// verifyConfirm finds a confirm= that does not fit the volumes of the files, and a missing MaxLoss=.
+// That is an error if they are a whole application, and else a warning: the cluster may have the rest.
 func verifyConfirm(files []unitfile.Source, results []*verified, isWhole bool) {
-	if !slices.ContainsFunc(files, func(d unitfile.Source) bool { return unit.MayConfirm(d.Text) }) {
+	mayWait := func(d unitfile.Source) bool { return unit.MayConfirm(d.Text) || unit.MayHaveCopies(d.Text) }
+	if !slices.ContainsFunc(files, mayWait) {
 		return
 	}
 	change := forecast.ConfirmChange{OnlyFiles: true, Changed: map[unit.Name]bool{}}
+	change.Defined = change.Changed
 	change.Hides = func(string) bool { return false }
 	resultOf := map[unit.Name]*verified{}
 	for i, d := range files {
@@ -24,8 +27,13 @@ func verifyConfirm(files []unitfile.Source, results []*verified, isWhole bool) {
 		}
 		rendered := planFile(d).Runs()
 		for _, name := range sampleInstances(d.Name, rendered) {
-			if u := forecast.UnitOf(name, rendered); u != nil && resultOf[name] == nil {
+			u := forecast.UnitOf(name, rendered)
+			if front := forecast.FrontOf(name, rendered); front.Bypass != "" || front.Options.Routing().Serves() {
+				u = cmp.Or(u, &front)
+			}
+			if u != nil && resultOf[name] == nil {
 				u.Set = "these files"
+				u.ConfirmsByDefault = true
 				change.After = append(change.After, *u)
 				change.Changed[name] = true
 				resultOf[name] = results[i]

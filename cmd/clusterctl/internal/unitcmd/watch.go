@@ -175,14 +175,17 @@ func (a *application) routedUnits() (names []unit.Name) {
 	return names
 }
 
-// confirmingUnits returns the units that may have confirm=always. The unchanged ones count too, since
+// confirmingUnits returns the units whose routes may wait for a standby. The unchanged ones count too, since
 // another unit's new volume pauses their writes.
 func (a *application) confirmingUnits() (names []unit.Name) {
 	if a.selection != nil && !a.selection.WatchStarts {
 		return nil
 	}
+	if !slices.ContainsFunc(a.plan, func(s deploy.Step) bool { return s.Text != nil && mayPauseWrites(s.Text.Bytes) }) {
+		return nil
+	}
 	for _, s := range a.plan {
-		if s.Text != nil && mayConfirmAlways(s.Text.Bytes) {
+		if s.Text != nil && mayHaveRoute(s.Text.Bytes) {
 			names = append(names, s.Name)
 		}
 	}
@@ -191,4 +194,4 @@ func (a *application) confirmingUnits() (names []unit.Name) {
 
 func mayHaveRoute(text []byte) bool { return bytes.Contains(text, []byte("Route=")) }
 
-func mayConfirmAlways(text []byte) bool { return bytes.Contains(text, []byte("confirm=always")) }
+func mayPauseWrites(text []byte) bool { return unit.MayHaveCopies(text) || unit.MayConfirm(text) }

@@ -23,7 +23,7 @@ func NotePauses(ctx context.Context, p *cli.Program, client *api.Client, gone ..
 	report, _ := survival.Call.Do(ctx, client, survival.Request{Lose: ids, Full: true})
 	for _, loss := range report.Losses {
 		for _, pause := range loss.Pauses {
-			p.Note("clusterctl: warning: without %s, writes to volume %s pause: confirm=always needs a standby, and no other machine can take a copy; to avoid that, add a machine first",
+			p.Note("clusterctl: warning: without %s, writes to volume %s pause: its routes wait for a standby, and no other machine can take a copy; to avoid that, add a machine first",
 				loss.Names(), strings.Join(pause.Volumes, ", "))
 		}
 	}

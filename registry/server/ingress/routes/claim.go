@@ -32,6 +32,7 @@ type routing struct {
 	claims      []claim // those of the newest version first
 	certificate string
 	port        uint16 // RoutePort=
+	byDefault   bool   // see [registry.Unit.ConfirmsByDefault]
 }
 
 // routingOf returns the routes of a unit's newest file and, during a rollout, of the one before.
@@ -40,6 +41,7 @@ func routingOf(p *status.Snapshot, name unit.Name, u *registry.Unit) (all routin
 	if _, standIn := name.StandsInFor(); u == nil || standIn || name.IsTemplate() {
 		return all
 	}
+	all.byDefault = u.ConfirmsByDefault
 	all.add(p, name, u.GetFile(), newest)
 	if len(all.claims) == 0 {
 		all.claims = unreadableClaims(name, p.View.File(unit.Hash(u.GetFile())))
@@ -62,6 +64,11 @@ func (r *routing) add(p *status.Snapshot, name unit.Name, hash string, v version
 	for _, rule := range file.Rules {
 		r.claims = append(r.claims, claim{rule, rule.Route, v})
 	}
+}
+
+// waits says whether the responses of one of the unit's rules wait for its datasets.
+func (r *routing) waits(rule route.Rule) bool {
+	return rule.Confirm || r.byDefault && rule.ImpliesConfirm()
 }
 
 // yieldPorts gives up the previous version's TCP routes whose ports the newest version publishes, as in the

@@ -19,6 +19,9 @@ func describeConfirmation(r ingress.Route) string {
 	if r.Uniting {
 		text += " uniting"
 	}
+	if r.GoesAlone {
+		text += " alone"
+	}
 	return text
 }
 
@@ -30,6 +33,8 @@ func TestTableHasTheConfirmationInForce(t *testing.T) {
 		admin := app{name: "admin.service", machine: "a", keys: "Route=s.test/x"}
 		strict := func(d *registry.Dataset) { d.ConfirmsAlways = true }
 		ofAdmin := func(d *registry.Dataset) { d.ConfirmsFor = []string{"admin.service"} }
+		alone := func(d *registry.Dataset) { d.GoesAlone = true }
+		byDefault := func(u *registry.Unit) { u.ConfirmsByDefault = true }
 		f := c.join("a")
 		for _, tt := range []struct {
 			name  string
@@ -47,6 +52,16 @@ func TestTableHasTheConfirmationInForce(t *testing.T) {
 			{"an exempt path", admin.with("Route=s.test/x confirm=no").submitted(), "/ always+get db; /x no"},
 			{"a volume is still to join", heldBy("db", "b", 1, func(d *registry.Dataset) { d.Unjoined = []string{"keys"} }),
 				"/ always+get db uniting; /x no"},
+
+			{"a stored route without the option", append(web.with("Route=s.test").submitted(), heldBy("db", "b", 1)...),
+				"/ no; /x no"},
+			{"it gets the default", web.with("Route=s.test").submitted(byDefault), "/ always db; /x no"},
+			{"the default takes options, and passes them on", slices.Concat(
+				web.with("Route=s.test confirm-get=yes").submitted(byDefault), admin.submitted(byDefault)),
+				"/ always+get db; /x always+get db up"},
+			{"the last standby is dead", heldBy("db", "b", 1, alone), "/ always+get db alone; /x always+get db up alone"},
+			{"the application has no standby", ops{drop(registry.DatasetKey("db")), drop(registry.DatasetKey("up"))},
+				"/ no; /x no"},
 		} {
 			c.write(tt.write...)
 			table, err := c.received(f)

@@ -21,6 +21,7 @@ type dataset struct {
 	ingress.Dataset
 	units      []string // confirms_for
 	always     bool
+	alone      bool // goes_alone
 	awaitsJoin bool // volumes of its application are still outside it
 }
 
@@ -34,11 +35,12 @@ func (x *index) readDataset(p *status.Snapshot, name string) {
 	if d := registry.Lookup[registry.Dataset](p.View, registry.DatasetKey(name)); len(d.GetConfirmsFor()) > 0 {
 		now.Dataset = ingress.Dataset{Name: name, Holder: registry.MachineID(d.Holder), Address: d.Addresses[d.Holder], Stretch: d.Stretch, Electing: d.InElection()}
 		now.units = d.ConfirmsFor
-		now.always = d.ConfirmsAlways
+		now.always = d.ConfirmsAlways || d.GoesAlone
+		now.alone = d.GoesAlone
 		now.awaitsJoin = len(d.Unjoined) > 0
 	}
 	before := x.datasets.byName[name]
-	hasSameRules := now.always == before.always && now.awaitsJoin == before.awaitsJoin
+	hasSameRules := now.always == before.always && now.alone == before.alone && now.awaitsJoin == before.awaitsJoin
 	if now.Dataset == before.Dataset && hasSameRules && slices.Equal(now.units, before.units) {
 		return
 	}
@@ -85,11 +87,15 @@ func (ds datasets) of(units []*routed) (all []ingress.Dataset) {
 
 func (ds datasets) confirmsAlways(d ingress.Dataset) bool { return ds.byName[d.Name].always }
 
+func (ds datasets) goesAlone(d ingress.Dataset) bool { return ds.byName[d.Name].alone }
+
 // areApart reports whether a unit's application still has several datasets that confirm=always makes
 // one. A route can have several for good, if its units belong to different applications, or
 // have confirm=replicated.
 func (ds datasets) areApart(u *routed) bool {
-	asksAlways := slices.ContainsFunc(u.claims, func(c claim) bool { return c.version == newest && c.ConfirmAlways })
+	asksAlways := slices.ContainsFunc(u.claims, func(c claim) bool {
+		return c.version == newest && u.waits(c.Rule) && c.ConfirmValue() != "replicated"
+	})
 	awaitsJoin := func(name string) bool { return ds.byName[name].awaitsJoin }
 	names := ds.byUnit[u.name]
 	return asksAlways && len(names) > 1 || slices.ContainsFunc(names, awaitsJoin)
