@@ -22,7 +22,7 @@ import (
 var (
 	confirmFaults   = flag.Int("confirm-faults", 0, "how many random faults to make; with -for, at most so many")
 	confirmKinds    = flag.String("confirm-kinds", "", "a regular expression for faults, such as 'pause of the holder'")
-	confirmValue    = flag.String("confirm", always, "the value of confirm= under faults: default, always or replicated")
+	confirmValue    = flag.String("confirm", byDefault, "the value of confirm= under faults: default, always or replicated")
 	confirmStores   = flag.String("confirm-stores", "", "the stores under faults, with their copies, as in "+allStores)
 	confirmMachines = flag.Int("confirm-machines", 0, "3 or 4; 0: as many as the faults need")
 )
@@ -61,7 +61,7 @@ func TestNoConfirmedWriteIsLost(t *testing.T) {
 
 func TestConfirmedWritesOutlastCutsInOperations(t *testing.T) {
 	const kinds = "^power cut of the holder during"
-	confirmCampaign{name: "operations", value: always, kinds: kinds, stores: "files=2"}.run(t)
+	confirmCampaign{name: "operations", value: byDefault, kinds: kinds, stores: "files=2"}.run(t)
 }
 
 func TestConfirmedWritesOutlastBursts(t *testing.T) {
