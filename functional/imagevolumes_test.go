@@ -3,9 +3,6 @@ package functional
 import (
 	"testing"
 
-	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/mutate"
-
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
@@ -58,16 +55,7 @@ deployer() { clusterctl lab shell m1 -- sh -c "cd /root && clusterctl --endpoint
 func TestApplyDestroysNothingInSilence(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "declared", Machines: 2}))
-	image, err := lab.Busybox(t.Context())
-	if err == nil {
-		image, err = mutate.Config(image, v1.Config{Env: []string{"PATH=/bin:/usr/bin"}, Volumes: map[string]struct{}{"/data/": {}}})
-	}
-	if err == nil {
-		err = c.lab.Push(t.Context(), map[string]v1.Image{"library/store:1": image, "library/store:2": image})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	c.pushImageWithVolume("library/store:1", "library/store:2")
 	c.types(declaredFiles, []typed{
 		{"the plan knows an image that no machine has", "clusterctl apply -y stacks/wiki.yml", atOnce, 0, "/data of db is kept in stacks_service.db.data"},
 		{"", "writes stacks-db a && writes stacks-web@1 b && writes stacks-web@2 c && clusterctl apply --dry-run stacks/wiki.yml", atOnce, 0, "5 as before"},
@@ -95,9 +83,7 @@ func TestApplyDestroysNothingInSilence(t *testing.T) {
 		{"a container gets a volume", "clusterctl start memo.container && writes memo g", atOnce, 0, ""},
 		{"", "on_m2 cat /var/lib/nsrun/volumes/image-volume.memo..data/file", soon, 0, "g\n$"},
 		{"and keeps it", "clusterctl stop memo && clusterctl start memo && has memo", atOnce, 0, "\ng\n$"},
-		{"the unit may leave", "clusterctl move memo m1", atOnce, 0, ""},
-		{"which status tells", "clusterctl status || true", soon, 0, "image-volume.memo..data stayed on m2"},
-		{"", "clusterctl volume acknowledge image-volume.memo..data", atOnce, 0, ""},
+		{"and takes it along", "clusterctl move memo m1 && has memo", atOnce, 0, "\ng\n$"},
 
 		{"a unit does not take the project's place", "clusterctl apply --dry-run --set old old/compose.yaml report.service", atOnce, 8, "1 new, 2 as before"},
 		{"", "cp report.service old; clusterctl apply --dry-run --set old old", atOnce, 2, "all services of the project old"},

@@ -15,6 +15,7 @@ Volume=VOLUME:/data
 [X-Cluster]
 UpdateSettle=0
 Backup=yearly
+BackupSecret=far
 `
 
 // TestDeletionTakesALastBackup: volume rm and a purge save what the program wrote when it stopped,
@@ -32,7 +33,7 @@ func TestDeletionTakesALastBackup(t *testing.T) {
 		}
 	}
 	unitOf := func(volume string) string { return strings.Replace(closingUnit, "VOLUME", volume, 1) }
-	c.setSecret("backup", secret+"horse\n")
+	c.setSecret("far", secret+"horse\n")
 	c.ctl("start", c.file("ledger.container", unitOf("ledger")), c.file("spare.container", unitOf("spare")))
 	shop := c.dir(map[string]string{"shop-db.container": unitOf("shop-rows")})
 	c.ctl("apply", "--yes", "--set", "shop", shop)
@@ -45,7 +46,7 @@ func TestDeletionTakesALastBackup(t *testing.T) {
 		test -z "$(ls /var/lib/nsrun/pool/spare/exports)"`)
 
 	c.ctl("destroy", "ledger", "spare")
-	c.setSecret("backup", secret+"mule\n")
+	c.setSecret("far", secret+"mule\n")
 	failed := []string{"last backup", "wrong password", "--allow-no-backup"}
 	c.refused(1, failed, "volume", "rm", "ledger", "--yes", "--unprotect")
 	c.refused(1, failed, "destroy", "--set", "shop", "--purge", "--yes", "--unprotect")
@@ -56,7 +57,7 @@ func TestDeletionTakesALastBackup(t *testing.T) {
 	c.ctl("apply", "--yes", "--set", "shop", shop)
 	c.refused(1, failed, "destroy", "--set", "shop", "--purge", "--yes")
 
-	c.setSecret("backup", secret+"horse\n")
+	c.setSecret("far", secret+"horse\n")
 	if said := c.ctl("volume", "rm", "ledger", "--yes"); strings.Count(said, "backed up as") != 1 {
 		t.Errorf("volume rm says:\n%s", said)
 	}

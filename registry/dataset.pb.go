@@ -165,11 +165,12 @@ type Dataset struct {
 	LocalImages []string          `protobuf:"bytes,52,rep,name=local_images,json=localImages,proto3" json:"local_images,omitempty"` // that its units never pull; standbys only look for them
 	ImageUsers  []string          `protobuf:"bytes,53,rep,name=image_users,json=imageUsers,proto3" json:"image_users,omitempty"`    // the units for whose images standbys get logins, and copies from other machines
 	// What holders have reported of backups; it outlives them. Times are in Unix milliseconds.
-	LastBackups       map[string]int64 `protobuf:"bytes,130,rep,name=last_backups,json=lastBackups,proto3" json:"last_backups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by volume that has had Backup=; 0: none is known
-	LastUnnamedBackup int64            `protobuf:"varint,131,opt,name=last_unnamed_backup,json=lastUnnamedBackup,proto3" json:"last_unnamed_backup,omitempty"`                                                       // of a backup that doesn't say of which volumes
-	Accepted          []string         `protobuf:"bytes,132,rep,name=accepted,proto3" json:"accepted,omitempty"`                                                                                                     // new volumes that somebody has chosen over their backups, until the holder knows
-	DataMaxBytes      int64            `protobuf:"varint,80,opt,name=data_max_bytes,json=dataMaxBytes,proto3" json:"data_max_bytes,omitempty"`                                                                       // for all its volumes together; 0: no limit
-	DataFreeBytes     int64            `protobuf:"varint,81,opt,name=data_free_bytes,json=dataFreeBytes,proto3" json:"data_free_bytes,omitempty"`                                                                    // that the pools of its machines keep free; 0: their fair share
+	LastBackups       map[string]int64  `protobuf:"bytes,130,rep,name=last_backups,json=lastBackups,proto3" json:"last_backups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`      // by volume that has had Backup=; 0: none is known
+	LastUnnamedBackup int64             `protobuf:"varint,131,opt,name=last_unnamed_backup,json=lastUnnamedBackup,proto3" json:"last_unnamed_backup,omitempty"`                                                            // of a backup that doesn't say of which volumes
+	Accepted          []string          `protobuf:"bytes,132,rep,name=accepted,proto3" json:"accepted,omitempty"`                                                                                                          // new volumes that somebody has chosen over their backups, until the holder knows
+	BackupSecrets     map[string]string `protobuf:"bytes,133,rep,name=backup_secrets,json=backupSecrets,proto3" json:"backup_secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by volume that has had Backup=: the secret of its repository
+	DataMaxBytes      int64             `protobuf:"varint,80,opt,name=data_max_bytes,json=dataMaxBytes,proto3" json:"data_max_bytes,omitempty"`                                                                            // for all its volumes together; 0: no limit
+	DataFreeBytes     int64             `protobuf:"varint,81,opt,name=data_free_bytes,json=dataFreeBytes,proto3" json:"data_free_bytes,omitempty"`                                                                         // that the pools of its machines keep free; 0: their fair share
 	// Barriers are numbered; see Dataset.NextBarrier.
 	BarrierAsked   uint64   `protobuf:"varint,100,opt,name=barrier_asked,json=barrierAsked,proto3" json:"barrier_asked,omitempty"`
 	BarrierPassed  uint64   `protobuf:"varint,101,opt,name=barrier_passed,json=barrierPassed,proto3" json:"barrier_passed,omitempty"`
@@ -476,6 +477,13 @@ func (x *Dataset) GetLastUnnamedBackup() int64 {
 func (x *Dataset) GetAccepted() []string {
 	if x != nil {
 		return x.Accepted
+	}
+	return nil
+}
+
+func (x *Dataset) GetBackupSecrets() map[string]string {
+	if x != nil {
+		return x.BackupSecrets
 	}
 	return nil
 }
@@ -2185,7 +2193,7 @@ var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\xef\x16\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\x88\x18\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -2222,7 +2230,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"imageUsers\x12O\n" +
 	"\flast_backups\x18\x82\x01 \x03(\v2+.clusterd.registry.Dataset.LastBackupsEntryR\vlastBackups\x12/\n" +
 	"\x13last_unnamed_backup\x18\x83\x01 \x01(\x03R\x11lastUnnamedBackup\x12\x1b\n" +
-	"\baccepted\x18\x84\x01 \x03(\tR\baccepted\x12$\n" +
+	"\baccepted\x18\x84\x01 \x03(\tR\baccepted\x12U\n" +
+	"\x0ebackup_secrets\x18\x85\x01 \x03(\v2-.clusterd.registry.Dataset.BackupSecretsEntryR\rbackupSecrets\x12$\n" +
 	"\x0edata_max_bytes\x18P \x01(\x03R\fdataMaxBytes\x12&\n" +
 	"\x0fdata_free_bytes\x18Q \x01(\x03R\rdataFreeBytes\x12#\n" +
 	"\rbarrier_asked\x18d \x01(\x04R\fbarrierAsked\x12%\n" +
@@ -2276,7 +2285,10 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10LastBackupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a[\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a@\n" +
+	"\x12BackupSecretsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a[\n" +
 	"\x0fDismissalsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
 	"\x05value\x18\x02 \x01(\v2\x1c.clusterd.registry.DismissalR\x05value:\x028\x01\x1a8\n" +
@@ -2484,7 +2496,7 @@ func file_registry_dataset_proto_rawDescGZIP() []byte {
 }
 
 var file_registry_dataset_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_registry_dataset_proto_goTypes = []any{
 	(DatasetPhase)(0),    // 0: clusterd.registry.DatasetPhase
 	(StallCause)(0),      // 1: clusterd.registry.StallCause
@@ -2506,17 +2518,18 @@ var file_registry_dataset_proto_goTypes = []any{
 	nil,                  // 17: clusterd.registry.Dataset.AddressesEntry
 	nil,                  // 18: clusterd.registry.Dataset.UnreadyEntry
 	nil,                  // 19: clusterd.registry.Dataset.LastBackupsEntry
-	nil,                  // 20: clusterd.registry.Dataset.DismissalsEntry
-	nil,                  // 21: clusterd.registry.Dataset.ApartEntry
-	nil,                  // 22: clusterd.registry.Dataset.SourcesEntry
-	nil,                  // 23: clusterd.registry.BackupOrder.ElsewhereEntry
-	nil,                  // 24: clusterd.registry.BackupOrder.KeepEntry
-	nil,                  // 25: clusterd.registry.Repository.LocalIdsEntry
-	nil,                  // 26: clusterd.registry.BackupState.PartialEntry
-	nil,                  // 27: clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	nil,                  // 28: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
-	nil,                  // 29: clusterd.registry.Holds.HeldEntry
-	nil,                  // 30: clusterd.registry.Holds.UncheckedEntry
+	nil,                  // 20: clusterd.registry.Dataset.BackupSecretsEntry
+	nil,                  // 21: clusterd.registry.Dataset.DismissalsEntry
+	nil,                  // 22: clusterd.registry.Dataset.ApartEntry
+	nil,                  // 23: clusterd.registry.Dataset.SourcesEntry
+	nil,                  // 24: clusterd.registry.BackupOrder.ElsewhereEntry
+	nil,                  // 25: clusterd.registry.BackupOrder.KeepEntry
+	nil,                  // 26: clusterd.registry.Repository.LocalIdsEntry
+	nil,                  // 27: clusterd.registry.BackupState.PartialEntry
+	nil,                  // 28: clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	nil,                  // 29: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	nil,                  // 30: clusterd.registry.Holds.HeldEntry
+	nil,                  // 31: clusterd.registry.Holds.UncheckedEntry
 }
 var file_registry_dataset_proto_depIdxs = []int32{
 	8,  // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
@@ -2526,43 +2539,44 @@ var file_registry_dataset_proto_depIdxs = []int32{
 	7,  // 4: clusterd.registry.Dataset.rescue:type_name -> clusterd.registry.Rescue
 	18, // 5: clusterd.registry.Dataset.unready:type_name -> clusterd.registry.Dataset.UnreadyEntry
 	19, // 6: clusterd.registry.Dataset.last_backups:type_name -> clusterd.registry.Dataset.LastBackupsEntry
-	13, // 7: clusterd.registry.Dataset.confirming:type_name -> clusterd.registry.Confirming
-	14, // 8: clusterd.registry.Dataset.grant:type_name -> clusterd.registry.StandbyGrant
-	20, // 9: clusterd.registry.Dataset.dismissals:type_name -> clusterd.registry.Dataset.DismissalsEntry
-	8,  // 10: clusterd.registry.Dataset.held_since:type_name -> clusterd.registry.Term
-	8,  // 11: clusterd.registry.Dataset.held_until:type_name -> clusterd.registry.Term
-	21, // 12: clusterd.registry.Dataset.apart:type_name -> clusterd.registry.Dataset.ApartEntry
-	22, // 13: clusterd.registry.Dataset.sources:type_name -> clusterd.registry.Dataset.SourcesEntry
-	23, // 14: clusterd.registry.BackupOrder.elsewhere:type_name -> clusterd.registry.BackupOrder.ElsewhereEntry
-	24, // 15: clusterd.registry.BackupOrder.keep:type_name -> clusterd.registry.BackupOrder.KeepEntry
-	25, // 16: clusterd.registry.Repository.local_ids:type_name -> clusterd.registry.Repository.LocalIdsEntry
-	26, // 17: clusterd.registry.BackupState.partial:type_name -> clusterd.registry.BackupState.PartialEntry
-	8,  // 18: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
-	8,  // 19: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
-	8,  // 20: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
-	27, // 21: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	6,  // 22: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
-	11, // 23: clusterd.registry.DatasetCopy.holds:type_name -> clusterd.registry.Holds
-	8,  // 24: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
-	28, // 25: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
-	13, // 26: clusterd.registry.DatasetCopy.confirming:type_name -> clusterd.registry.Confirming
-	15, // 27: clusterd.registry.DatasetCopy.stall:type_name -> clusterd.registry.Stall
-	8,  // 28: clusterd.registry.DatasetCopy.killed_in:type_name -> clusterd.registry.Term
-	10, // 29: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
-	29, // 30: clusterd.registry.Holds.held:type_name -> clusterd.registry.Holds.HeldEntry
-	30, // 31: clusterd.registry.Holds.unchecked:type_name -> clusterd.registry.Holds.UncheckedEntry
-	8,  // 32: clusterd.registry.StandbyGrant.term:type_name -> clusterd.registry.Term
-	1,  // 33: clusterd.registry.Stall.cause:type_name -> clusterd.registry.StallCause
-	8,  // 34: clusterd.registry.Dismissal.term:type_name -> clusterd.registry.Term
-	15, // 35: clusterd.registry.Dismissal.stall:type_name -> clusterd.registry.Stall
-	16, // 36: clusterd.registry.Dataset.DismissalsEntry.value:type_name -> clusterd.registry.Dismissal
-	3,  // 37: clusterd.registry.BackupOrder.ElsewhereEntry.value:type_name -> clusterd.registry.BackupOrder
-	4,  // 38: clusterd.registry.BackupOrder.KeepEntry.value:type_name -> clusterd.registry.BackupKeep
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	20, // 7: clusterd.registry.Dataset.backup_secrets:type_name -> clusterd.registry.Dataset.BackupSecretsEntry
+	13, // 8: clusterd.registry.Dataset.confirming:type_name -> clusterd.registry.Confirming
+	14, // 9: clusterd.registry.Dataset.grant:type_name -> clusterd.registry.StandbyGrant
+	21, // 10: clusterd.registry.Dataset.dismissals:type_name -> clusterd.registry.Dataset.DismissalsEntry
+	8,  // 11: clusterd.registry.Dataset.held_since:type_name -> clusterd.registry.Term
+	8,  // 12: clusterd.registry.Dataset.held_until:type_name -> clusterd.registry.Term
+	22, // 13: clusterd.registry.Dataset.apart:type_name -> clusterd.registry.Dataset.ApartEntry
+	23, // 14: clusterd.registry.Dataset.sources:type_name -> clusterd.registry.Dataset.SourcesEntry
+	24, // 15: clusterd.registry.BackupOrder.elsewhere:type_name -> clusterd.registry.BackupOrder.ElsewhereEntry
+	25, // 16: clusterd.registry.BackupOrder.keep:type_name -> clusterd.registry.BackupOrder.KeepEntry
+	26, // 17: clusterd.registry.Repository.local_ids:type_name -> clusterd.registry.Repository.LocalIdsEntry
+	27, // 18: clusterd.registry.BackupState.partial:type_name -> clusterd.registry.BackupState.PartialEntry
+	8,  // 19: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
+	8,  // 20: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
+	8,  // 21: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
+	28, // 22: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
+	6,  // 23: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
+	11, // 24: clusterd.registry.DatasetCopy.holds:type_name -> clusterd.registry.Holds
+	8,  // 25: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
+	29, // 26: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
+	13, // 27: clusterd.registry.DatasetCopy.confirming:type_name -> clusterd.registry.Confirming
+	15, // 28: clusterd.registry.DatasetCopy.stall:type_name -> clusterd.registry.Stall
+	8,  // 29: clusterd.registry.DatasetCopy.killed_in:type_name -> clusterd.registry.Term
+	10, // 30: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
+	30, // 31: clusterd.registry.Holds.held:type_name -> clusterd.registry.Holds.HeldEntry
+	31, // 32: clusterd.registry.Holds.unchecked:type_name -> clusterd.registry.Holds.UncheckedEntry
+	8,  // 33: clusterd.registry.StandbyGrant.term:type_name -> clusterd.registry.Term
+	1,  // 34: clusterd.registry.Stall.cause:type_name -> clusterd.registry.StallCause
+	8,  // 35: clusterd.registry.Dismissal.term:type_name -> clusterd.registry.Term
+	15, // 36: clusterd.registry.Dismissal.stall:type_name -> clusterd.registry.Stall
+	16, // 37: clusterd.registry.Dataset.DismissalsEntry.value:type_name -> clusterd.registry.Dismissal
+	3,  // 38: clusterd.registry.BackupOrder.ElsewhereEntry.value:type_name -> clusterd.registry.BackupOrder
+	4,  // 39: clusterd.registry.BackupOrder.KeepEntry.value:type_name -> clusterd.registry.BackupKeep
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_registry_dataset_proto_init() }
@@ -2576,7 +2590,7 @@ func file_registry_dataset_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_dataset_proto_rawDesc), len(file_registry_dataset_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

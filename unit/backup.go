@@ -42,7 +42,7 @@ func (b Backup) HasValidCalendars() bool {
 // backupKey is declared here, and not in a package of its own, because it needs parseCalendar.
 func backupKey() option.Key[string] {
 	return option.New("Backup", option.WholeValue, option.RestartsAtFirst, "daily",
-		"Sends the unit's named volumes to a restic repository at these times, written as in `OnCalendar=`: see [backups](snapshots.md).",
+		"Sends the unit's named volumes to a restic repository at these times, written as in `OnCalendar=`: see [backups](snapshots.md). `no` says that they need none.",
 		func(_ string, w option.Word) (string, error) {
 			if w.Text != NoBackup && !(Backup{Calendar: w.Text}).HasValidCalendars() {
 				return "", errors.New("it is not a calendar event of systemd.time(7)")

@@ -60,7 +60,7 @@ var optionKeys = sync.OnceValue(func() optionTable {
 			"A new version counts as good after it has been active and healthy for this long. The default is 10 s.",
 			each((*optionReader).updateSettle), func(r *optionReader) { r.UpdateSettle = settleDefault }),
 		field("MayExit", option.OneWord, option.NoRestart, "yes",
-			"A new version that exits with code 0 counts as good. Unlike a [job](timers.md), the unit is not waited for, and runs again when it moves.",
+			"A new version that exits with code 0 counts as good. Unlike a [job](timers.md), the unit is not waited for, and runs again when it moves, unless it is a compose service.",
 			each((*optionReader).mayExit), func(r *optionReader) { r.MayExit = false }),
 		field("Start", option.OneWord, option.NoRestart, "no",
 			"`clusterctl apply` submits the unit, but does not start it.",

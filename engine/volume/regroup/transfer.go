@@ -53,6 +53,10 @@ func (p *planner) transfer(volume string, from, to *Dataset) bool {
 			to.LastBackups = maps.Collect(maps.All(to.LastBackups)) // it may be nil
 			to.LastBackups[volume] = last
 		}
+		if secret := from.BackupSecrets[volume]; secret != "" {
+			to.BackupSecrets = maps.Collect(maps.All(to.BackupSecrets))
+			to.BackupSecrets[volume] = secret
+		}
 		if len(from.Volumes) == 0 { // its other machines get this order, to hand their snapshots over
 			to.Dropped = append(to.Dropped, without(from.Machines(), to.Machines()...)...)
 			to.Units = union(to.Units, from.Units...)

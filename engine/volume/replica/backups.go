@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -22,6 +23,7 @@ func NoteBackups(d *registry.Dataset, holder *registry.DatasetCopy, now time.Tim
 		}
 	}
 	d.LastBackups = last
+	noteBackupSecrets(d)
 	if len(state.GetVolumes()) == 0 {
 		d.LastUnnamedBackup = laterBackup(d.LastUnnamedBackup, state.GetLastUnixMs(), now)
 	} else if state.LastUnixMs >= d.LastUnnamedBackup {
@@ -31,6 +33,17 @@ func NoteBackups(d *registry.Dataset, holder *registry.DatasetCopy, now time.Tim
 	d.Accepted = slices.DeleteFunc(d.Accepted, func(volume string) bool {
 		return d.InElection() || slices.Contains(holder.GetHolds().GetAccepted(), volume) || !slices.Contains(d.Volumes, volume)
 	})
+}
+
+// noteBackupSecrets remembers each volume's repository, for a last backup after its units have gone.
+func noteBackupSecrets(d *registry.Dataset) {
+	secrets := map[string]string{}
+	for _, volume := range d.Volumes {
+		if secret := cmp.Or(d.Backup.For(volume).GetSecret(), d.BackupSecrets[volume]); secret != "" {
+			secrets[volume] = secret
+		}
+	}
+	d.BackupSecrets = secrets
 }
 
 // laterBackup lets a report correct a time from a clock that was ahead.

@@ -60,7 +60,7 @@ func NeedLastBackup(p *status.Snapshot, volumes []string) []string {
 
 // backupSecretOf is empty for a volume that has never had Backup=.
 func backupSecretOf(d status.Dataset, volume string) string {
-	secret := d.Backup.For(volume).GetSecret()
+	secret := cmp.Or(d.Backup.For(volume).GetSecret(), d.BackupSecrets[volume])
 	if _, had := d.LastBackups[volume]; had || d.LastUnnamedBackup != 0 {
 		return cmp.Or(secret, defaultSecret) // not every record names the secret
 	}
