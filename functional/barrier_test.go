@@ -14,7 +14,8 @@ func TestMigrationIsNotLostInAFailover(t *testing.T) {
 	c := ownCluster(t, servers(lab.Options{Name: "barrier", Machines: 2}))
 	apply := func(schema, copies string, flags ...string) []string {
 		const base = "[Container]\nImage=busybox\nRunInit=yes\nVolume=rows:/rows\n"
-		db := c.file("db.container", base+"Exec=sleep infinity\n[X-Cluster]\nPrefer=hostname=m2\nMaxLoss=1min\nCopies="+copies+"\n")
+		db := c.file("db.container", base+"Exec=sleep infinity\n"+
+			"[X-Cluster]\nPrefer=hostname=m2\nMaxLoss=1min\nCopies="+copies+"\n")
 		job := c.file("migrate.container", base+"Exec=sh -c 'echo "+schema+" >/rows/schema'\n[Unit]\nAfter=db.service\n[Service]\nType=oneshot\n")
 		return append([]string{"apply", "--yes", "--set", "shop", db, job}, flags...)
 	}

@@ -186,7 +186,8 @@ func TestSubPathsOfAReplicatedVolume(t *testing.T) {
 	parts := strings.NewReplacer(
 		"Volume=rows.volume:/rows", "Mount=type=volume,source=rows.volume,target=/rows,volume-subpath=a/rows",
 		"Volume=wal:/wal", "Mount=type=volume,source=rows.volume,target=/wal,subpath=wal,volume-nocopy")
-	l.ctl("start", l.file("rows.volume", "[Volume]\nVolumeName=rows\n"), l.file("ledger.container", parts.Replace(ledgerUnit)+"Copies=2\nMaxLoss=1min\n"))
+	l.ctl("start", l.file("rows.volume", "[Volume]\nVolumeName=rows\n"),
+		l.file("ledger.container", parts.Replace(ledgerUnit)+"Copies=2\nMaxLoss=1min\n"))
 	l.write("first")
 	l.ctl("volume", "move", "rows", "m2")
 	l.runsWith("m2", "first")

@@ -192,7 +192,9 @@ func (c *cluster) checkDatabases(machine string) {
 func BenchmarkReplicatedIdle(b *testing.B) {
 	const volumes, during = 100, 30 * time.Second
 	c := ownCluster(b, lab.Options{Name: "idlevolumes", Machines: 2})
-	c.ctl("submit", c.file("idle@.container", "[Container]\nImage=busybox\nNetwork=none\nVolume=idle-%i:/data\nExec=sleep infinity\n[X-Cluster]\nCopies=2\nMaxLoss=1min\nPrefer=hostname=m1\n"))
+	c.ctl("submit", c.file("idle@.container", "[Container]\nImage=busybox\nNetwork=none\n"+
+		"Volume=idle-%i:/data\nExec=sleep infinity\n"+
+		"[X-Cluster]\nCopies=2\nMaxLoss=1min\nPrefer=hostname=m1\n"))
 	c.ctl("scale", "idle@", strconv.Itoa(volumes), "--timeout", "5m")
 	c.eventually("all standbys are in sync", 5*time.Minute, func() (string, bool) {
 		said := c.ctl("volume", "list", "-o", "json")

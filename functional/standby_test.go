@@ -14,7 +14,8 @@ func TestUnitOutlivesItsPoolAndAnUnfitStandby(t *testing.T) {
 	takeTurn(t)
 	l := ledger{ownCluster(t, servers(lab.Options{Name: "standby"}))}
 	withCopies := func(n string) string {
-		return l.file("ledger.container", strings.Replace(ledgerUnit, "RunInit", "PublishPort=8080:80\nRunInit", 1)+"UpdateSettle=0\nMaxLoss=1min\nCopies="+n+"\n")
+		return l.file("ledger.container", strings.Replace(ledgerUnit, "RunInit", "PublishPort=8080:80\nRunInit", 1)+
+			"UpdateSettle=0\nMaxLoss=1min\nCopies="+n+"\n")
 	}
 	l.ctl("start", l.file("rows.volume", "[Volume]\nVolumeName=rows\n"), withCopies("3"))
 	l.everywhere("nft", "add table inet test; add chain inet test out { type filter hook output priority 0; }; add rule inet test out tcp dport 5000 reject with tcp reset")

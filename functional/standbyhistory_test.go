@@ -18,7 +18,8 @@ func TestStandbyIsWholeAndHasTheHistory(t *testing.T) {
 	apply := func(version string) {
 		t.Helper()
 		text := "[Container]\nImage=busybox\nExec=sleep infinity\nStopSignal=SIGKILL\nEnvironment=VERSION=" + version +
-			"\nVolume=rows:/rows\nVolume=wal:/wal\n[Service]\nSuccessExitStatus=SIGKILL\n[X-Cluster]\nCopies=2\nMaxLoss=1min\nUpdateSettle=1s\n"
+			"\nVolume=rows:/rows\nVolume=wal:/wal\n[Service]\nSuccessExitStatus=SIGKILL\n" +
+			"[X-Cluster]\nCopies=2\nMaxLoss=1min\nUpdateSettle=1s\n"
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}

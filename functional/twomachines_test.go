@@ -47,7 +47,8 @@ func pairWithLedger(t *testing.T, o lab.Options) ledger {
 	l := ledger{ownCluster(t, o).with("", "m1")}
 	l.ctl("secret", "set", "token", l.file("token", "sesame"))
 	l.ctl("start", l.file("busy.service", sleeper("[X-Cluster]\nMachineMetadata=hostname=m1\n")))
-	text := strings.Replace(ledgerUnit, "[X-Cluster]\nPrefer=hostname=m3", "Secret=token\n[X-Cluster]\nCopies=2\nMaxLoss=1min", 1)
+	text := strings.Replace(ledgerUnit, "[X-Cluster]\nPrefer=hostname=m3",
+		"Secret=token\n[X-Cluster]\nCopies=2\nMaxLoss=1min", 1)
 	l.ctl("start", l.file("rows.volume", "[Volume]\nVolumeName=rows\n"), l.file("ledger.container", text))
 	l.write("first")
 	if holder, _ := l.inSync("rows"); holder != "m1" {

@@ -45,7 +45,11 @@ func TestOperationsOutliveClientLeaderAndTarget(t *testing.T) {
 		})
 	}
 	write := func(unit, text string) { c.ctl("exec", unit, "sh", "-c", "echo "+text+" >/data/f") }
-	files := map[string]string{"db.container": slowToStop + "Volume=rows:/data\n[X-Cluster]\nCopies=2\nMaxLoss=1min\n", "files.container": slowToStop + "Volume=plain:/data\n"}
+	files := map[string]string{
+		"db.container": slowToStop + "Volume=rows:/data\n" +
+			"[X-Cluster]\nCopies=2\nMaxLoss=1min\n",
+		"files.container": slowToStop + "Volume=plain:/data\n",
+	}
 	c.ctl("apply", "--yes", "--set", "shop", c.dir(files))
 	write("files", "plain")
 	write("db", "one")

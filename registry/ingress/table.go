@@ -102,7 +102,7 @@ type Route struct {
 	ConfirmAlways bool `json:"confirmAlways,omitempty"` // only a confirmation that includes a standby counts
 	ConfirmGet    bool `json:"confirmGet,omitempty"`    // the answers to all methods wait
 	Uniting       bool `json:"uniting,omitempty"`       // writes wait until its application has one dataset
-	GoesAlone     bool `json:"goesAlone,omitempty"`     // a dataset's last standby is confirmed dead, so its holder suffices
+	GoesAlone     bool `json:"goesAlone,omitempty"`     // a dataset's last standby is confirmed dead
 
 	// A caller must pass each guard that is set.
 	Allow     []netip.Prefix `json:"allow,omitempty"`     // see [route.Guards]

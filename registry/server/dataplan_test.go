@@ -73,7 +73,8 @@ func TestDeployersPlanNamesOnlyItsOwnData(t *testing.T) {
 	first.Changes[0].Target = api.TargetLaunched
 	must(t, errOf(ci.Apply(r.ctx, first)))
 	r.put(registry.VolumeKey(machineA, "pgdata"), &registry.Volume{Units: []string{"db.service"}})
-	r.applyTo("zebra", "zebra.service", confinedBase+"Volume=zebra-data:/z\n[X-Cluster]\nCopies=2\nMaxLoss=1min\n[Unit]\nRequires=db.service\n")
+	r.applyTo("zebra", "zebra.service", confinedBase+"Volume=zebra-data:/z\n"+
+		"[X-Cluster]\nCopies=2\nMaxLoss=1min\n[Unit]\nRequires=db.service\n")
 	r.heldBy(machineB, "zebra-data", "pgdata")
 	request := releaseOf("db.service", confinedBase+"Volume=pg18:/d\n")
 	if got := r.foreseen(r.client, request); !strings.Contains(got, "zebra") {

@@ -38,7 +38,7 @@ func newRigWithImages(t *testing.T) *rig {
 
 const (
 	withStore   = "[Container]\nImage=store\n"
-	withStandby = "[X-Cluster]\nCopies=2\n"
+	withStandby = "[X-Cluster]\nCopies=2\nMaxLoss=1min\n"
 	storeVolume = "image-volume.db..data"
 )
 

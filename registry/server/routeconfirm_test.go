@@ -100,7 +100,8 @@ func TestRouteConfirm_RemovalIsAWeakening(t *testing.T) {
 	r.mustAllow(grant.Policy{MayUnprotect: true})
 	r.expect("when it may", r.tries(r.ci, webRoutes(a+no)), "0")
 
-	const alone = confinedBase + "Network=host\nVolume=wiki:/d\n[X-Cluster]\nCopies=2\nMaxLoss=1min\nRoute=wiki.test port=81"
+	const alone = confinedBase + "Network=host\nVolume=wiki:/d\n" +
+		"[X-Cluster]\nCopies=2\nMaxLoss=1min\nRoute=wiki.test port=81"
 	r.mustApplyAll(startedIn("", "wiki.service", alone+" confirm=replicated\n"))
 	plan, err := api.DryRunApplyCall.Do(r.ctx, r.client, startedIn("", "wiki.service", alone+no+"\n"))
 	if got := fmt.Sprint(plan.Data, err); !strings.Contains(got, "answers of wiki.test no longer wait") {

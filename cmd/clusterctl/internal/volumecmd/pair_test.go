@@ -42,7 +42,8 @@ func TestMoveAndDrainWarnOfAHolderOnTheSecondMachine(t *testing.T) {
 		users := []unit.Name{"db.service"}
 		volumes := []api.Volume{{Name: "rows", Machine: "m1", Units: users, Replication: r}, {Name: "wal", Machine: "m1", Units: users, Replication: r}}
 		c.has(volumes)
-		text := []byte("[Container]\nImage=busybox\nVolume=rows:/d\n[X-Cluster]\nCopies=2\nMaxLoss=1min\n" + test.option + "\n")
+		text := []byte("[Container]\nImage=busybox\nVolume=rows:/d\n" +
+			"[X-Cluster]\nCopies=2\nMaxLoss=1min\n" + test.option + "\n")
 		answer(c, api.MachinesCall, func(string, api.None) api.Machines { return api.Machines{Machines: machines} })
 		answer(c, api.UnitCall, func(string, api.None) api.Unit { return api.Unit{Hash: unit.HashOf(text)} })
 		c.mux.HandleFunc("/clusterd/v1"+api.FileCall.Path, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(text) })
