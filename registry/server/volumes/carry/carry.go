@@ -56,7 +56,6 @@ func (h handlers) relay(r *handler.Request, in carry.Request) error {
 	})
 }
 
-
 // check says why a machine may not ask for a step.
 func check(p *status.Snapshot, caller registry.MachineID, in carry.Request) error {
 	v := p.View
