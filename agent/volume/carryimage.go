@@ -17,14 +17,16 @@ import (
 )
 
 // giveImageVolume is giveDirectory for the volume of an image's VOLUME. One that has only the image's
-// files is not sent: the new machine fills its own, which later images may then renew.
+// files is dropped: the new machine fills its own, which later images may then renew.
 func (s *Store) giveImageVolume(ctx context.Context, name string, step calls.Step, w io.Writer) error {
 	dir := s.dir.VolumeDir(name)
 	switch step {
 	case calls.Measure:
 		var survey calls.Survey
 		_, err := os.Stat(dir)
-		if err == nil && !s.dir.IsAsShipped(name) {
+		if err == nil && s.dir.IsAsShipped(name) {
+			err = s.Remove(name) // or it would go on counting as the unit's data
+		} else if err == nil {
 			survey = calls.Survey{Exists: true, Bytes: store.DiskBytes(dir)}
 		}
 		return errors.Join(ignore(err, fs.ErrNotExist), json.NewEncoder(w).Encode(survey))

@@ -167,7 +167,8 @@ func (c *Cluster) movesWith(a, b *member) bool {
 }
 
 // AwaitedDirectory returns local data of a machine that a unit has yet to fetch; empty if there is none.
-func (c *Cluster) AwaitedDirectory(id registry.MachineID) string {
+// hasArrived says that a unit has a machine where it waits for no data, so that an older copy doesn't count.
+func (c *Cluster) AwaitedDirectory(id registry.MachineID, hasArrived func(unit.Name, registry.MachineID) bool) string {
 	var awaited []string
 	for name, copies := range c.volumes.on {
 		v := copies[id]
@@ -176,7 +177,7 @@ func (c *Cluster) AwaitedDirectory(id registry.MachineID) string {
 		}
 		for _, user := range v.Users {
 			for _, to := range c.PlacedOn(user) {
-				if slices.Contains(c.carried(c.units.get(user), c.machines[to]), v) {
+				if !hasArrived(user, to) && slices.Contains(c.carried(c.units.get(user), c.machines[to]), v) {
 					awaited = append(awaited, name)
 				}
 			}

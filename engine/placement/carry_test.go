@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -81,6 +82,31 @@ func TestWhatAMoveDoesToLocalData(t *testing.T) {
 		}
 		if got != row.want {
 			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
+		}
+	}
+}
+
+func TestWhoMissesLostData(t *testing.T) {
+	const image = "image-volume.db..data"
+	for _, row := range []struct {
+		name, given, lost, user string
+		waits                   bool
+	}{
+		{"its user", "unit db.service has /srv/db", "/srv/db", "db.service", true},
+		{"a renamed unit", "unit db.service has /srv/db", "/srv/db", "old.service", true},
+		{
+			"not a unit with its own directory",
+			"unit db.service on m2 up changed has /srv/db\nvolume /srv/db on m2 of db.service used 1",
+			"/srv/db", "old.service", false,
+		},
+		{"the user of an image's volume", "unit db.service", image, "db.service", true},
+		{"unless it runs elsewhere", "unit db.service on m2 up changed", image, "db.service", false},
+	} {
+		c := cluster(t, two+row.given)
+		lost := &registry.LostVolume{Name: row.lost, Units: []string{row.user}, UsedUnixMs: 5}
+		c.SetLoss("m3", &registry.Loss{Volumes: []*registry.LostVolume{lost}})
+		if d := c.Plan([]unit.Name{"db.service"})[0]; (len(d.On) == 0) != row.waits {
+			t.Errorf("%s: it is on %v", row.name, d.On)
 		}
 	}
 }

@@ -210,7 +210,8 @@ func occupiedText(path string) string { return "has another unit's data in " + p
 // machine hasn't got has to go. Local data expels no unit: it is on m, or the unit waits there for it.
 func (c *Cluster) keepsData(k *checks, u *member, m *machine) bool {
 	if u.changed {
-		if l, isLost := c.lossOf(u); isLost {
+		// A new version names no image's volume, so a lost one is a leftover from an earlier stay.
+		if l, isLost := c.lossOf(u); isLost && !implicit.Is(l.Name) {
 			return k.add(RuleData, l.refusal())
 		}
 	}

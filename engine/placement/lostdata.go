@@ -109,7 +109,8 @@ func (c *Cluster) isHeir(u *member, l lostCopy) bool {
 		of, _ := unit.Name(name).Instance()
 		isAlike = isAlike || of == instance
 	}
-	return isAlike && !implicit.Is(l.Name)
+	hasOwn := c.latest(l.Name, maps.Keys(c.volumes.users[u.name])) != nil
+	return isAlike && !hasOwn && !implicit.Is(l.Name)
 }
 
 // refusal says why a unit that misses l gets no machine.

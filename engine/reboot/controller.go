@@ -237,7 +237,11 @@ func (rb *Controller) stateOf(m *state.Machine) sequence.Machine {
 // stillStarting names a unit that has left with its volume, and does not work yet. If it never does,
 // the machine's copy is its way back.
 func (rb *Controller) stillStarting(m *state.Machine) string {
-	if dir := rb.Cluster.AwaitedDirectory(m.ID); dir != "" {
+	hasArrived := func(name unit.Name, to registry.MachineID) bool {
+		a := rb.Records.Unit(name).Assigned.At(to)
+		return a.Live() && a.Carry == nil
+	}
+	if dir := rb.Cluster.AwaitedDirectory(m.ID, hasArrived); dir != "" {
 		return dir + " has not reached its unit's new machine yet"
 	}
 	for _, name := range m.Reboot.Record.Guests {

@@ -17,9 +17,10 @@ type Row struct {
 
 // Intended is the table that compose-files.md prints.
 var Intended = []Row{
-	{"a service without `restart`, or with `on-failure`, after a reboot", "stays stopped", "starts", func(_ *Project, d Difference) bool {
-		return d.Kind == "running" && d.Step == Reboot && d.Docker == ""
-	}},
+	{"an unfinished service without `restart`, or with `on-failure`, after a reboot",
+		"stays stopped", "starts", func(_ *Project, d Difference) bool {
+			return d.Kind == "running" && d.Step == Reboot && d.Docker == ""
+		}},
 	{"the capabilities `MKNOD` and `AUDIT_WRITE`", "granted", "only with `cap_add`", func(p *Project, d Difference) bool {
 		isAdded := slices.ContainsFunc(p.model.Services[d.Service].CapAdd, func(name string) bool { return strings.HasSuffix(name, d.Subject) })
 		isMissing := d.Kind == "capability" && d.Here == "" && !isAdded

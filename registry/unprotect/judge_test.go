@@ -129,7 +129,9 @@ func TestJudgeRenamedRoutes(t *testing.T) {
 		{"a guarded host goes", "a.test allow=none|b.test", "b.test", ""},
 		{"an open port gets an alias", "a.test port=81 allow=none|b.test port=80", "b.test c.test port=80", ""},
 
-		{"confirm= goes", "a.test confirm=always", "b.test", "confirm: replaces a.test by b.test without its confirm=always"},
+		{"the new route waits by default", "a.test confirm=always", "b.test", ""},
+		{"confirm= goes", "a.test confirm=always", "b.test confirm=no",
+			"confirm: replaces a.test by b.test without its confirm=always"},
 		{"it moves along", "a.test confirm=always", "b.test confirm=always", ""},
 		{"it is inherited", "a.test a.test/x confirm=always", "a.test confirm=always|a.test/y", ""},
 	} {

@@ -141,7 +141,7 @@ func isClusterLabel(label string) bool {
 }
 
 // ownName matches the names that clusterd gives to its services. A test compares it with the source.
-var ownName = lazy.Regexp(`^clusterd-(announce|backends|backup|check|cluster|confirm|copies|exec|guard|image|` +
+var ownName = lazy.Regexp(`^clusterd-(announce|backends|backup|check|cluster|confirm|copies|exec|guard|hold|image|` +
 	`ingress|join|lab|names|notify|overlay|paths|ports|provider|pull|resolved|stop|to|try|` +
 	`tunnel|verify|volume|web|wg|worker)\b`)
 

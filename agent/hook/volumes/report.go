@@ -122,7 +122,7 @@ func (h *Hook) Run(ctx context.Context) {
 		err := h.read(ctx)
 		var next time.Duration
 		if err == nil {
-			next = h.inspectDue(ctx)
+			next = min(h.inspectDue(ctx), h.findImplicit())
 			if !isOnlyInspection {
 				h.scan()
 			}

@@ -65,7 +65,8 @@ type Hook struct {
 	named   map[unit.Name][]string      // the directories of the units that are here
 	inspect map[string]time.Time        // when directories are to be looked at
 
-	hasAdopted bool // named is complete
+	triggered  map[unit.Name]time.Time // starts by systemd that may yet make volumes for their image
+	hasAdopted bool                    // named is complete
 }
 
 var _ hook.Reporter = (*Hook)(nil)
@@ -75,7 +76,7 @@ func New(env hook.Env, here Store) *Hook {
 	return &Hook{
 		env: env, here: here, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 		coming: map[string]time.Time{}, measure: map[string]time.Time{}, named: map[unit.Name][]string{},
-		inspect: map[string]time.Time{},
+		inspect: map[string]time.Time{}, triggered: map[unit.Name]time.Time{},
 	}
 }
 
@@ -94,11 +95,11 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 		if names := h.volumesOf(u); len(names) > 0 {
 			h.note(u.Name, names, time.Now())
 		}
-		h.measureSoon(h.here.Implicit(u.Name))
+		h.awaitImplicit(u)
 	case hook.Stopped:
 		h.measureSoon(append(h.volumesOf(u), h.here.Implicit(u.Name)...))
 	case hook.Done:
-		h.measureSoon(h.here.Implicit(u.Name)) // no file names them, so they are found only after the start
+		h.noteImplicit(u.Name, time.Now())
 		h.syncDirectories(u)
 	case hook.Gone:
 		h.left(u.Name)

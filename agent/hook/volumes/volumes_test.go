@@ -211,6 +211,35 @@ func TestUnitThatIsAssignedKeepsItsDirectoryThroughABoot(t *testing.T) {
 	}
 }
 
+// imageVolumes is a machine on which nsrun makes volumes.
+type imageVolumes struct {
+	noVolumes
+	names []string
+}
+
+func (v *imageVolumes) Implicit(unit.Name) []string { return v.names }
+
+func TestImageVolumeOfATimersJobIsReported(t *testing.T) {
+	const name = "image-volume.job..data"
+	store := mem.New(mem.Options{})
+	h := newHook(store)
+	disk := &imageVolumes{}
+	h.here = disk
+	h.env.IsNsrun = func(string) bool { return true }
+	f, err := unit.Parse("job.service", []byte("[Service]\nExecStart=/usr/bin/nsrun run --rm db\n"))
+	if err == nil {
+		err = h.Notify(t.Context(), hook.Triggered, hook.Unit{Name: "job.service", File: f})
+	}
+	if next := h.findImplicit(); err != nil || next > inspectSeldom {
+		t.Fatalf("during the pull: got %v, and the next look in %v", err, next)
+	}
+	disk.names = []string{name}
+	h.findImplicit()
+	if err := h.flush(t.Context()); err != nil || volumeRecord(t, store, name).GetUsedUnixMs() == 0 {
+		t.Errorf("got %v, and the record %v", err, volumeRecord(t, store, name))
+	}
+}
+
 // forgetful is a registry that is lost and found again with each commit.
 type forgetful struct {
 	registry.Store

@@ -95,7 +95,8 @@ func lost(l Loss, others []Copy) (api.DataProblem, bool) {
 	waiting := slices.DeleteFunc(slices.Clone(l.Users), func(u User) bool {
 		return slices.ContainsFunc(others, func(c Copy) bool {
 			isItsCopy := u.Needs == Sharing || c.usedBy(u.Name)
-			return isItsCopy && v.IsReplacedBy(c.Machine.Machine == l.Machine, c.Used)
+			isOnlyHeir := u.Needs != Sharing && !slices.Contains(v.Units, string(u.Name)) // its own copy comes first
+			return isItsCopy && (isOnlyHeir || v.IsReplacedBy(c.Machine.Machine == l.Machine, c.Used))
 		})
 	})
 	p := api.DataProblem{Kind: api.DataLost, Volume: v.Name, Units: dependents(waiting), Bytes: v.SizeBytes,
