@@ -3,11 +3,13 @@ package unit
 import "testing"
 
 func TestBackupNoIsLikeNoKey(t *testing.T) {
-	const name, text = "web.service", "[Service]\nExecStart=/bin/web\nStateDirectory=web\n[X-Cluster]\n"
+	const name = "web.service"
+	const text = "[Service]\nExecStart=/bin/web\nStateDirectory=web\n[X-Cluster]\n"
 	plain, _ := Parse(name, []byte(text))
 	declining, _ := Parse(name, []byte(text+"Backup=daily\nBackupKeep=daily=1\nBackup=no\n"))
 	o, err := declining.Options(name)
-	if err != nil || !o.DeclinesBackup() || o.Backup() != (Backup{}) || o.Replication().Copies != 0 {
+	asksNothing := o.Backup() == (Backup{}) && o.Replication().Copies == 0
+	if err != nil || !o.DeclinesBackup() || !asksNothing {
 		t.Errorf("got %+v, %+v, %v", o.Backup(), o.Replication(), err)
 	}
 	if len(declining.Volumes(name))+len(declining.Secrets(name)) > 0 {

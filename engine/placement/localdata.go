@@ -144,7 +144,8 @@ func (c *Cluster) isMovedByOperator(v *volume, u *member) bool {
 		if !isWithin(v.Name, path) {
 			return false
 		}
-		chosen, p := c.chosenFor(u), c.probed(path)
+		chosen := c.chosenFor(u)
+		p := c.probed(path)
 		isThere := chosen != nil && p != nil && p.present.has(chosen.slot)
 		return u.staysWith(path) || isThere
 	})

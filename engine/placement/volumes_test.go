@@ -203,7 +203,8 @@ func TestSimulatedRemovalLetsUnitsWait(t *testing.T) {
 			pending = append(pending, string(p.Unit))
 		}
 	}
-	if got, want := strings.Join(pending, ", "), "db.service, dump.service"; got != want {
+	const want = "db.service, dump.service"
+	if got := strings.Join(pending, ", "); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if got := tell(c, c.Plan(all(c))); got != waiting {

@@ -120,7 +120,8 @@ func TestStoredUnitWithLocalDataRunsAndIsReported(t *testing.T) {
 
 func TestRenamedUnitDoesNotStartEmpty(t *testing.T) {
 	const line = "Volume=" + storeVolume + ":/data"
-	covered := imagemount.Add("pg.service", []byte(withStore+withStandby), []imagemount.Mount{imagemount.Of("pg.service", "/data")})
+	covered := imagemount.Add("pg.service", []byte(withStore+withStandby),
+		[]imagemount.Mount{imagemount.Of("pg.service", "/data")})
 	for _, tt := range []struct{ name, text, want string }{
 		{"the same image", withStore, "to keep that data, add " + line},
 		{"an image that can't be read", "[Container]\nImage=lost\n", line},
@@ -139,7 +140,8 @@ func TestRenamedUnitDoesNotStartEmpty(t *testing.T) {
 }
 
 func TestAddedMountGetsNoDataOfAnotherSet(t *testing.T) {
-	text := imagemount.Add("db.service", []byte(withStore+withStandby), []imagemount.Mount{imagemount.Of("db.service", "/data")})
+	text := imagemount.Add("db.service", []byte(withStore+withStandby),
+		[]imagemount.Mount{imagemount.Of("db.service", "/data")})
 	for owner, want := range map[string]string{"shop": "", "blog": "another set"} {
 		r := newRigWithImages(t)
 		r.put(registry.VolumeKey(machineA, storeVolume), &registry.Volume{Units: []string{"db.service"}})

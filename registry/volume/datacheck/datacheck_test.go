@@ -72,7 +72,8 @@ func TestProblems(t *testing.T) {
 
 // TestRemoval removes m1, and looks at what the machines have afterwards.
 func TestRemoval(t *testing.T) {
-	const db, directory = "v m1 used:5 db=sharing", "/d m1 used:5 db=own"
+	const db = "v m1 used:5 db=sharing"
+	const directory = "/d m1 used:5 db=own"
 	for _, c := range []struct{ name, before, after, want string }{
 		{"the unit waits", db, "", "lost v of [db] from m1"},
 		{"until the volume is imported", db, "v m2 used:9", ""},

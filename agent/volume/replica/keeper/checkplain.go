@@ -30,7 +30,8 @@ var errEndedEarly = errors.New("the service has ended")
 // readPlainCheck completes the check of a service without a container, and says whether a volume
 // stands for one of its directories.
 func (c *check) readPlainCheck(ctx context.Context, volume string) (uses bool, err error) {
-	if c.plain, err = c.twin.AsPlain(ctx); err != nil {
+	c.plain, err = c.twin.AsPlain(ctx)
+	if err != nil {
 		return false, err
 	}
 	for _, dir := range outermost(c.plain.Directories) {

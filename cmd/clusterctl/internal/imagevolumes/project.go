@@ -43,7 +43,8 @@ func OfProject(ctx context.Context, c Cluster, services []Service) (found map[st
 			found[s.Name] = volumes
 		}
 		mayLose := now.runs && !now.unchanged
-		if err := answers[image].err; err != nil && (now.Image != image || mayLose) && !c.IsBuilt(image) {
+		matters := now.Image != image || mayLose
+		if err := answers[image].err; err != nil && matters && !c.IsBuilt(image) {
 			why, _, _ := strings.Cut(err.Error(), "\n")
 			warnings = append(warnings, fmt.Sprintf("service %s: it is not known whether %s declares a VOLUME, so add the paths of its data to volumes: %s", s.Name, image, why))
 		}

@@ -48,7 +48,8 @@ func TestAnUnreadRunningImageMayHoldData(t *testing.T) {
 	cancel()
 	c := Cluster{Client: client, Set: "shop", IsBuilt: func(string) bool { return false }}
 	for image, outdated := range map[string]bool{"db:1": true, "db:2": false} {
-		if added := c.added(ctx, image, []string{"/data"}, deployed{Usage: imagemount.Usage{Image: "db:1"}, outdated: outdated}); len(added) > 0 {
+		now := deployed{Usage: imagemount.Usage{Image: "db:1"}, outdated: outdated}
+		if added := c.added(ctx, image, []string{"/data"}, now); len(added) > 0 {
 			t.Errorf("%s: %v counts as new, so it would be emptied", image, added)
 		}
 	}

@@ -50,7 +50,8 @@ func checkLeft(p *status.Snapshot, in carry.Request) error {
 		a := assignment(user)
 		name := unit.Name(user)
 		// The former machine knows by itself whether the unit has left a directory, but not a volume.
-		if a == nil || a.Global || name == in.Unit && unit.IsDirectory(in.Directory) {
+		isCheckedThere := name == in.Unit && unit.IsDirectory(in.Directory)
+		if a == nil || a.Global || isCheckedThere {
 			continue
 		}
 		moves := a.Target == registry.Target_GONE || name == in.Unit

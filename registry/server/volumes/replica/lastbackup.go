@@ -101,7 +101,8 @@ func (l LastBackups) ask(
 		own := byDataset[name]
 		asking.Go(func() {
 			var err error
-			if results[i], err = l.askHolder(ctx, p, datasets[own[0]], own, order); err != nil {
+			results[i], err = l.askHolder(ctx, p, datasets[own[0]], own, order)
+			if err != nil {
 				errs[i] = api.Conflict("the last backup of %s has failed: %v", phrase.SomeOf(own), err)
 			}
 		})
