@@ -72,13 +72,15 @@ func TestApplyDestroysNothingInSilence(t *testing.T) {
 		{"", "clusterctl volume list", soon, 0, "image-volume.old-db..data"},
 		{"such a service is left alone", "clusterctl apply -y old", atOnce, 0, "2 as before"},
 		{"and may restart", "clusterctl compose -p old restart && has old-db", atOnce, 0, "\nd\n$"},
-		{"its next change mounts the volume", "clusterctl apply -y --image db=store:2 old", atOnce, 0, "1 changed"},
+		{"its next change mounts the volume", "clusterctl apply -y --set old --image db=store:2 old",
+			atOnce, 0, "1 changed"},
 		{"", "clusterctl cat old-db && has old-db", atOnce, 0, "source=image-volume.old-db..data.*\nd\n$"},
 		{"", "clusterctl apply -y old && has old-db", atOnce, 0, "\nd\n$"},
 
 		{"replicas", "clusterctl convert pair -o two && clusterctl apply -y --set pair two", atOnce, 0, ""},
 		{"", "writes pair-app@2 p && clusterctl restart pair-app@2 && has pair-app@2", atOnce, 0, "\np\n$"},
-		{"down -v", "cd pair && clusterctl compose down -v", atOnce, 0, "image-volume.pair-app.2..data removed"},
+		{"down -v", "cd pair && clusterctl compose -p pair down -v", atOnce, 0,
+			"image-volume.pair-app.2..data removed"},
 
 		{"a container gets a volume", "clusterctl start memo.container && writes memo g", atOnce, 0, ""},
 		{"", "on_m2 cat /var/lib/nsrun/volumes/image-volume.memo..data/file", soon, 0, "g\n$"},

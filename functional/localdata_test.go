@@ -69,6 +69,7 @@ const allRows = "^named image host state\n$"
 
 // TestUnitsStayWithEachKindOfStorage reboots, drains and removes the machine of units without options.
 func TestUnitsStayWithEachKindOfStorage(t *testing.T) {
+	t.Parallel()
 	needs.Program(t, "sshfs", "sshfs")
 	needs.Program(t, "/usr/lib/openssh/sftp-server", "openssh-sftp-server")
 	for machines, rest := range map[int][]typed{1: localDataOnOne, 2: localDataOnTwo, 3: localDataOnThree} {

@@ -321,8 +321,9 @@ func (c *Cluster) explainData(said []Refusal) (text string, ok bool) {
 	case c.machines[elsewhere] != nil && !unit.IsDirectory(volume):
 		text += "; to bring them together: clusterctl volume move " + volume + " " + c.name(c.machines[elsewhere])
 	case drained && unit.IsDirectory(said[i].Volume):
-		text += "; to move the unit: stop it, copy " + said[i].Volume + " to another machine, have that path in HostPath=, " +
-			"then clusterctl move UNIT MACHINE; if the files are disposable, set Data=fresh"
+		// HostPath= comes first: adding it restarts the unit, whose later writes a copy would lack.
+		text += "; to move the unit: deploy it with HostPath=" + said[i].Volume + ", then stop it, copy that directory " +
+			"to another machine, and run clusterctl move UNIT MACHINE; if the files are disposable, set Data=fresh"
 	case drained:
 		text += "; to move the data: clusterctl volume move " + said[i].Volume + " MACHINE"
 	}

@@ -423,7 +423,7 @@ func OfData(p api.DataProblem) Problem {
 	}
 	restore := "import an archive with clusterctl volume import " + name + " FILE --machine MACHINE, or start without the data"
 	if unit.IsDirectory(p.Volume) {
-		restore = "if you have the files, put them on a machine, and name the path in HostPath=; to start with or without them"
+		restore = "if you have the files, put them on a machine, and name that machine in MachineID=; to start with or without them"
 	}
 	return Problem{About: phrase.SomeOf(units), Bad: true, Subject: subject,
 		What: fmt.Sprintf("waits for its data: %s was lost when %s was removed", dataText(p), from),

@@ -91,7 +91,7 @@ func noteMovingUnits(p *cli.Program, units []api.Unit, m api.Machine) {
 		}
 	}
 	if move > 0 {
-		p.Note("clusterctl: note: %s off %s now; to see where: clusterctl list-units", output.Plural(move, "unit moves", "units move"), output.MachineName(m))
+		p.Note("clusterctl: note: %s off %s now, unless data or a rule holds them; to see where: clusterctl list-units", output.Plural(move, "unit moves", "units move"), output.MachineName(m))
 	}
 }
 

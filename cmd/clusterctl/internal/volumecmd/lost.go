@@ -31,7 +31,8 @@ func giveUpLost(ctx context.Context, p *cli.Program, client *api.Client, name st
 	}
 	waiting := phrase.SomeOf(slices.Compact(slices.Sorted(slices.Values(units))))
 	if !yes {
-		if err := p.Confirm(ctx, verb, "Start "+waiting+" without the data of "+name+"?"); err != nil {
+		question := "Give up what the removed machine had in " + name + ", and start " + waiting + "?"
+		if err := p.Confirm(ctx, verb, question); err != nil {
 			return true, err
 		}
 	}
@@ -39,6 +40,6 @@ func giveUpLost(ctx context.Context, p *cli.Program, client *api.Client, name st
 		return true, fmt.Errorf("%s: %w", verb, err)
 	}
 	p.Report.Changed(cli.Change{Kind: "volume", Name: name, Action: "promote"})
-	fmt.Fprintf(p.Stdout, "The data of %s is given up; %s may start without it\n", name, waiting)
+	fmt.Fprintf(p.Stdout, "What the removed machine had in %s is given up; %s may start\n", name, waiting)
 	return true, nil
 }
