@@ -66,7 +66,7 @@ func TestEachKindOfStorageKeepsItsData(t *testing.T) {
 		{"image volume", run + "db", imageVolume,
 			[8]string{isThere, isThere, isThere, moves, stays, isLost, isThere, "from its former machine"}},
 		{"host path", run + "-v /srv/notes:/data db", "/srv/notes",
-			[8]string{isThere, isThere, isThere, "copy /srv/notes", stays, isLost, unheard, isThere}},
+			[8]string{isThere, isThere, isThere, "copy that directory", stays, isLost, unheard, isThere}},
 		{"unwritten host path", run + "-v /srv/none:/data db", "/srv/none",
 			[8]string{isThere, isThere, isThere, moves, moves + " or " + stays, isLost, unheard, "find /srv/none empty"}},
 		{"network file system", run + "-v " + sharedPath + ":/data db", sharedPath,
