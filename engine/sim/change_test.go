@@ -17,7 +17,8 @@ import (
 //
 //test:norace it simulates many clusters
 func TestMachinesChange(t *testing.T) {
-	simulation((*world).liveAndChange, 1200, 100155, 200473, 200555, 200592, 202238, 203188, 209251, 210066, 217314).Run(t)
+	simulation((*world).liveAndChange, 1200,
+		100155, 200473, 200555, 200592, 202238, 203188, 209251, 210066, 217314, 771231662).Run(t)
 }
 
 // years is what the rules know of changes of machines.
@@ -93,10 +94,31 @@ func (w *world) liveAndChange() {
 			return
 		}
 	}
+	w.confirmFormerAddresses()
 	since := time.Now()
 	if w.run(100 * time.Second); !w.endless {
 		w.settled(since)
 		w.changesSettled()
+	}
+}
+
+// confirmFormerAddresses follows the advice of machines that lost their power while clusterd was stopped, and
+// then got another address. They would wait for AwayLimit=, which outlasts the story.
+func (w *world) confirmFormerAddresses() {
+	waits := func(m *machine) bool {
+		known, _ := registry.Decode[registry.Machine](w.latest[registry.MachineKey(m.id)])
+		mark, isAway := w.latest[registry.AwayKey(m.id)]
+		away, _ := registry.Decode[registry.Away](mark)
+		return isAway && !away.GetShutdown() && known.GetAddress() != m.record().Address
+	}
+	for _, m := range w.machines {
+		if !waits(m) {
+			continue
+		}
+		w.run(30 * time.Second) // without a fenced unit, it registers by itself
+		if waits(m) {
+			w.confirmDeathOf(m)
+		}
 	}
 }
 
