@@ -63,6 +63,9 @@ func isOtherDirectory(set string, here, recorded api.SetOrigin) bool {
 
 // directoriesOf returns the last two path elements of an origin: where it was, and where a clone would be.
 func directoriesOf(o api.SetOrigin) (dirs []string) {
+	if isOnlyFetched(o) && !strings.Contains(o.Path, "/") { // the parent is a workspace, with any name
+		return nil
+	}
 	if o.Directory != "" {
 		dirs = append(dirs, o.Directory)
 	}
@@ -71,6 +74,10 @@ func directoriesOf(o api.SetOrigin) (dirs []string) {
 	}
 	return dirs
 }
+
+// isOnlyFetched says that a repository has neither a remote nor its first commit, as after git init and a
+// shallow git fetch. Nothing tells which repository it stands for.
+func isOnlyFetched(o api.SetOrigin) bool { return o.Commit != "" && o.Remote == "" && o.Root == "" }
 
 func lastTwo(slashed string) string {
 	return strings.TrimPrefix(path.Join(path.Base(path.Dir(slashed)), path.Base(slashed)), "/")
@@ -90,6 +97,9 @@ func lettersOf(name string) string {
 // It keeps the facts that this checkout lacks, so that a shallow clone or an archive weakens no later check.
 func (c Checkout) Completed(recorded api.SetOrigin) api.SetOrigin {
 	o := c.Origin
+	if isOnlyFetched(o) && recorded != (api.SetOrigin{}) {
+		return recorded
+	}
 	if o.Remote == "" || isOnServer(recorded.Remote) && !isOnServer(o.Remote) {
 		o.Remote = recorded.Remote
 	}
