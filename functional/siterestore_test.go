@@ -100,6 +100,34 @@ func TestRestoreFromTheLaptopIsKilledAtEachStep(t *testing.T) {
 	f.answers(asColleague+machineAdd+"root@m2 && clusterctl list-machines", 0, "hostname=m3")
 }
 
+// A site with a standby, and without an option on its route, comes back on a single server.
+func TestRestoredSiteTakesWritesOnceItsStandbyIsConfirmedDead(t *testing.T) {
+	takeTurn(t)
+	f := twoSites(t, lab.Options{Name: "restoreone"})
+	f.types(machineAdd + "root@m2 && sed -i 's/Backup: daily/&, Copies: 2/' shop/compose.yaml")
+	f.types("clusterctl apply --yes --timeout 3m shop/compose.yaml")
+	f.write("order", "#!/bin/sh\necho order >>/data/orders; sync; echo; cat /data/orders\n")
+	f.types("cd shop && clusterctl compose exec -T web install -D /dev/stdin /data/cgi-bin/order <../order")
+	answersOrder := func(machine, want string) {
+		const post = "curl -sSk -m 20 -w %%{http_code} -d x --connect-to ::%s https://shop.example.org/cgi-bin/order"
+		f.eventually("an order gets "+want, copyFailover, func() (string, bool) {
+			out := f.tries(fmt.Sprintf(post, machine)).stdout
+			return out, strings.HasSuffix(out, want)
+		})
+	}
+	answersOrder("m1", "order\n200")
+	f.types("clusterctl volume backup --all && clusterctl backup --now")
+	f.ctl("lab", "kill", "m1")
+	f.ctl("lab", "kill", "m2")
+
+	f.answers(restoreSite+"root@m3", 1, "Volume shop_pages restored", "clusterctl machine confirm-dead")
+	f.seesPage("shop", "m3", "old shop")
+	answersOrder("m3", "503")
+	f.types("clusterctl machine confirm-dead --yes m1 && clusterctl machine confirm-dead --yes m2")
+	answersOrder("m3", "order\norder\n200")
+	f.answers("clusterctl status; true", 0, "confirmed without a standby")
+}
+
 // reinstall leaves nothing of ours on a server. A virtual machine's ID often outlasts a reinstallation.
 func (f *fresh) reinstall(server string) {
 	f.must(server, "sh", "-ec", "systemctl disable clusterd; sync")

@@ -26,10 +26,8 @@ var departures = []struct {
 	reason string
 }{
 	{"autoupdate", []int{45}, "every command exits with 9 after a rollback"},
-	{"compose-down", nil, "its external volume does not exist, which is refused"},
 	{"compose-down-shared", nil, "two projects can't both declare a volume as their own"},
 	{"compose-unkept-older", nil, "it needs a control machine of 0.3"},
-	{"dataplan", nil, "a unit outside a set may mount the set's volume only as an external one"},
 	{"grant", []int{8}, "a unit outside a set may mount the set's volume only as an external one"},
 	{"grant", []int{54, 56}, "a grant of the ingress's own ports is refused"},
 	{"help", []int{58}, "a former name of a page is a word like any other"},
@@ -42,7 +40,6 @@ var departures = []struct {
 	{"set-origin", nil, "every change from another origin is refused, also outside git"},
 	{"snapshot", []int{41}, "--dry-run replaces the command plan"},
 	{"stdin", []int{28}, "--dry-run replaces the command plan"},
-	{"strict-rollback", nil, "old/shop and new/shop are two origins"},
 	{"travelling", []int{23}, "a line that systemd ignores in an environment file needs --allow-unknown"},
 	{"update-json", []int{41, 53}, "every command exits with 9 after a rollback"},
 	{"verify", []int{36, 87}, "a misspelt key in [X-Fleet] is refused"},
@@ -50,6 +47,9 @@ var departures = []struct {
 
 // upgradeSteps are the edits that the changelog asks of the last release's scripts.
 var upgradeSteps = []struct{ script, old, next string }{
+	{"compose-down", "\nexec clusterctl compose --profile", "\ncopy shop_outside m1 1\nexec clusterctl compose --profile"},
+	{"dataplan", "Volume=media:/posts", "Volume=posts:/posts"},
+	{"strict-rollback", " new/shop\n", " --set shop new/shop\n"},
 	{"unprotect", "\nCopies=2\n", "\nCopies=2\nMaxLoss=1min\n"},
 	{"unprotect", "s/confirm=replicated//", "s/confirm=replicated/confirm=no/"},
 	{"unprotect-compose", "x-cluster: {Copies:", "x-cluster: {MaxLoss: 1min, Copies:"},

@@ -25,8 +25,10 @@ type lastBackupRig struct {
 	made atomic.Int32
 }
 
-func newLastBackupRig(t *testing.T) *lastBackupRig {
-	r := &lastBackupRig{rig: leadingRig(t)}
+func newLastBackupRig(t *testing.T) *lastBackupRig { return withLastBackups(t, leadingRig(t)) }
+
+func withLastBackups(t *testing.T, base *rig) *lastBackupRig {
+	r := &lastBackupRig{rig: base}
 	keeper := func(w http.ResponseWriter, request *http.Request) {
 		var order lastbackup.Order
 		_ = json.NewDecoder(request.Body).Decode(&order) // an empty one is refused
@@ -128,4 +130,24 @@ func TestLastBackupOfAPurge(t *testing.T) {
 		begin(r, true)
 		r.awaitPurgeState("the volume is removed", r.isRemoved)
 	})
+}
+
+func TestLastBackupAtTheEndOfALifetime(t *testing.T) {
+	base := leadingRig(t)
+	must(t, base.giveLifetime(base.client, 72*time.Hour))
+	r := withLastBackups(t, base)
+	later := func(d time.Duration) {
+		r.later(d)
+		r.alive(machineB)
+	}
+	later(54 * time.Hour)
+	r.awaitLogged("set pr will be purged")
+	later(19 * time.Hour)
+	r.awaitStop()
+	r.setSecret("backup", "right")
+	later(6 * time.Minute)
+	r.awaitPurgeState("the volume is removed", r.isRemoved)
+	if r.made.Load() == 0 {
+		t.Error("it has got no last backup")
+	}
 }

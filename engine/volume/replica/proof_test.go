@@ -73,3 +73,18 @@ func TestWitnessThatTakesNoSnapshotsIsReplacedOnceItWasCompared(t *testing.T) {
 	s.Reports["a"].Compared = []string{"b"}
 	s.after(goneAfter, "a [b c]")
 }
+
+func TestOnlyAWrittenAlwaysLiftsTheLimitOnLag(t *testing.T) {
+	for isImplied, want := range map[bool]string{false: "b [a c]", true: "a [b] electing"} {
+		s := newProvenSite(t)
+		s.Dataset.ConfirmsAlways = true
+		s.Dataset.ConfirmsImplied = isImplied
+		s.dies()
+		s.after(0, "a [b] electing")
+		s.votes("b", 9, (2 * time.Minute).Milliseconds())
+		s.after(0, want)
+		if isImplied {
+			s.says(s.Dataset.Waits, "further behind than MaxLoss=1m")
+		}
+	}
+}
