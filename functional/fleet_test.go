@@ -191,7 +191,8 @@ func fleetPlaces() []typed {
 		{"the old names", "wish ancient X-ConditionMachineID=m1; wish antique X-ConditionMachineMetadata=hostname=m1 X-Conflicts=fleet-z.service; clusterctl start fleet-ancient.service fleet-antique.service && on ancient && on antique", atOnce, 0, `m1\s+m1\s+$`},
 		{"%n %N %p %i", "wish spec@ MachineMetadata=hostname=%i Conflicts=%p@no.service; clusterctl submit fleet-spec@.service; clusterctl start fleet-spec@m2 && on spec@m2; wish host MachineID=%H; clusterctl submit fleet-host.service", atOnce, 2, `m2\s.*%H`},
 		{"what makes no sense together", `for with in MachineID=m1 MachineOf=fleet-a.service Replaces=fleet-a.service; do wish odd Global=yes $with; clusterctl submit fleet-odd.service 2>&1 | grep -c 'Global=.*:[0-9]\|:[0-9].*Global='; done`, atOnce, 0, `^(1\n){3}$`},
-		{"unknown keys", "wish odd Unknown=1 MachineMetadata=junk; clusterctl submit fleet-odd.service", atOnce, 0, "Unknown=.*junk|junk.*Unknown="},
+		{"a constraint is not dropped", "wish odd MachineMetadata=junk; clusterctl submit fleet-odd.service", atOnce, 2, "junk"},
+		{"unknown keys", "wish odd Unknown=1; clusterctl submit fleet-odd.service", atOnce, 0, "Unknown="},
 		{"types of unit", `printf '[Timer]\nOnCalendar=daily\nUnit=fleet-hello.service\n' >fleet-t.timer; printf '[Path]\nPathExists=/none\nUnit=fleet-hello.service\n' >fleet-t.path; printf '[Slice]\nCPUWeight=50\n' >fleet.slice; printf '[Unit]\nDescription=t\n' >fleet-t.target
 			clusterctl start fleet-hello.service fleet-t.timer fleet-t.path fleet-t.target fleet.slice && clusterctl is-active fleet-t.timer fleet-t.path fleet-t.target fleet.slice; clusterctl destroy fleet.slice`, atOnce, 0, `(active\n){4}`},
 		{"", "printf '[Unit]\n' >fleet-t.device; clusterctl submit ./fleet-t.device", atOnce, 2, "device"},
