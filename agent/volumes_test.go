@@ -44,6 +44,7 @@ func (f *fakeVolumes) Size(_ context.Context, name string) (uint64, error) {
 	return f.sizes[name], nil
 }
 
+func (f *fakeVolumes) Disk() uint64                             { return 0 }
 func (f *fakeVolumes) Inspect(string) (volumes.Directory, bool) { return volumes.Directory{}, true }
 
 func (f *fakeVolumes) Changed() <-chan struct{} { return nil }

@@ -92,6 +92,8 @@ func TestPlacementByWhatMachinesHave(t *testing.T) {
 		{"it returns after destroy", []string{tv, onM2, copied, destroy, gone, tv, onM2 + "has m1 /srv/a"}, "m2/tv"},
 		{"also under another name", []string{tv, onM2, copied, destroy, gone, "unit new.service launched HostPath=/srv/a", onM2 + "has m1 /srv/a"}, "m2/new"},
 		{"unless the directory was moved meanwhile", []string{tv, onM2, copied, destroy, gone, tv, nobody + "has m3 /srv/a"}, "m3/tv"},
+		{"a missing disk is no move",
+			[]string{tv, onM2, copied, destroy, gone, "missing m2 /srv/a tv.service\n" + tv, nobody + "has m3 /srv/a"}, "m2/tv"},
 		{"it is moved to a copy", []string{tv, onM2, copied, "unit tv.service launched HostPath=/srv/a wish:m1"}, "m1/tv"},
 		{"also by MachineID=", []string{tv, onM2, copied, "unit tv.service launched g2 HostPath=/srv/a MachineID=m1"}, "m1/tv"},
 		{"but not to an empty directory", []string{tv, onM2, "has m3 /srv/a:empty\nunit tv.service launched HostPath=/srv/a wish:m3"}, "m2/tv"},

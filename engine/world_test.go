@@ -125,6 +125,9 @@ func (w *world) say(text string) {
 			w.observed(registry.MachineID(words[1]), unit.Name(words[2]), words[3], words[4:])
 		case "volume":
 			w.put(registry.VolumeKey(registry.MachineID(words[1]), words[2]), &registry.Volume{Units: words[3:]})
+		case "missing":
+			v := &registry.Volume{Units: words[3:], Disk: 1, Missing: true}
+			w.put(registry.VolumeKey(registry.MachineID(words[1]), words[2]), v)
 		case "has":
 			w.findings(registry.MachineID(words[1]), words[2:])
 		case "network":

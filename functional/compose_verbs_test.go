@@ -45,6 +45,8 @@ func TestComposeVerbs(t *testing.T) {
 	c := clusterPool.cluster(t)
 	c.types(kioskFiles, []typed{
 		{"", "tar -c kiosk | m1 'cd /root && tar -x && cd kiosk/sub && clusterd operator kiosk-ci --role deployer --set kiosk'", atOnce, 0, ""},
+		{"", "tar -cT /dev/null | clusterctl volume import kiosk_outside --machine m1", atOnce, 0, ""},
+		{"", "clusterctl grant --set kiosk --external-volume kiosk_outside", atOnce, 0, ""},
 		{"without -d, up prints the output until the end", "ci up hello", atOnce, 0, `hello-1  \| greetings\n`},
 		{"other profiles stay", "ci up -d && ci ps -a", atOnce, 0, `kiosk-db\s.*Up.*kiosk-hello\s.*Exited \(0\).*kiosk-web@2\s.*Up`},
 		{"cp reaches each replica", "ci cp page web:/tmp && ci exec web cat /tmp/page && ci exec --index 2 web cat /tmp/page", atOnce, 0, "^copied\ncopied\n$"},

@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/functional/needs"
 )
 
-// localDataFiles have each kind of storage, and no option about data. HOME stands for the last machine.
+// localDataFiles have each kind of storage, and no option about data.
 const localDataFiles = `
 -- kinds/named.container --
 [Container]
@@ -67,6 +67,13 @@ mounts() { on $1 'mkdir -p /var/share; mknod /dev/fuse c 10 229; systemd-run -p 
 
 const allRows = "^named image host state\n$"
 
+// localDataOn returns those files, with units that prefer a machine.
+func localDataOn(machine int) string {
+	place := fmt.Sprintf("[X-Cluster]\nUpdateSettle=1\nPrefer=hostname=m%d", machine)
+	idle := "Exec=sleep infinity\nStopSignal=SIGKILL\n" + place
+	return strings.NewReplacer("IDLE", idle, "PLACE", place).Replace(localDataFiles)
+}
+
 // TestUnitsStayWithEachKindOfStorage reboots, drains and removes the machine of units without options.
 func TestUnitsStayWithEachKindOfStorage(t *testing.T) {
 	t.Parallel()
@@ -77,13 +84,11 @@ func TestUnitsStayWithEachKindOfStorage(t *testing.T) {
 			takeTurn(t)
 			c := ownCluster(t, servers(lab.Options{Name: fmt.Sprint("kinds", machines), Machines: machines}))
 			c.pushImageWithVolume("library/store:1")
-			files := strings.NewReplacer("IDLE", "Exec=sleep infinity\nStopSignal=SIGKILL\nPLACE").Replace(localDataFiles)
-			place := fmt.Sprintf("[X-Cluster]\nUpdateSettle=1\nPrefer=hostname=m%d", machines)
 			first := []typed{
 				{"units start", fmt.Sprintf("on m%d mkdir /var/notes && clusterctl apply -y kinds", machines), atOnce, 0, ""},
 				{"", "writes && serves", atOnce, 0, ""},
 			}
-			c.types(strings.ReplaceAll(files, "PLACE", place), slices.Concat(first, rest))
+			c.types(localDataOn(machines), slices.Concat(first, rest))
 		})
 	}
 }
@@ -138,6 +143,49 @@ var localDataOnThree = []typed{
 	{"or restored", "echo named >row; tar cf a.tar row; quiet volume import notes a.tar --machine m2", atOnce, 0, ""},
 	{"", "rows named", soon, 0, "^named\n$"},
 	{"", "quiet volume problems | grep -c 'waits for its data'", soon, 0, "^4\n$"},
+}
+
+const dataDiskFunctions = `formats() { on m2 'truncate -s 64M /var/disk.img && mkfs.ext4 -qF /var/disk.img && sync'; }
+attaches() { on m2 'for n in $(seq 0 255); do mknod /dev/loop$n b 7 $n; done; set -e
+  mkdir -p /var/disk; mount -o loop /var/disk.img /var/disk
+  for d in notes lib/notes lib/nsrun/volumes; do mkdir -p /var/$d /var/disk/$d; mount --bind /var/disk/$d /var/$d; done; sync'; }
+missing() { quiet volume problems | grep -c 'is missing on m2'; }
+`
+
+// TestUnitsWaitForTheirDisk boots a machine without the disk that has the data of its units.
+func TestUnitsWaitForTheirDisk(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "nodisk", Machines: 2}))
+	c.pushImageWithVolume("library/store:1")
+	const written = "on m2 'find /var/notes /var/lib/notes /var/lib/nsrun/volumes -mindepth 1'"
+	const reboot = "clusterctl lab kill m2 && clusterctl lab start m2"
+	c.types(localDataOn(2)+dataDiskFunctions, []typed{
+		{"units write", "formats && attaches && clusterctl apply -y kinds && writes", atOnce, 0, ""},
+		{"", "clusterctl restart host state", atOnce, 0, ""}, // or else the machine may look only in a minute
+		{"the disk is not mounted", reboot, atOnce, 0, ""},
+		{"", "missing", failover, 0, "^4\n$"},
+		{"", "clusterctl list-units state.service", soon, 0, `waits for its data \(/var/lib/notes\), which is missing`},
+		{"others run", "where unwritten", soon, 0, "^m2 active\n$"},
+		{"a drain takes nothing for empty", "clusterctl machine drain m2", atOnce, 6, "image.service can't.*state.service can't"},
+		{"", "clusterctl machine restore m2 && " + written, atOnce, 0, "m2[^/]*$"},
+		{"the disk returns", "attaches", atOnce, 0, ""},
+		{"", "rows", soon, 0, allRows},
+		{"", "missing", soon, 1, "^0\n$"},
+
+		{"a deletion holds nothing", "clusterctl stop state && on m2 rm /var/lib/notes/row", atOnce, 0, ""},
+		{"", "clusterctl start state", atOnce, 0, ""},
+
+		{"the disk is gone for good", reboot, atOnce, 0, ""},
+		{"", "missing", failover, 0, "^3\n$"},
+		{"a stop and a start end", "clusterctl stop host && clusterctl start host", atOnce, 1, "stopped.*/var/notes is missing"},
+		{"one is given up", "clusterctl volume promote --yes /var/notes", atOnce, 0, "given up"},
+		{"", "where host state", soon, 0, "^m2 active m2 active\n$"},
+		{"an image's volume, too", "clusterctl volume promote --yes image-volume.image..data", atOnce, 0, "given up"},
+		{"", "where image", soon, 0, "^m2 active\n$"},
+		{"one is restored", "echo named >row; tar cf a.tar row; clusterctl volume import notes a.tar --stop", atOnce, 0, ""},
+		{"", "rows named", soon, 0, "^named\n$"},
+		{"", "clusterctl status", soon, 0, "all is well"},
+	})
 }
 
 // pushImageWithVolume pushes busybox with VOLUME /data.

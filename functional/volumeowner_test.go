@@ -32,6 +32,8 @@ volumes:
   pages: {name: pages, external: true}
 -- functions --
 ssh() { clusterctl lab shell ${1#root@} -- sh -c "$2"; }
+hires() { tar -c blog | ssh m1 "cd /root; tar -x; sed -i '2a UserNS=auto' blog/*; clusterd operator $1 --role deployer --set $1"; }
+ci() { s=$1; shift; ssh m1 "cd /root; clusterctl --endpoint https://10.77.0.11:7421 --cert $s.crt --key $s.key --ca $s-ca.crt $*"; }
 in_docker() { d=/var/lib/docker/volumes/pages/_data; ssh m1 "mkdir -p $d; echo kept >$d/file"; }
 `
 
@@ -48,6 +50,15 @@ func TestVolumesOfOtherApplications(t *testing.T) {
 		{"", rows, atOnce, 0, "42\n.*42\n$"},
 		{"none deletes it", "for s in pr-1 pr-2; do clusterctl destroy --set $s --purge --yes; done", atOnce, 0, "data: it is external"},
 		{"", "clusterctl exec blog cat /d/rows && clusterctl status", soon, 0, "42\n.*all is well"},
+		{"a deployer needs a grant", "hires pr-3 && ci pr-3 apply -y --as pr-3 blog", atOnce, 5, "grant --set pr-3 --external-volume data"},
+		{"", "for s in pr-3 pr-4; do clusterctl grant --set $s --external-volume data; done", atOnce, 0, ""},
+		{"", "hires pr-4 && for s in pr-3 pr-4; do ci $s apply -y --as $s blog || exit; done", atOnce, 0, ""},
+		{"", "ci pr-3 exec pr-3-blog cat /d/rows && ci pr-4 exec pr-4-blog cat /d/rows", atOnce, 0, "42\n.*42\n$"},
+		{"", "for s in pr-3 pr-4; do ci $s destroy --set $s --purge --yes || exit; done", atOnce, 0, ""},
+		{"which doesn't make it the owner", "ssh m1 'sed -i /External/d /root/blog/*'; ci pr-3 apply -y --as pr-3 blog", atOnce, 0, ""},
+		{"", "ci pr-3 exec pr-3-blog ls /d/rows", atOnce, 1, "No such file"},
+		{"", "ci pr-3 destroy --set pr-3 --purge --yes; ci pr-3 volume rm --yes data", atOnce, 4, ""},
+		{"", "clusterctl exec blog cat /d/rows", atOnce, 0, "42\n$"},
 		{"an operator deletes it", "clusterctl destroy --yes --set shop; clusterctl stop blog; clusterctl volume rm --yes data", atOnce, 0, ""},
 		{"it is not made again", "clusterctl start --timeout 20s blog || clusterctl explain blog; true", atOnce, 0, "external volume data"},
 		{"", "clusterctl volume list | grep -w data", atOnce, 1, ""},

@@ -9,7 +9,7 @@ const (
 	KindOvertaken  ReasonKind = "overtaken"  // another change has canceled the start, which will be repeated
 	KindPull       ReasonKind = "pull"       // an image is being pulled
 	KindDependency ReasonKind = "dependency" // the unit's [StartOrder] holds it back
-	KindRestore    ReasonKind = "restore"    // a new volume has backups, and waits for a restore
+	KindRestore    ReasonKind = "restore"    // its data is missing, or only in a backup, and an operator must choose
 	KindRecovery   ReasonKind = "recovery"   // the cluster may have been recovered on a machine that is silent
 	KindWait       ReasonKind = "wait"       // the start waits for something else, such as a volume
 	KindRun        ReasonKind = "run"        // the change waits for the end of a job's run

@@ -3379,6 +3379,9 @@ type Volume struct {
 	BeganEmptyUnixMs int64                  `protobuf:"varint,5,opt,name=began_empty_unix_ms,json=beganEmptyUnixMs,proto3" json:"began_empty_unix_ms,omitempty"` // when a unit's start made the volume; 0: none did, or that is not known
 	Empty            bool                   `protobuf:"varint,6,opt,name=empty,proto3" json:"empty,omitempty"`                                                   // of a local directory: it had no files when it was last looked at
 	OnNetwork        bool                   `protobuf:"varint,7,opt,name=on_network,json=onNetwork,proto3" json:"on_network,omitempty"`                          // of a directory: it is on a network file system
+	Disk             uint64                 `protobuf:"fixed64,8,opt,name=disk,proto3" json:"disk,omitempty"`                                                    // stands for the file system on which its data was last seen; 0: none was seen
+	Missing          bool                   `protobuf:"varint,9,opt,name=missing,proto3" json:"missing,omitempty"`                                               // another file system is in the place of that one, without the data; its units wait
+	GivenUp          bool                   `protobuf:"varint,10,opt,name=given_up,json=givenUp,proto3" json:"given_up,omitempty"`                               // set by an operator while it is missing; the machine then forgets the data
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -3458,6 +3461,27 @@ func (x *Volume) GetEmpty() bool {
 func (x *Volume) GetOnNetwork() bool {
 	if x != nil {
 		return x.OnNetwork
+	}
+	return false
+}
+
+func (x *Volume) GetDisk() uint64 {
+	if x != nil {
+		return x.Disk
+	}
+	return 0
+}
+
+func (x *Volume) GetMissing() bool {
+	if x != nil {
+		return x.Missing
+	}
+	return false
+}
+
+func (x *Volume) GetGivenUp() bool {
+	if x != nil {
+		return x.GivenUp
 	}
 	return false
 }
@@ -4270,26 +4294,27 @@ func (x *OperatorCertificate) GetRevokedWhy() string {
 
 // Grant is kept under grants/<set>: what an admin allows a set, and its limits.
 type Grant struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Ports         []*PortRange           `protobuf:"bytes,2,rep,name=ports,proto3" json:"ports,omitempty"`                                        // of machines, which a deployer's units may publish
-	MemoryBytes   uint64                 `protobuf:"varint,3,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`        // of all its placed units together; 0: no limit
-	CpuMillis     uint64                 `protobuf:"varint,4,opt,name=cpu_millis,json=cpuMillis,proto3" json:"cpu_millis,omitempty"`              // the same, in thousandths of a processor
-	Hosts         []string               `protobuf:"bytes,5,rep,name=hosts,proto3" json:"hosts,omitempty"`                                        // that a deployer's units may route; *.example.org covers all names below it
-	Addresses     []string               `protobuf:"bytes,6,rep,name=addresses,proto3" json:"addresses,omitempty"`                                // the floating addresses that they may have, without a prefix length
-	Images        []string               `protobuf:"bytes,230,rep,name=images,proto3" json:"images,omitempty"`                                    // patterns of the images that they may run in an isolated set, besides pushed ones
-	Isolated      bool                   `protobuf:"varint,220,opt,name=isolated,proto3" json:"isolated,omitempty"`                               // what would let its deployers reach beyond the set is refused, not only warned of
-	WorkersOnly   bool                   `protobuf:"varint,221,opt,name=workers_only,json=workersOnly,proto3" json:"workers_only,omitempty"`      // its units are not placed on control machines
-	Copies        uint32                 `protobuf:"varint,222,opt,name=copies,proto3" json:"copies,omitempty"`                                   // the highest Copies= that a deployer may write
-	BackupSecrets []string               `protobuf:"bytes,223,rep,name=backup_secrets,json=backupSecrets,proto3" json:"backup_secrets,omitempty"` // with which a deployer may write Backup=
-	MayUnprotect  bool                   `protobuf:"varint,224,opt,name=may_unprotect,json=mayUnprotect,proto3" json:"may_unprotect,omitempty"`   // a deployer may end or reduce copies and backups
-	RouteOptions  []string               `protobuf:"bytes,225,rep,name=route_options,json=routeOptions,proto3" json:"route_options,omitempty"`    // password= and auth= options that a deployer may write
-	Guards        []string               `protobuf:"bytes,226,rep,name=guards,proto3" json:"guards,omitempty"`                                    // values of Route=, whose guards a deployer's routes must have
-	UnitsMax      uint64                 `protobuf:"varint,227,opt,name=units_max,json=unitsMax,proto3" json:"units_max,omitempty"`               // 0: no limit, as for the next two
-	RecordBytes   uint64                 `protobuf:"varint,228,opt,name=record_bytes,json=recordBytes,proto3" json:"record_bytes,omitempty"`      // of its units, files, secrets and history in the registry
-	ImageBytes    uint64                 `protobuf:"varint,229,opt,name=image_bytes,json=imageBytes,proto3" json:"image_bytes,omitempty"`         // of its pushed images
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Version         uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Ports           []*PortRange           `protobuf:"bytes,2,rep,name=ports,proto3" json:"ports,omitempty"`                                              // of machines, which a deployer's units may publish
+	MemoryBytes     uint64                 `protobuf:"varint,3,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`              // of all its placed units together; 0: no limit
+	CpuMillis       uint64                 `protobuf:"varint,4,opt,name=cpu_millis,json=cpuMillis,proto3" json:"cpu_millis,omitempty"`                    // the same, in thousandths of a processor
+	Hosts           []string               `protobuf:"bytes,5,rep,name=hosts,proto3" json:"hosts,omitempty"`                                              // that a deployer's units may route; *.example.org covers all names below it
+	Addresses       []string               `protobuf:"bytes,6,rep,name=addresses,proto3" json:"addresses,omitempty"`                                      // the floating addresses that they may have, without a prefix length
+	Images          []string               `protobuf:"bytes,230,rep,name=images,proto3" json:"images,omitempty"`                                          // patterns of the images that they may run in an isolated set, besides pushed ones
+	Isolated        bool                   `protobuf:"varint,220,opt,name=isolated,proto3" json:"isolated,omitempty"`                                     // what would let its deployers reach beyond the set is refused, not only warned of
+	WorkersOnly     bool                   `protobuf:"varint,221,opt,name=workers_only,json=workersOnly,proto3" json:"workers_only,omitempty"`            // its units are not placed on control machines
+	Copies          uint32                 `protobuf:"varint,222,opt,name=copies,proto3" json:"copies,omitempty"`                                         // the highest Copies= that a deployer may write
+	BackupSecrets   []string               `protobuf:"bytes,223,rep,name=backup_secrets,json=backupSecrets,proto3" json:"backup_secrets,omitempty"`       // with which a deployer may write Backup=
+	MayUnprotect    bool                   `protobuf:"varint,224,opt,name=may_unprotect,json=mayUnprotect,proto3" json:"may_unprotect,omitempty"`         // a deployer may end or reduce copies and backups
+	RouteOptions    []string               `protobuf:"bytes,225,rep,name=route_options,json=routeOptions,proto3" json:"route_options,omitempty"`          // password= and auth= options that a deployer may write
+	Guards          []string               `protobuf:"bytes,226,rep,name=guards,proto3" json:"guards,omitempty"`                                          // values of Route=, whose guards a deployer's routes must have
+	UnitsMax        uint64                 `protobuf:"varint,227,opt,name=units_max,json=unitsMax,proto3" json:"units_max,omitempty"`                     // 0: no limit, as for the next two
+	RecordBytes     uint64                 `protobuf:"varint,228,opt,name=record_bytes,json=recordBytes,proto3" json:"record_bytes,omitempty"`            // of its units, files, secrets and history in the registry
+	ImageBytes      uint64                 `protobuf:"varint,229,opt,name=image_bytes,json=imageBytes,proto3" json:"image_bytes,omitempty"`               // of its pushed images
+	ExternalVolumes []string               `protobuf:"bytes,231,rep,name=external_volumes,json=externalVolumes,proto3" json:"external_volumes,omitempty"` // that a deployer's units may mount if they declare them external
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Grant) Reset() {
@@ -4439,6 +4464,13 @@ func (x *Grant) GetImageBytes() uint64 {
 		return x.ImageBytes
 	}
 	return 0
+}
+
+func (x *Grant) GetExternalVolumes() []string {
+	if x != nil {
+		return x.ExternalVolumes
+	}
+	return nil
 }
 
 // PortRange is some ports of one protocol.
@@ -5054,7 +5086,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\n" +
 	"PortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xdd\x01\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xa6\x02\n" +
 	"\x06Volume\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05units\x18\x02 \x03(\tR\x05units\x12\x1d\n" +
@@ -5065,7 +5097,11 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x13began_empty_unix_ms\x18\x05 \x01(\x03R\x10beganEmptyUnixMs\x12\x14\n" +
 	"\x05empty\x18\x06 \x01(\bR\x05empty\x12\x1d\n" +
 	"\n" +
-	"on_network\x18\a \x01(\bR\tonNetwork\"Y\n" +
+	"on_network\x18\a \x01(\bR\tonNetwork\x12\x12\n" +
+	"\x04disk\x18\b \x01(\x06R\x04disk\x12\x18\n" +
+	"\amissing\x18\t \x01(\bR\amissing\x12\x19\n" +
+	"\bgiven_up\x18\n" +
+	" \x01(\bR\agivenUp\"Y\n" +
 	"\x04Loss\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x127\n" +
 	"\avolumes\x18\x02 \x03(\v2\x1d.clusterd.registry.LostVolumeR\avolumes\"\xbb\x01\n" +
@@ -5142,7 +5178,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\n" +
 	"revoked_by\x18\b \x01(\tR\trevokedBy\x12\x1f\n" +
 	"\vrevoked_why\x18\t \x01(\tR\n" +
-	"revokedWhy\"\xaf\x04\n" +
+	"revokedWhy\"\xdb\x04\n" +
 	"\x05Grant\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x122\n" +
 	"\x05ports\x18\x02 \x03(\v2\x1c.clusterd.registry.PortRangeR\x05ports\x12!\n" +
@@ -5162,7 +5198,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\tunits_max\x18\xe3\x01 \x01(\x04R\bunitsMax\x12\"\n" +
 	"\frecord_bytes\x18\xe4\x01 \x01(\x04R\vrecordBytes\x12 \n" +
 	"\vimage_bytes\x18\xe5\x01 \x01(\x04R\n" +
-	"imageBytes\"Q\n" +
+	"imageBytes\x12*\n" +
+	"\x10external_volumes\x18\xe7\x01 \x03(\tR\x0fexternalVolumes\"Q\n" +
 	"\tPortRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x1a\n" +

@@ -84,7 +84,7 @@ func (s *Store) abandoned() ([]volumehook.Volume, error) {
 	var list []volumehook.Volume
 	for _, name := range names {
 		if s.receiving[name] == 0 {
-			list = append(list, volumehook.Volume{Name: store.PartialPrefix + name})
+			list = append(list, volumehook.Volume{Name: store.PartialPrefix + name, MayVanish: true})
 		}
 	}
 	return list, err
@@ -109,6 +109,7 @@ func (s *Store) List() ([]volumehook.Volume, error) {
 			continue
 		}
 		one := volumehook.Volume{Name: v.Name}
+		_, one.MayVanish = s.dir.Pooled(v.Name)
 		users, err := s.users(v.Name)
 		if err != nil {
 			return nil, err

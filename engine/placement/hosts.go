@@ -113,8 +113,8 @@ func (c *Cluster) usedOn(u *member, path string, p *probe) *set {
 		return &on
 	}
 	for _, v := range c.current(path) {
-		if m := c.machines[v.on]; !p.movedFrom(m) {
-			on.add(m.slot)
+		if !c.wasMoved(v, p) {
+			on.add(c.machines[v.on].slot)
 		}
 	}
 	return &on
@@ -128,15 +128,17 @@ func (c *Cluster) ownUse(u *member, path string, p *probe) (on set) {
 			on.add(m.slot)
 		}
 	}
-	if v := c.latest(path, maps.Keys(c.volumes.users[u.name])); on.n == 0 && v != nil && !p.movedFrom(c.machines[v.on]) {
+	if v := c.latest(path, maps.Keys(c.volumes.users[u.name])); on.n == 0 && v != nil && !c.wasMoved(v, p) {
 		on.add(c.machines[v.on].slot)
 	}
 	return on
 }
 
-// movedFrom says that a machine reports no content in the path now, and another one does.
-func (p *probe) movedFrom(m *machine) bool {
-	hasAnswered := m.State == Ready && !p.unknown.has(m.slot)
+// wasMoved says that a machine reports no content in a path now, although its disk is there, and that
+// another machine does.
+func (c *Cluster) wasMoved(v *volume, p *probe) bool {
+	m := c.machines[v.on]
+	hasAnswered := m.State == Ready && !p.unknown.has(m.slot) && !v.Missing
 	return p.present.n > 0 && hasAnswered && !p.present.has(m.slot)
 }
 

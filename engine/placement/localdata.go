@@ -127,7 +127,7 @@ func (c *Cluster) fateOf(v *volume, u *member, from registry.MachineID) fate {
 		return isOnNetwork
 	case c.isMovedByOperator(v, u):
 		return staysBehind
-	case v.on != from || c.machines[v.on].State == Lost:
+	case v.on != from || c.machines[v.on].State == Lost || v.Missing:
 		return holdsUnit
 	case c.canBeCopied(v, u):
 		return isCopied

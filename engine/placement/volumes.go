@@ -19,6 +19,7 @@ type Volume struct {
 	Used  int64       // when a unit last began to use it; only compared
 	// Of a directory: its machine has last seen no file in it; it is on a network file system.
 	Empty, OnNetwork bool
+	Missing          bool // the disk that has it is not mounted
 }
 
 // volume is a Volume on its machine.

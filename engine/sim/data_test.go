@@ -125,6 +125,7 @@ func (v *volumes) List() (list []volumehook.Volume, _ error) {
 }
 
 func (*volumes) Inspect(string) (volumehook.Directory, bool)  { return volumehook.Directory{}, true }
+func (*volumes) Disk() uint64                                 { return 0 }
 func (*volumes) Size(context.Context, string) (uint64, error) { return 1, nil }
 func (*volumes) Implicit(unit.Name) []string                  { return nil }
 func (*volumes) Changed() <-chan struct{}                     { return nil }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"path/filepath"
 	"slices"
@@ -43,6 +44,7 @@ func TestEachKindOfStorageKeepsItsData(t *testing.T) {
 		isThere = ") is on "
 		fenced  = "may still write to the unit's network file system"
 		isLost  = "was removed; restore it"
+		missing = "missing on this machine"
 		unheard = "the restored registry doesn't know"
 	)
 	events := []struct {
@@ -53,24 +55,25 @@ func TestEachKindOfStorageKeepsItsData(t *testing.T) {
 		{"partition", (*storageStory).partition}, {"drain", (*storageStory).drain},
 		{"rename", (*storageStory).rename}, {"removal", (*storageStory).remove},
 		{"restore", (*storageStory).restoreStore}, {"power cut in a drain", (*storageStory).cutPowerInDrain},
+		{"boot without the disk", (*storageStory).bootWithoutDisk},
 	}
 	const run = "ExecStart=/usr/bin/nsrun run "
 	for _, row := range []struct {
 		name, line, place string
-		want              [8]string
+		want              [9]string
 	}{
 		{"named volume", run + "-v notes:/data db", "notes",
-			[8]string{isThere, isThere, isThere, "volume move", stays, isLost, unheard, isThere}},
+			[9]string{isThere, isThere, isThere, "volume move", stays, isLost, unheard, isThere, missing}},
 		{"state directory", "ExecStart=/bin/serve\nStateDirectory=notes", "/var/lib/notes",
-			[8]string{isThere, isThere, isThere, moves, stays, isLost, unheard, "from its former machine"}},
+			[9]string{isThere, isThere, isThere, moves, stays, isLost, unheard, "from its former machine", missing}},
 		{"image volume", run + "db", imageVolume,
-			[8]string{isThere, isThere, isThere, moves, stays, isLost, isThere, "from its former machine"}},
+			[9]string{isThere, isThere, isThere, moves, stays, isLost, isThere, "from its former machine", missing}},
 		{"host path", run + "-v /srv/notes:/data db", "/srv/notes",
-			[8]string{isThere, isThere, isThere, "copy that directory", stays, isLost, unheard, isThere}},
-		{"unwritten host path", run + "-v /srv/none:/data db", "/srv/none",
-			[8]string{isThere, isThere, isThere, moves, moves + " or " + stays, isLost, unheard, "find /srv/none empty"}},
+			[9]string{isThere, isThere, isThere, "copy that directory", stays, isLost, unheard, isThere, missing}},
+		{"unwritten host path", run + "-v /srv/none:/data db", "/srv/none", [9]string{
+			isThere, isThere, isThere, moves, moves + " or " + stays, isLost, unheard, "find /srv/none empty", stays}},
 		{"network file system", run + "-v " + sharedPath + ":/data db", sharedPath,
-			[8]string{fenced, fenced, fenced, moves, stays, moves, unheard, fenced}},
+			[9]string{fenced, fenced, fenced, moves, stays, moves, unheard, fenced, missing}},
 	} {
 		for i, event := range events {
 			t.Run(row.name+"/"+event.name, func(t *testing.T) {
@@ -98,6 +101,8 @@ type storageStory struct {
 	files   map[string]int // how many writes each machine has in place; for the network's, the key is empty
 	used    map[string]time.Time
 	written int
+
+	isUnmounted bool // the disk of home, or its network file system
 }
 
 func (s *storageStory) submitAs(u unit.Name) {
@@ -123,6 +128,9 @@ func (s *storageStory) runners() []*machine {
 }
 
 func (s *storageStory) diskOf(m *machine) string {
+	if s.isUnmounted && m == s.home {
+		return "root of " + m.name
+	}
 	if s.place == sharedPath {
 		return ""
 	}
@@ -226,6 +234,25 @@ func (s *storageStory) cutPowerInDrain() {
 	s.expectAndBoot()
 }
 
+// bootWithoutDisk also drains the machine: a move must not take the missing data for empty.
+func (s *storageStory) bootWithoutDisk() {
+	setUnmounted := func(is bool) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.isUnmounted = is
+	}
+	s.launch()
+	s.home.powerOff()
+	s.run(30 * time.Second)
+	setUnmounted(true)
+	s.home.boot()
+	s.expect()
+	s.settings("drain", s.home, &registry.Settings{Version: registry.RecordVersion, Cordon: true, Drain: true})
+	s.run(30 * time.Second)
+	setUnmounted(false)
+	s.expectRecovery()
+}
+
 func (s *storageStory) rename() {
 	s.launch()
 	s.order("destroy", s.unit, func(next *registry.Unit, _ string) string {
@@ -297,6 +324,9 @@ func (s *storageStory) give(ctx context.Context, in carrycalls.Request, w io.Wri
 	}
 	s.mu.Lock()
 	writes := s.files[string(in.From)]
+	if s.isUnmounted && in.From == s.home.id {
+		writes = 0
+	}
 	if in.Step == carrycalls.Discard {
 		delete(s.files, string(in.From))
 	}
@@ -331,7 +361,7 @@ func (d storageDisk) receive(_ context.Context, _ carry.Delivery, archive io.Rea
 func (d storageDisk) List() ([]volumehook.Volume, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if unit.IsDirectory(d.place) || d.files[d.m.name] == 0 {
+	if unit.IsDirectory(d.place) || d.files[d.diskOf(d.m)] == 0 {
 		return nil, nil
 	}
 	v := volumehook.Volume{Name: d.place, Used: d.used[d.m.name]}
@@ -342,9 +372,17 @@ func (d storageDisk) List() ([]volumehook.Volume, error) {
 }
 
 func (d storageDisk) Inspect(dir string) (volumehook.Directory, bool) {
+	number := d.Disk()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return volumehook.Directory{IsEmpty: d.files[d.diskOf(d.m)] == 0, IsOnNetwork: dir == sharedPath}, true
+	disk := d.diskOf(d.m)
+	return volumehook.Directory{IsEmpty: d.files[disk] == 0, IsOnNetwork: disk == "", Disk: number}, true
+}
+
+func (d storageDisk) Disk() uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return uint64(crc32.ChecksumIEEE([]byte("disk " + d.diskOf(d.m))))
 }
 
 func (d storageDisk) Implicit(unit.Name) []string {

@@ -27,7 +27,7 @@ func (ds *Controller) applyVolume(rest string, e registry.Event) {
 		return
 	default:
 		to := placement.Volume{Name: strings.Clone(volume), Bytes: rec.SizeBytes, Used: rec.UsedUnixMs,
-			Empty: rec.Empty, OnNetwork: rec.OnNetwork}
+			Empty: rec.Empty, OnNetwork: rec.OnNetwork, Missing: rec.Missing}
 		for _, u := range rec.Units {
 			if !registry.IsSetAside(ds.Records, volume, unit.Name(u)) {
 				to.Users = append(to.Users, unit.Name(u))

@@ -445,6 +445,11 @@ const (
 	WatchFailed  = "failed"
 )
 
+// AwaitsRestore says that the unit doesn't run, and lacks its data. Its machine confirms no stop meanwhile.
+func (s UnitState) AwaitsRestore() bool {
+	return s.ReasonKind == registry.KindRestore && (s.Active == "" || s.Active == "inactive")
+}
+
 // Cause returns Reason with its kind. One without a kind is a failure.
 func (s UnitState) Cause() registry.Reason {
 	if s.ReasonKind == "" {

@@ -213,6 +213,7 @@ func (v Volume) Called() string { return cmp.Or(v.Hostname, v.Machine.Short()) }
 // The kinds of a DataProblem.
 const (
 	DataLost      = "lost"      // it was on a machine that was removed, and its units wait
+	DataMissing   = "missing"   // its machine has another disk in its place, and its units wait
 	DataDuplicate = "duplicate" // several machines have a volume that should exist once
 )
 

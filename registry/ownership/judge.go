@@ -82,7 +82,7 @@ func (l *Ledger) judge(m Member, need confine.Need, held []confine.Claim) (what,
 		}
 		return fmt.Sprintf("AppliedAs=%s is not the unit's set, %s", need.Name, m.Set), "leave it out: clusterctl apply --as adds it"
 	case confine.Volume:
-		return l.judgeVolumes(m.Set, need.Name)
+		return l.judgeVolumes(m, need.Name)
 	case confine.Unit, confine.VolumeFile, confine.NetworkFile:
 		return l.judgeUnit(m, need)
 	case confine.Copies, confine.Backup, confine.DataMax, confine.DataFree:
@@ -141,11 +141,17 @@ func (l *Ledger) isTaken(m Member, name confine.Claim) bool {
 	return false
 }
 
-func (l *Ledger) judgeVolumes(set string, volumes ...string) (what, fix string) {
+func (l *Ledger) judgeVolumes(m Member, volumes ...string) (what, fix string) {
+	const ask = "ask an admin to run: clusterctl grant --set %s --%s %s"
 	for _, volume := range volumes {
-		if !l.mayUseVolume(set, volume) {
-			return fmt.Sprintf("the volume %s does not belong to the set %s", volume, set),
-				fmt.Sprintf("choose another name, or ask an admin to run: clusterctl grant --set %s --volume %s", set, volume)
+		switch {
+		case l.mayUseVolume(m.Set, volume):
+		case !isExternalTo(m, volume):
+			return fmt.Sprintf("the volume %s does not belong to the set %s", volume, m.Set),
+				"choose another name, or " + fmt.Sprintf(ask, m.Set, "volume", volume)
+		case !slices.Contains(registry.GrantOf(l.view, m.Set).GetExternalVolumes(), volume):
+			return fmt.Sprintf("the external volume %s is not granted to the set %s", volume, m.Set),
+				fmt.Sprintf(ask, m.Set, "external-volume", volume)
 		}
 	}
 	return "", ""
@@ -169,7 +175,7 @@ func (l *Ledger) judgeUnit(m Member, need confine.Need) (what, fix string) {
 	case named.Text == nil || named.Set != set:
 		return fmt.Sprintf("%s is not a unit of the set %s", name, set), "name only the set's own units"
 	case need.Kind == confine.VolumeFile:
-		return l.judgeVolumes(set, volumesOf(named)...)
+		return l.judgeVolumes(named, volumesOf(named)...)
 	}
 	return "", ""
 }

@@ -1,10 +1,13 @@
 package ownership
 
 import (
+	"slices"
+
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
+	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
@@ -19,6 +22,16 @@ func volumesOf(m Member) (names []string) {
 		}
 	}
 	return names
+}
+
+// isExternalTo says that a unit declares a volume as external.
+func isExternalTo(m Member, volume string) bool {
+	loaded, err := container.Load(m.Name, m.Text)
+	if err != nil {
+		return false
+	}
+	options, _ := loaded.File.Options(m.Name) // a unit with wrong options doesn't start
+	return slices.Contains(options.ExternalVolumes(), volume)
 }
 
 // isFree says whether a volume becomes a set's when one of its units names it: it has no owner,

@@ -123,7 +123,7 @@ func (p *Snapshot) copies(wanted func(name string) bool) []datacheck.Copy {
 			named, acknowledged = p.dataNamedOn(on), p.settings(on).GetAcknowledged()
 		}
 		c := datacheck.Copy{Name: name, Machine: api.MachineName{Machine: on, Hostname: info.Record.GetHostname()},
-			Bytes: v.SizeBytes, Used: v.UsedUnixMs, OnNetwork: v.OnNetwork}
+			Bytes: v.SizeBytes, Used: v.UsedUnixMs, OnNetwork: v.OnNetwork, Missing: v.Missing && !v.GivenUp}
 		if of, ok := acknowledged[name]; ok {
 			c.Acknowledged = of == v.BeganEmptyUnixMs
 		}
@@ -262,6 +262,18 @@ func (p *Snapshot) PlanLoss(m registry.MachineID) ([]registry.Guard, []registry.
 	return []registry.Guard{p.View.Unchanged(registry.LossKey(m))}, []registry.Op{{Key: registry.LossKey(m), Value: registry.Encode(next)}}
 }
 
+// planGivingUp returns the transaction that tells a machine to forget data which it is missing; nothing if
+// it misses none of that name.
+func (p *Snapshot) planGivingUp(m registry.MachineID, name string) ([]registry.Guard, []registry.Op) {
+	key := registry.VolumeKey(m, name)
+	v := registry.Lookup[registry.Volume](p.View, key)
+	if !v.GetMissing() || v.GivenUp {
+		return nil, nil
+	}
+	v.GivenUp = true
+	return []registry.Guard{p.View.Unchanged(key)}, []registry.Op{{Key: key, Value: registry.Encode(v)}}
+}
+
 // PlanAcknowledgement returns the transaction that acknowledges one problem.
 func (p *Snapshot) PlanAcknowledgement(problem api.DataProblem) (guards []registry.Guard, ops []registry.Op, err error) {
 	if problem.Kind == api.DataLost {
@@ -272,6 +284,10 @@ func (p *Snapshot) PlanAcknowledgement(problem api.DataProblem) (guards []regist
 			op = registry.Op{Delete: registry.Single(key)}
 		}
 		return []registry.Guard{p.View.Unchanged(key)}, []registry.Op{op}, nil
+	}
+	if problem.Kind == api.DataMissing {
+		guards, ops = p.planGivingUp(problem.From.Machine, problem.Volume)
+		return guards, ops, nil
 	}
 	for _, on := range problem.On {
 		key, next := registry.SettingsKey(on.Machine), &registry.Settings{}

@@ -97,10 +97,12 @@ func (f *Finder) inSearchPath(name string) registry.Finding {
 	return registry.Finding_FINDING_ABSENT
 }
 
-// IsEmpty says whether a path for data is known to be missing, or an empty directory.
-func (f *Finder) IsEmpty(path string) bool {
+// IsEmpty says whether a path for data is missing, or an empty directory. isKnown is false if the file
+// system hangs.
+func (f *Finder) IsEmpty(path string) (is, isKnown bool) {
 	finding := f.begin(path, func() registry.Finding { return f.atPath(f.Outside(path), true) }).await()
-	return finding == registry.Finding_FINDING_ABSENT || finding == registry.Finding_FINDING_EMPTY
+	is = finding == registry.Finding_FINDING_ABSENT || finding == registry.Finding_FINDING_EMPTY
+	return is, finding != registry.Finding_FINDING_UNKNOWN
 }
 
 func (s *search) await() registry.Finding {

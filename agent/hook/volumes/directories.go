@@ -19,6 +19,7 @@ import (
 type Directory struct {
 	IsEmpty     bool // or missing
 	IsOnNetwork bool
+	Disk        uint64 // stands for its file system; 0: that keeps no data over a reboot
 }
 
 // An empty directory is looked at again after as long as its unit has run, within these limits.
@@ -46,8 +47,11 @@ func (h *Hook) noteDirectories(u unit.Name, names []string) {
 }
 
 func (d Directory) copyTo(v *registry.Volume) {
-	v.Empty = d.IsEmpty && !d.IsOnNetwork
-	v.OnNetwork = d.IsOnNetwork
+	noteLook(v, !d.IsEmpty || d.IsOnNetwork, d.Disk)
+	if !v.Missing {
+		v.Empty = d.IsEmpty && !d.IsOnNetwork
+		v.OnNetwork = d.IsOnNetwork
+	}
 }
 
 // left notes that a unit is no longer on this machine.

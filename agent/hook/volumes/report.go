@@ -118,6 +118,8 @@ func (h *Hook) reportOnce(ctx context.Context) error {
 func (h *Hook) Run(ctx context.Context) {
 	pauses := backoff.Backoff{First: retryFirst, Max: retryMax, NoJitter: true}
 	isOnlyInspection := false // directories are looked at far more often than volumes need to be listed
+	recheck := time.NewTicker(missingRecheck)
+	defer recheck.Stop()
 	for ctx.Err() == nil {
 		err := h.read(ctx)
 		var next time.Duration
@@ -138,8 +140,14 @@ func (h *Hook) Run(ctx context.Context) {
 			isOnlyInspection = next < measure
 			next = min(next, measure)
 		}
+		var whileMissing <-chan time.Time
+		if h.isAnyMissing() {
+			whileMissing = recheck.C
+		}
 		select {
 		case <-ctx.Done():
+		case <-whileMissing:
+			h.ReportAgain()
 		case <-h.here.Changed():
 		case <-h.wake:
 		case <-time.After(next):
@@ -178,6 +186,7 @@ func (h *Hook) read(ctx context.Context) error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	hasLooked := h.stored != nil // each look comes after the first reading
 	h.written = map[string][]byte{}
 	h.stored = h.written
 	if h.known == nil {
@@ -198,6 +207,10 @@ func (h *Hook) read(ctx context.Context) error {
 			was.SizeBytes = cmp.Or(now.SizeBytes, was.SizeBytes) // the last measurement may not be stored yet
 			was.Empty = now.Empty
 			was.OnNetwork = was.OnNetwork || now.OnNetwork
+			if hasLooked {
+				was.Disk = now.Disk
+				was.Missing = now.Missing
+			}
 		}
 		h.known[name] = was
 		h.inspectSoonLocked([]string{name})
@@ -206,11 +219,17 @@ func (h *Hook) read(ctx context.Context) error {
 }
 
 // scan compares what is known with the volumes that are here. Where there is no place for
-// any, their disk may not be mounted: nothing is taken back then.
+// any, their disk may not be mounted: only what is given up is taken back then.
 func (h *Hook) scan() {
+	disk := h.here.Disk()
 	list, err := h.here.List()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		h.env.Log.Warn("volumes not listed", "error", err)
+		return
+	}
+	if h.here.Disk() != disk { // it was mounted meanwhile, so the list may be of either
+		h.signal()
+		return
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -220,6 +239,10 @@ func (h *Hook) scan() {
 		delete(h.coming, v.Name)
 		if h.known[v.Name] == nil {
 			h.known[v.Name] = &registry.Volume{}
+		}
+		noteLook(h.known[v.Name], true, disk)
+		if v.MayVanish {
+			h.known[v.Name].Disk = 0
 		}
 		if _, ok := h.measure[v.Name]; !ok {
 			h.measure[v.Name] = time.Now()
@@ -234,11 +257,16 @@ func (h *Hook) scan() {
 			h.known[v.Name].Units = nil
 		}
 	}
-	for name := range h.known {
+	for name, v := range h.known {
 		if unit.IsDirectory(name) {
 			here[name] = !here[unit.StateVolume(name)] // or else the volume has its data now
-		} else if err != nil {
-			continue
+		} else if v.GivenUp && !here[name] {
+			delete(h.coming, name)
+		} else if !here[name] {
+			noteLook(v, false, disk)
+			if v.Missing || err != nil {
+				continue
+			}
 		}
 		if since, coming := h.coming[name]; !here[name] && (!coming || time.Since(since) > makesVolume) {
 			delete(h.known, name)
@@ -325,7 +353,7 @@ func (h *Hook) measureDue(ctx context.Context) time.Duration {
 		switch v := h.known[name]; {
 		case v == nil:
 			delete(h.measure, name)
-		case err == nil && differVisibly(v.SizeBytes, size):
+		case err == nil && !v.Missing && differVisibly(v.SizeBytes, size):
 			v.SizeBytes, changed = size, true
 		}
 		h.mu.Unlock()

@@ -23,6 +23,8 @@ type Store interface {
 	Implicit(u unit.Name) []string
 	// Inspect looks at a directory of the machine. It returns false if its file system does not answer.
 	Inspect(dir string) (_ Directory, isKnown bool)
+	// Disk is [Directory.Disk] for the place of the volumes.
+	Disk() uint64
 	// Changed receives a value when a volume came or went by something other than a unit's start.
 	Changed() <-chan struct{}
 }
@@ -34,6 +36,8 @@ type Volume struct {
 	Used  time.Time   // when the latest of those was made; zero: there is none
 	// Superseded says that the unit of an implicit volume runs without it, as with a named volume at its path.
 	Superseded bool
+	// MayVanish says that the volume is never missing: it is a partial copy, or its dataset tracks it.
+	MayVanish bool
 }
 
 const (
@@ -84,9 +88,16 @@ func New(env hook.Env, here Store) *Hook {
 func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 	switch e {
 	case hook.Writing:
-		h.noteDirectories(u.Name, h.volumesOf(u))
+		names := h.volumesOf(u)
+		if err := h.awaitData(ctx, u, names); err != nil { // once the file is there, a timer may start it
+			return err
+		}
+		h.noteDirectories(u.Name, names)
 	case hook.Starting:
 		names := h.volumesOf(u)
+		if err := h.awaitData(ctx, u, names); err != nil {
+			return err
+		}
 		if err := h.checkExternal(u, names); err != nil {
 			return err
 		}

@@ -21,6 +21,7 @@ const me = registry.MachineID("11111111111111111111111111111111")
 // noVolumes is a machine without any.
 type noVolumes struct{ Store }
 
+func (noVolumes) Disk() uint64                     { return 0 }
 func (noVolumes) List() ([]Volume, error)          { return nil, nil }
 func (noVolumes) Inspect(string) (Directory, bool) { return Directory{}, true }
 
@@ -107,7 +108,7 @@ func TestDirectoryIsReportedBeforeTheStart(t *testing.T) {
 }
 
 // oneVolume is a machine with the volume pgdata.
-type oneVolume struct{ Store }
+type oneVolume struct{ noVolumes }
 
 func (oneVolume) List() ([]Volume, error) { return []Volume{{Name: "pgdata"}}, nil }
 

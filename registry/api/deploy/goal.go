@@ -196,6 +196,7 @@ func (g Goal) judgeStop(u api.Unit) Outcome {
 		switch {
 		case s.Reported && s.Done >= g.Generation && s.Reason != "" && !stopped && s.Assigned != "gone":
 			return g.failedOn(s, s.Reason)
+		case s.Assigned == "loaded" && s.AwaitsRestore():
 		case !s.Reported || !stopped, s.Assigned == "loaded" && s.Done < g.Generation:
 			return g.stopping(u, *s)
 		}

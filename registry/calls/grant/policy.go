@@ -14,6 +14,8 @@ type Policy struct {
 	NoControlMachines bool `json:"noControlMachines,omitempty"`
 	// RunImages are patterns of the images that they may run in an isolated set, besides pushed ones.
 	RunImages []string `json:"runImages,omitempty"`
+	// ExternalVolumes may be mounted as external volumes. Any number of sets may have this grant for a volume.
+	ExternalVolumes []string `json:"externalVolumes,omitempty"`
 
 	Copies        uint32   `json:"copies,omitempty"`        // the highest Copies=
 	BackupSecrets []string `json:"backupSecrets,omitempty"` // for Backup=
@@ -39,6 +41,10 @@ func (p Policy) IsEmpty() bool { return reflect.ValueOf(p).IsZero() }
 
 // PolicyOf returns the policy in a record.
 func PolicyOf(g *registry.Grant) Policy {
-	return Policy{Isolated: g.Isolated, NoControlMachines: g.WorkersOnly, Copies: g.Copies, BackupSecrets: g.BackupSecrets, MayUnprotect: g.MayUnprotect,
-		RunImages: g.Images, RouteOptions: g.RouteOptions, Guards: g.Guards, Units: g.UnitsMax, RecordBytes: g.RecordBytes, ImageBytes: g.ImageBytes}
+	return Policy{
+		Isolated: g.Isolated, NoControlMachines: g.WorkersOnly, RunImages: g.Images, ExternalVolumes: g.ExternalVolumes,
+		Copies: g.Copies, BackupSecrets: g.BackupSecrets, MayUnprotect: g.MayUnprotect,
+		RouteOptions: g.RouteOptions, Guards: g.Guards,
+		Units: g.UnitsMax, RecordBytes: g.RecordBytes, ImageBytes: g.ImageBytes,
+	}
 }

@@ -38,7 +38,8 @@ func (c *changeSet) newNames(view registry.View, steps []step) newNames {
 			known := slices.Contains(before, claim)
 			if claim.Kind == confine.Volume {
 				_, known = view.Get(registry.VolumeOwnerKey(claim.Name))
-				known = known || implicit.Is(claim.Name)
+				isShared := slices.Contains(registry.GrantOf(view, s.record.GetSet()).GetExternalVolumes(), claim.Name)
+				known = known || isShared || implicit.Is(claim.Name)
 			}
 			if kind := kinds[claim.Kind]; kind != "" && !known {
 				names[kind+claim.Name] = s.record.GetSet()

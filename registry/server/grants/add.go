@@ -101,7 +101,7 @@ func (pl *plan) addVolume(name string) error {
 	case err != nil || owner.Set == pl.set:
 		return err
 	case owner.Set != "":
-		return ownedError("volume", name, owner.Set)
+		return api.Refused("volume %s belongs to set %s; to share it, give --external-volume %[1]s; to hand it over, take it back first: clusterctl grant remove --set %[2]s --volume %[1]s", name, owner.Set)
 	}
 	if err := pl.checkUsers("volume", name, pl.users.volumes[name]); err != nil {
 		return err

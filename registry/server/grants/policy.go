@@ -28,7 +28,7 @@ func (pl *plan) addPolicy(asked grant.Policy) error {
 	if asked.Copies > copiesMax {
 		return api.BadRequest("%d copies; give 1 to %d", asked.Copies, copiesMax)
 	}
-	if err := cmp.Or(pl.addLists(asked), pl.addImages(asked.RunImages)); err != nil {
+	if err := cmp.Or(pl.addLists(asked), pl.addImages(asked.RunImages), pl.addExternal(asked)); err != nil {
 		return err
 	}
 	r := pl.record
@@ -63,6 +63,7 @@ func (pl *plan) removePolicy(asked grant.Policy) error {
 		unset(pl, "records", &r.RecordBytes, asked.RecordBytes),
 		unset(pl, "images", &r.ImageBytes, asked.ImageBytes),
 		pl.removeItems("backup", &r.BackupSecrets, asked.BackupSecrets),
+		pl.removeItems("external-volume", &r.ExternalVolumes, asked.ExternalVolumes),
 		pl.removeItems("route-option", &r.RouteOptions, asked.RouteOptions),
 		pl.removeGuards(asked.Guards),
 		pl.removeImages(asked.RunImages),
@@ -171,6 +172,21 @@ func (pl *plan) addLists(asked grant.Policy) error {
 		open := ownership.Unguarded(pl.View, pl.set, pl.record)
 		for _, e := range open[:min(len(open), listMax)] {
 			pl.warn("%v", &e)
+		}
+	}
+	return nil
+}
+
+func (pl *plan) addExternal(asked grant.Policy) error {
+	for _, name := range asked.ExternalVolumes {
+		if !run.IsName(name) {
+			return api.BadRequest("--external-volume %q is not the name of a volume; see clusterctl volume list", name)
+		}
+		if err := pl.addItem("external-volume", &pl.record.ExternalVolumes, name); err != nil {
+			return err
+		}
+		if !pl.volumeExists(name) {
+			pl.warn("no machine has a volume %s yet; the grant covers any volume that gets this name", name)
 		}
 	}
 	return nil

@@ -421,6 +421,11 @@ func OfData(p api.DataProblem) Problem {
 			Next: "compare them in clusterctl volume list, and remove all but one with clusterctl volume rm " + name +
 				" --machine MACHINE; or keep all: clusterctl volume acknowledge " + name}
 	}
+	if p.Kind == api.DataMissing {
+		return Problem{About: cmp.Or(phrase.SomeOf(units), from), Bad: true, Subject: subject,
+			What: fmt.Sprintf("%s is missing on %s, whose disk is not mounted or was replaced", dataText(p), from),
+			Next: "mount the disk, or put the data back; to go on without it: clusterctl volume promote " + name}
+	}
 	restore := "import an archive with clusterctl volume import " + name + " FILE --machine MACHINE, or start without the data"
 	if unit.IsDirectory(p.Volume) {
 		restore = "if you have the files, put them on a machine, and name that machine in MachineID=; to start with or without them"

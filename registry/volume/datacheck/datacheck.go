@@ -17,6 +17,7 @@ type Copy struct {
 	Bytes        uint64
 	Used         int64 // as in registry.Volume, like OnNetwork
 	OnNetwork    bool
+	Missing      bool // and not given up
 	Acknowledged bool
 }
 
@@ -84,6 +85,7 @@ func Problems(copies []Copy, losses []Loss) []api.DataProblem {
 		if p, ok := duplicate(g); ok && !unit.IsDirectory(name) {
 			all = append(all, p)
 		}
+		all = append(all, missing(g)...)
 	}
 	slices.SortStableFunc(all, func(a, b api.DataProblem) int { return cmp.Compare(a.Volume, b.Volume) })
 	return all
@@ -102,6 +104,29 @@ func lost(l Loss, others []Copy) (api.DataProblem, bool) {
 	p := api.DataProblem{Kind: api.DataLost, Volume: v.Name, Units: dependents(waiting), Bytes: v.SizeBytes,
 		From: &api.MachineName{Machine: l.Machine, Hostname: v.Hostname}}
 	return p, len(p.Units) > 0
+}
+
+// missing returns the copies of one name that their machines can't find, and that a unit may wait for or
+// return to. The one that was used last comes first in copies.
+func missing(copies []Copy) (problems []api.DataProblem) {
+	for i, c := range copies {
+		if !c.Missing {
+			continue
+		}
+		if units := dependents(newestFor(copies, i)); len(units) > 0 || i == 0 && c.abandoned() {
+			problems = append(problems, api.DataProblem{
+				Kind: api.DataMissing, Volume: c.Name, Units: units, Bytes: c.Bytes, From: &c.Machine,
+			})
+		}
+	}
+	return problems
+}
+
+// newestFor returns the users that need copies[i], and have not used one of the newer copies before it.
+func newestFor(copies []Copy, i int) []User {
+	return slices.DeleteFunc(slices.Clone(copies[i].Users), func(u User) bool {
+		return u.Needs < Own || slices.ContainsFunc(copies[:i], func(newer Copy) bool { return newer.usedBy(u.Name) })
+	})
 }
 
 // abandoned says that no unit which had the copy still names it.
@@ -143,9 +168,7 @@ func Lost(copies []Copy, m registry.MachineID) []Copy {
 			all = append(all, c)
 			continue
 		}
-		c.Users = slices.DeleteFunc(slices.Clone(c.Users), func(u User) bool {
-			return u.Needs < Own || slices.ContainsFunc(g[:i], func(newer Copy) bool { return newer.usedBy(u.Name) })
-		})
+		c.Users = newestFor(g, i)
 		if len(c.Users) > 0 {
 			all = append(all, c)
 		}

@@ -47,6 +47,12 @@ func (k *planner) progress(name string) (carriedOut, running bool) {
 	return carriedOut, running
 }
 
+// awaitsRestore says that a unit is on machines that are missing its data, and on no other.
+func (k *planner) awaitsRestore(name string) bool {
+	states := k.unit(name).States
+	return len(states) > 0 && !slices.ContainsFunc(states, func(s api.UnitState) bool { return !s.AwaitsRestore() })
+}
+
 // AddUnits adds to a record's list the units that it lacks, except those of .volume files.
 func AddUnits(list []string, names ...unit.Name) []string {
 	for _, name := range names {
@@ -94,7 +100,7 @@ func (k *planner) stopUnits() bool {
 		case u.GetTarget() == registry.Target_LAUNCHED:
 			u.StoppedFor = k.Id
 			k.setTarget(name, u, registry.Target_LOADED)
-		case k.lacksData(name):
+		case k.lacksData(name), k.awaitsRestore(name):
 		case pulledIn && k.elapsed.Idle >= stopAgainAfter:
 			k.setTarget(name, u, registry.Target_LOADED)
 		case running || !carriedOut:

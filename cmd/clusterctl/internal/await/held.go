@@ -9,11 +9,12 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit"
 )
 
-// noteBackedUp remembers the starting units that may have new volumes with backups. Without any, the
-// cluster is not asked about those.
+// noteBackedUp remembers the starting units that may have new volumes with backups, or lack their data.
+// Without any, the cluster is not asked about those.
 func (w *waiter) noteBackedUp(g deploy.Goal, u api.Unit) {
 	held := slices.ContainsFunc(u.States, func(s api.UnitState) bool { return s.Cause().Kind == registry.KindRestore })
 	starts := g.Verb == deploy.VerbStart || g.Verb == deploy.VerbRestart
@@ -38,6 +39,12 @@ func (w *waiter) heldError(ctx context.Context, client *api.Client) error {
 	for _, p := range list.Copies {
 		if p.Kind == api.ProblemHeld && slices.ContainsFunc(p.Units, isHeld) {
 			errs = append(errs, cli.Failure(api.ExitFailed, "%s: volume %s %s\n  next: %s", w.verb, p.Volume, p.What, p.Next))
+		}
+	}
+	for _, p := range list.Problems {
+		if p.Kind == api.DataMissing && slices.ContainsFunc(p.Units, isHeld) {
+			problem := attention.OfData(p)
+			errs = append(errs, cli.Failure(api.ExitFailed, "%s: %s\n  next: %s", w.verb, problem.What, problem.Next))
 		}
 	}
 	return errors.Join(errs...)

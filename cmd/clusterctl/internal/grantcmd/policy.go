@@ -23,10 +23,15 @@ func addPolicyFlags(cmd *cobra.Command, p *grant.Policy) {
 	flags.BoolVar(&p.MayUnprotect, "may-unprotect", false, "let its deployers end or reduce copies, backups and guards")
 	flags.StringArrayVar(&p.RunImages, "run-image", nil, "allow the images that match this `pattern`, as in 'registry.example/shop/*'; may be repeated")
 	flags.StringArrayVar(&p.BackupSecrets, "backup", nil, "allow Backup= to the repository in this `secret`, which deployers can't read; may be repeated")
+	flags.StringArrayVar(&p.ExternalVolumes, "external-volume", nil,
+		"allow mounting this `volume` as an external one, which other sets may mount too; may be repeated")
 	flags.StringArrayVar(&p.RouteOptions, "route-option", nil, "allow this `option` in Route=: password=SECRET, auth=URL or confirm-with=VOLUME; may be repeated")
 	flags.StringArrayVar(&p.Guards, "guard", nil, "require the guards of this `route`, as in 'example.org/admin password=admins'; may be repeated")
 	if cmd.Name() == "remove" {
-		for _, name := range []string{"isolate", "no-control-machines", "may-unprotect", "run-image", "backup", "route-option", "guard"} {
+		for _, name := range []string{
+			"isolate", "no-control-machines", "may-unprotect",
+			"run-image", "backup", "external-volume", "route-option", "guard",
+		} {
 			flags.Lookup(name).Usage = "no longer " + flags.Lookup(name).Usage
 		}
 	}
@@ -96,6 +101,7 @@ func policyColumns() []output.Column[grant.Grant] {
 		{Name: "run-images", Cell: func(g grant.Grant) string { return strings.Join(g.RunImages, " ") }},
 		{Name: "route-options", Cell: func(g grant.Grant) string { return strings.Join(g.RouteOptions, " ") }},
 		{Name: "guards", Cell: func(g grant.Grant) string { return strings.Join(g.Guards, ", ") }},
+		{Name: "external-volumes", Cell: func(g grant.Grant) string { return strings.Join(g.ExternalVolumes, ",") }},
 	}
 }
 

@@ -130,7 +130,7 @@ if clusterctl status asks you to choose.
 
 If no copy is left, or a new volume holds its units because its name has backups, they start without
 the data. To get it back instead, use clusterctl restore. The same goes for a volume or a directory,
-given by its path, that was lost with a removed machine.`,
+given by its path, that was lost with a removed machine, or whose disk is missing.`,
 		Example: "  clusterctl volume promote pgdata --yes",
 		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
 	}

@@ -1,6 +1,7 @@
 package volumecmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,28 +11,31 @@ import (
 	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
-// giveUpLost lets the units of a volume or directory start without it, if it was lost with a removed machine.
+// giveUpLost lets the units of a volume or directory start without it, if it was lost with a removed machine,
+// or is missing on its machine.
 func giveUpLost(ctx context.Context, p *cli.Program, client *api.Client, name string, yes bool) (bool, error) {
 	const verb = "volume promote"
 	list, err := client.DataProblems(ctx, "")
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", verb, err)
 	}
-	var units []string
+	var units, machines []string
 	for _, problem := range list.Problems {
-		if problem.Kind != api.DataLost || problem.Volume != name {
+		if problem.Kind == api.DataDuplicate || problem.Volume != name {
 			continue
 		}
+		machines = append(machines, cmp.Or(problem.From.Hostname, problem.From.Machine.Short()))
 		for _, u := range problem.Units {
 			units = append(units, string(u))
 		}
 	}
-	if len(units) == 0 {
+	if len(machines) == 0 {
 		return false, nil
 	}
-	waiting := phrase.SomeOf(slices.Compact(slices.Sorted(slices.Values(units))))
+	from := phrase.SomeOf(machines)
+	waiting := cmp.Or(phrase.SomeOf(slices.Compact(slices.Sorted(slices.Values(units)))), "its next unit")
 	if !yes {
-		question := "Give up what the removed machine had in " + name + ", and start " + waiting + "?"
+		question := "Give up what " + from + " had in " + name + ", and let " + waiting + " start?"
 		if err := p.Confirm(ctx, verb, question); err != nil {
 			return true, err
 		}
@@ -40,6 +44,6 @@ func giveUpLost(ctx context.Context, p *cli.Program, client *api.Client, name st
 		return true, fmt.Errorf("%s: %w", verb, err)
 	}
 	p.Report.Changed(cli.Change{Kind: "volume", Name: name, Action: "promote"})
-	fmt.Fprintf(p.Stdout, "What the removed machine had in %s is given up; %s may start\n", name, waiting)
+	fmt.Fprintf(p.Stdout, "What %s had in %s is given up; %s may start\n", from, name, waiting)
 	return true, nil
 }
