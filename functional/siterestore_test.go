@@ -107,7 +107,8 @@ func TestRestoredSiteTakesWritesOnceItsStandbyIsConfirmedDead(t *testing.T) {
 	f.types(machineAdd + "root@m2 && sed -i 's/Backup: daily/&, Copies: 2/' shop/compose.yaml")
 	f.types("clusterctl apply --yes --timeout 3m shop/compose.yaml")
 	f.write("order", "#!/bin/sh\necho order >>/data/orders; sync; echo; cat /data/orders\n")
-	f.types("cd shop && clusterctl compose exec -T web install -D /dev/stdin /data/cgi-bin/order <../order")
+	f.types("clusterctl exec shop-web -- mkdir /data/cgi-bin")
+	f.types("chmod +x order && cd shop && clusterctl compose cp ../order web:/data/cgi-bin/")
 	answersOrder := func(machine, want string) {
 		const post = "curl -sSk -m 20 -w %%{http_code} -d x --connect-to ::%s https://shop.example.org/cgi-bin/order"
 		f.eventually("an order gets "+want, copyFailover, func() (string, bool) {
