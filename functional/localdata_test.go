@@ -188,6 +188,35 @@ func TestUnitsWaitForTheirDisk(t *testing.T) {
 	})
 }
 
+const slowStopFile = `
+-- state.service --
+[Service]
+StateDirectory=notes
+ExecStart=/bin/sleep infinity
+ExecStop=/bin/sh -c 'test ! -e /run/slow || { touch /run/stopping; sleep infinity; }'
+TimeoutStopSec=infinity
+[X-Cluster]
+Prefer=hostname=m2
+`
+
+// TestMoveWaitsForTheDiskOfItsSource cuts the power in a drain, and boots the machine without its data disk.
+func TestMoveWaitsForTheDiskOfItsSource(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "movedisk", Machines: 2}))
+	const write = "on m2 'echo state >/var/lib/notes/row; sync'"
+	c.types(slowStopFile+localDataOn(2)+dataDiskFunctions, []typed{
+		{"a unit writes", "formats && attaches && clusterctl start state.service && " + write, atOnce, 0, ""},
+		{"", "clusterctl restart state && on m2 touch /run/slow", atOnce, 0, ""},
+		{"its move begins", "clusterctl machine drain m2 --no-block", atOnce, 0, ""},
+		{"", "on m2 test -e /run/stopping", soon, 0, ""},
+		{"the disk is not mounted", "clusterctl lab kill m2 && clusterctl lab start m2", atOnce, 0, ""},
+		{"", "clusterctl list-units state.service", failover, 0, "its disk is not mounted"},
+		{"", "missing", soon, 0, "^1\n$"},
+		{"the disk returns", "attaches", atOnce, 0, ""},
+		{"", "where state && rows state", soon, 0, "^m1 active\nstate\n$"},
+	})
+}
+
 // pushImageWithVolume pushes busybox with VOLUME /data.
 func (c *cluster) pushImageWithVolume(names ...string) {
 	c.Helper()

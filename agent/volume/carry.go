@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	calls "github.com/clusterd/clusterd/registry/calls/carry"
@@ -118,8 +119,33 @@ func (o Outside) GiveDirectory(ctx context.Context, in calls.Request, w io.Write
 	if dir != in.Directory && !implicit.Is(in.Directory) || !store.ValidName(volume) {
 		return fmt.Errorf("%q is neither a StateDirectory= nor an image's volume", in.Directory)
 	}
+	if err := o.checkDisk(in); err != nil {
+		return err
+	}
 	defer o.tell()
 	return o.run(ctx, "give", volume, request{Step: in.Step, Within: in.Within}, w)
+}
+
+// checkDisk refuses to measure data whose disk is not mounted. The unit's new machine would find nothing
+// to fetch, and start it empty.
+func (s *Store) checkDisk(in calls.Request) error {
+	if in.Step != calls.Measure || in.Disk == 0 {
+		return nil
+	}
+	var found volumehook.Directory
+	if unit.IsDirectory(in.Directory) {
+		var isKnown bool
+		if found, isKnown = s.Inspect(in.Directory); !isKnown {
+			return errors.New("its file system does not answer")
+		}
+	} else {
+		_, err := os.Stat(s.dir.VolumeDir(in.Directory))
+		found = volumehook.Directory{IsEmpty: err != nil, Disk: s.Disk()}
+	}
+	if found.IsEmpty && found.Disk != in.Disk {
+		return errors.New("its disk is not mounted, or was replaced; see clusterctl volume problems")
+	}
+	return nil
 }
 
 // ReceiveDirectory puts a directory in place. If it ends early, a read of archive may still be in progress.

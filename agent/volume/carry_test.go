@@ -194,3 +194,29 @@ func TestInnerDirectoryIsNotSentTwice(t *testing.T) {
 		}
 	}
 }
+
+func TestDataOfAnUnmountedDiskIsNotMeasured(t *testing.T) {
+	s := New(store.New(t.TempDir(), t.TempDir()))
+	full := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(full, "orders"), nil, 0o600))
+	const image = "image-volume.db..data"
+	empty := t.TempDir()
+	present := s.Disk()
+	for _, row := range []struct {
+		name, place string
+		disk        uint64
+		isRefused   bool
+	}{
+		{"a directory on another disk", empty, present + 1, true},
+		{"an image's volume on another disk", image, present + 1, true},
+		{"a deleted directory", empty, present, false},
+		{"a deleted volume", image, present, false},
+		{"a directory that has never had files", empty, 0, false},
+		{"files that were copied to this disk", full, present + 1, false},
+	} {
+		err := s.checkDisk(calls.Request{Step: calls.Measure, Directory: row.place, Disk: row.disk})
+		if (err != nil) != row.isRefused {
+			t.Errorf("%s: got %v", row.name, err)
+		}
+	}
+}

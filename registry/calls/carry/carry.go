@@ -28,6 +28,8 @@ type Request struct {
 	Used      int64              `json:"used"` // as in registry.Carry
 	// Within is a directory around this one that the new machine has fetched already.
 	Within string `json:"within,omitempty"`
+	// Disk is that of the former machine's record, as in registry.Volume. The control machine sets it.
+	Disk uint64 `json:"disk,omitempty,string"`
 }
 
 // Volume returns the name that the directory has, or would have, as a volume.

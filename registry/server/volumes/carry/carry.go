@@ -46,6 +46,7 @@ func (h handlers) relay(r *handler.Request, in carry.Request) error {
 	if err := check(p, caller, in); err != nil {
 		return err
 	}
+	in.Disk = registry.Lookup[registry.Volume](p.View, registry.VolumeKey(in.From, in.Directory)).GetDisk()
 	client, err := h.Peer(p, in.From)
 	if err != nil {
 		return err
