@@ -217,6 +217,39 @@ func TestMoveWaitsForTheDiskOfItsSource(t *testing.T) {
 	})
 }
 
+const ownMountFiles = `
+-- var-store.mount --
+[Mount]
+What=/var/disk/notes
+Where=/var/store
+Options=bind
+[X-Cluster]
+Prefer=hostname=m2
+-- store.service --
+[Unit]
+Requires=var-store.mount
+After=var-store.mount
+[Service]
+ReadWritePaths=/var/store
+ExecStart=/bin/sleep infinity
+[X-Cluster]
+Prefer=hostname=m2
+`
+
+// TestUnitMountsItsOwnDisk starts a unit whose disk only its own start mounts.
+func TestUnitMountsItsOwnDisk(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "ownmount", Machines: 2}))
+	c.types(ownMountFiles+localDataOn(2)+dataDiskFunctions, []typed{
+		{"it has data", "formats && attaches && on m2 'echo kept >/var/notes/row'", atOnce, 0, ""},
+		{"", "clusterctl load var-store.mount && clusterctl start store.service", atOnce, 0, ""},
+		{"", "clusterctl restart store", atOnce, 0, ""},
+		{"the disk is unmounted", "clusterctl stop store && on m2 systemctl stop var-store.mount", atOnce, 0, ""},
+		{"a start mounts it", "clusterctl start store && on m2 cat /var/store/row", atOnce, 0, "kept\n$"},
+		{"", "missing", soon, 1, "^0\n$"},
+	})
+}
+
 // pushImageWithVolume pushes busybox with VOLUME /data.
 func (c *cluster) pushImageWithVolume(names ...string) {
 	c.Helper()

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
@@ -91,9 +93,29 @@ func (h *Hook) firstOnOtherDisk(u hook.Unit, names []string) string {
 		if o, _ := u.File.Options(u.Name); o.Fresh || o.Global {
 			return ""
 		}
-		return name
+		if !h.isMountedByStart(u, name) {
+			return name
+		}
 	}
 	return ""
+}
+
+// isMountedByStart says that a directory is below a mount unit which the unit requires, and which is not
+// mounted yet. A wait would never end, and systemd starts the unit only together with that mount.
+func (h *Hook) isMountedByStart(u hook.Unit, dir string) bool {
+	return slices.ContainsFunc(u.File.Dependencies(u.Name), func(d unit.Dependency) bool {
+		escaped, isMount := strings.CutSuffix(string(d.Unit), ".mount")
+		if !isMount || d.Kind != "Requires" && d.Kind != "BindsTo" {
+			return false
+		}
+		point, err := unit.UnescapePath(escaped)
+		if err != nil || !strings.HasPrefix(dir+"/", point+"/") {
+			return false
+		}
+		disk, isKnown := h.diskAt(point)
+		diskAbove, _ := h.diskAt(path.Dir(point))
+		return isKnown && disk == diskAbove
+	})
 }
 
 func (h *Hook) diskAt(name string) (disk uint64, isKnown bool) {

@@ -112,6 +112,9 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 	case hook.Done:
 		h.noteImplicit(u.Name, time.Now())
 		h.syncDirectories(u)
+		if h.isAnyMissing() { // the start may have mounted a disk
+			h.ReportAgain()
+		}
 	case hook.Gone:
 		h.left(u.Name)
 	}
