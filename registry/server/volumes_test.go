@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/registry"
@@ -125,4 +126,39 @@ func (r *rig) has(name unit.Name, state, src string) {
 	case "elsewhere":
 		r.assign(machineA, name, registry.Target_LAUNCHED)
 	}
+}
+
+// unmountedVolumes is a machine that finds nothing to remove.
+type unmountedVolumes struct{ volumes.Store }
+
+func (unmountedVolumes) Remove(string) error { return nil }
+
+func TestRemovalGivesUpAMissingVolume(t *testing.T) {
+	r := newRig(t)
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	_, _, tcp := serve(t, t.Context(), &running, Config{
+		Version: "test", Cluster: testCluster, Machine: machineB,
+		Credentials: r.credentials(pki.Machine, string(machineB)), Volumes: unmountedVolumes{},
+	})
+	r.machine(machineB, "beta", tcp)
+	r.alive(machineB)
+	key := registry.VolumeKey(machineB, "data")
+	r.put(key, &registry.Volume{Disk: 7, Missing: true})
+	removed := make(chan error, 1)
+	go func() { removed <- api.RemoveVolumeCall.At("data").Send(r.ctx, r.client, api.None{}) }()
+	for {
+		found, err := r.store.Range(r.ctx, registry.Single(key))
+		must(t, err)
+		if v, _ := registry.Decode[registry.Volume](found.Records[0]); v.GetGivenUp() {
+			break
+		}
+		select {
+		case err := <-removed:
+			t.Fatalf("the removal has ended with %v, but the volume's next unit would wait for it", err)
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+	r.drop(key) // as its machine does
+	must(t, <-removed)
 }

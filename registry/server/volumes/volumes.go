@@ -222,6 +222,11 @@ func (h handlers) removeFrom(ctx context.Context, p *status.Snapshot, v api.Volu
 	if err := calls.LocalRemoveVolumeCall.At(v.Name).Send(ctx, client, api.None{}); err != nil {
 		return fmt.Errorf("machine %s: %w", v.Called(), err)
 	}
+	// A machine that lacks the volume's disk has removed nothing, and would keep its record.
+	missing := api.DataProblem{Kind: api.DataMissing, Volume: v.Name, From: &api.MachineName{Machine: v.Machine}}
+	if err := h.acknowledge(ctx, missing); err != nil {
+		return err
+	}
 	h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), false, handler.WriteWait) // it is gone, even if the report is late
 	return nil
 }
