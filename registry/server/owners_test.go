@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/grant"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -110,4 +111,34 @@ func TestAUnitThatARestoreHasLostIsAdoptedWithItsVolume(t *testing.T) {
 	running := &registry.Observed{Active: "active", Unclaimed: true, File: string(unit.HashOf([]byte(mountsData)))}
 	r.put(registry.ObservedKey(machineA, "dump.service"), running)
 	r.wantApply("one that runs", startedIn("", "dump.service", mountsData), "")
+}
+
+func TestDeployerEndsNoProtectionOfAnExternalVolume(t *testing.T) {
+	r := newPolicyRig(t)
+	r.setValues(r.client, "", "backup=1", "offsite=1")
+	r.mustApplyAll(startedIn("wiki", "wiki.service", keeping("data:/e\nVolume=wal", adminsKeys+" DataMax=1G")))
+	r.put(registry.VolumeKey(machineA, "data"), &registry.Volume{Units: []string{"wiki.service"}})
+	r.put(registry.VolumeKey(machineA, "wal"), &registry.Volume{Units: []string{"wiki.service"}})
+	r.declareData(r.client, "wiki", setpurge.Declaration{Volumes: []string{"data", "wal"}})
+	r.mustAllow(grant.Policy{
+		ExternalVolumes: []string{"data"}, BackupSecrets: []string{"backup", "offsite"}, MayUnprotect: true,
+	})
+	mounts := func(keys string) api.Apply {
+		return shopRuns("shop-a.service", keeping("data", "ExternalVolume=data "+keys))
+	}
+	byFile := func(keys string) api.Apply {
+		const file = "[Volume]\nVolumeName=data\n[X-Cluster]\nExternalVolume=data\n"
+		return shopRuns("shop-data-volume.service", file, "shop-a.service", keeping("shop-data.volume", keys))
+	}
+	elsewhere := mounts("Backup=daily BackupSecret=offsite")
+	r.expect("a mount", r.tries(r.ci, mounts("")), "0")
+	r.expect("through a .volume file", r.tries(r.ci, byFile("")), "0")
+	r.expect("the owner's repository", r.tries(r.ci, mounts("Backup=daily")), "0")
+	r.expect("a volume of its own, too",
+		r.tries(r.ci, shopRuns("shop-a.service", keeping("data:/e\nVolume=shop-own", "ExternalVolume=data"))), "0")
+	r.expect("Data=fresh", r.tries(r.ci, byFile("Data=fresh")), "5 may not weaken the Backup=")
+	r.expect("another repository", r.tries(r.ci, elsewhere), "5 may not weaken the BackupSecret=")
+	r.mustApplyAll(elsewhere)
+	r.expect("what an operator has applied", r.tries(r.ci, shopRuns("shop-b.service", confinedBase)), "0")
+	r.expect("its removal", r.tries(r.ci, shopRuns("shop-a.service", "")), "0")
 }

@@ -44,6 +44,9 @@ func (c *changeSet) checkRemovals(p *status.Snapshot, steps []step, caller handl
 		if err := c.checkData(p, set, altering); err != nil {
 			return err
 		}
+		if err := c.checkExternalData(p, set, altering); err != nil {
+			return err
+		}
 		var rewritten []step
 		for _, s := range altering {
 			if s.record.Target == registry.Target_GONE || s.bringsNew(p.View) {
@@ -132,6 +135,34 @@ func (c *changeSet) checkData(p *status.Snapshot, set string, steps []*step) err
 		return err
 	}
 	return c.checkNoRelease(p.View, set, steps, declared)
+}
+
+// checkExternalData refuses the steps after which a set's units newly weaken the copies or backups that
+// other sets ask for. Units that share an external volume are one group, in which the keys of each count.
+func (c *changeSet) checkExternalData(p *status.Snapshot, set string, steps []*step) error {
+	if len(registry.GrantOf(p.View, set).GetExternalVolumes()) == 0 {
+		return nil
+	}
+	before := unitRecords(maps.Collect(p.StoredUnits()))
+	others := maps.Clone(before)
+	maps.DeleteFunc(others, func(name unit.Name, u *registry.Unit) bool {
+		return ownership.SetOf(p.View, name, u.Set) == set
+	})
+	after := maps.Clone(before)
+	for _, s := range steps {
+		after[s.name] = s.record
+	}
+	files := dataFiles{c, p, map[string]deploy.File{}, map[string]bool{}}
+	asked := files.placed(others)
+	present := forecast.Reductions(asked, files.placed(before))
+	for _, next := range []unitRecords{after, after.restarted(before)} {
+		for _, r := range forecast.Reductions(asked, files.placed(next)) {
+			if !slices.Contains(present, r) { // the message names no volume, since the deployer may not know it
+				return api.Refused("set %s: a deployer may not weaken the %s= of another set; remove Data=fresh and Backup= from the units with an external volume, or ask an operator to make this change", set, r.Key)
+			}
+		}
+	}
+	return nil
 }
 
 // checkNoRelease keeps a protecting unit as it is during a release, which may remove the others.
