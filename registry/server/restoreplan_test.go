@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/volume/history"
@@ -117,6 +118,23 @@ func TestRestorePlan(t *testing.T) {
 	r.has("trial-report.service", "running", "[Container]\nImage=busybox\nVolume=wal:/wal\n")
 	r.change(api.Change{Name: "trial-report.service", Set: "trial"})
 	r.wantRestorePlan(r.client, named, "trial-rows=aa [trial-db.service]", "wal is left out: set shop uses it, too")
+}
+
+func TestRestoreOfASetLeavesTheVolumesOfOthers(t *testing.T) {
+	type query = volumeop.RestoreQuery
+	r := newRestoreRig(t, "running")
+	r.declareData(r.client, "shop", setpurge.Declaration{Volumes: []string{"rows", "wal"}})
+	r.has("report.service", "running", "[Container]\nImage=busybox\nVolume=wal:/wal\n[X-Cluster]\nExternalVolume=wal\n")
+	r.change(api.Change{Name: "report.service", Set: "trial"})
+	r.put(registry.DatasetKey("rows"), &registry.Dataset{
+		Volumes: []string{"rows", "wal"}, Users: []string{"db.service", "report.service"},
+		Holder: string(machineB), Backup: &registry.BackupOrder{Secret: "right"},
+	})
+	const stays = "wal is left out: it belongs to the set shop"
+	r.wantRestorePlan(r.client, query{Set: "trial"}, "no volume to restore", stays)
+	r.wantRestorePlan(r.client, query{Units: []unit.Name{"report.service"}}, "no volume to restore", stays)
+	r.wantRestorePlan(r.client, query{Set: "shop"}, "rows=aa wal=bb")
+	r.wantRestorePlan(r.client, query{All: true}, "rows=aa wal=bb")
 }
 
 func TestRestorePlanOfWhatHasNoBackups(t *testing.T) {

@@ -54,9 +54,9 @@ func Select(p *status.Snapshot, q volumeop.RestoreQuery) (all []Application, not
 	case q.From != "":
 		all = []Application{s.copyOf(q.Set, q.From)}
 	case q.Set != "":
-		all = []Application{s.application("--set "+q.Set, s.withSiblings(s.volumesOf(p.OfSet(q.Set))))}
+		all = []Application{s.application("--set "+q.Set, s.restorableFor(p.OfSet(q.Set)))}
 	case len(q.Units) > 0:
-		all = []Application{s.application(phrase.Join(q.Units, " "), s.withSiblings(s.volumesOf(q.Units)))}
+		all = []Application{s.application(phrase.Join(q.Units, " "), s.restorableFor(q.Units))}
 	default:
 		all = []Application{s.application(strings.Join(q.Volumes, " "), sortedSet(q.Volumes))}
 		for i := range all[0].Volumes {
@@ -97,6 +97,24 @@ func (s *selector) volumesOf(units []unit.Name) (volumes []string) {
 		volumes = append(volumes, s.named[name]...)
 	}
 	return sortedSet(volumes)
+}
+
+// restorableFor returns the volumes of some units with their siblings, except those that another set owns.
+// Such a volume is restored only if it is lost, since its dataset comes back as a whole.
+func (s *selector) restorableFor(units []unit.Name) []string {
+	owners := status.DeclaringSets(s.p.View)
+	return slices.DeleteFunc(s.withSiblings(s.volumesOf(units)), func(volume string) bool {
+		owner := owners[status.DeclaredName(volume)]
+		isOfOwner := func(name unit.Name) bool { return s.p.SetOf(name) == owner }
+		if owner == "" || slices.ContainsFunc(units, isOfOwner) {
+			return false
+		}
+		if s.isBackedUp(volume) && s.p.LacksCopies(s.datasets[volume]) {
+			return false
+		}
+		s.leaveOut(volume, "it belongs to the set %s", owner)
+		return true
+	})
 }
 
 // withSiblings adds the other volumes of the units that share one, and all that were lost with one.

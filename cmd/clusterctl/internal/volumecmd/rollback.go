@@ -70,6 +70,12 @@ func (m *dataRollback) plan(ctx context.Context) error {
 		if !isOwn && len(v.Units) > 0 {
 			continue
 		}
+		if v.Owner != "" && v.Owner != m.Set {
+			if isOwn {
+				m.Note("clusterctl: note: volume %s stays as it is: it belongs to the set %s", v.Name, v.Owner)
+			}
+			continue
+		}
 		s, found, err := m.snapshotOf(ctx, v)
 		switch {
 		case err != nil && isOwn:

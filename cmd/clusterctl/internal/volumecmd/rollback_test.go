@@ -58,6 +58,29 @@ func TestWhichVolumesARollbackRestores(t *testing.T) {
 	}
 }
 
+func TestRollbackLeavesAVolumeThatAnotherSetOwns(t *testing.T) {
+	c := newControl(t)
+	units := []unit.Name{"pr-web.service"}
+	group := &api.Replication{Dataset: "rows"}
+	c.has([]api.Volume{
+		{Name: "pr-cache", Owner: "pr", Units: units, Replication: group},
+		{Name: "rows", Owner: "shop", Units: []unit.Name{"db.service", "pr-web.service"}, Replication: group},
+	})
+	answer(c, api.VolumeSnapshotsCall, func(string, api.None) api.VolumeSnapshots {
+		taken := api.VolumeSnapshot{Name: "s", Snapshot: history.Snapshot{Release: "next"}}
+		return api.VolumeSnapshots{Snapshots: []api.VolumeSnapshot{taken}}
+	})
+	change := setcmd.Change{Program: c.program, Client: c.client, Set: "pr"}
+	m := dataRollback{DataRollback: setcmd.DataRollback{Change: change, Next: "next", Units: units}}
+	if err := m.plan(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	got := fmt.Sprint(m.restores[0].Volumes)
+	if got != "[pr-cache]" || !strings.Contains(c.printed.String(), "it belongs to the set shop") {
+		t.Errorf("it restores %s, and prints:\n%s", got, &c.printed)
+	}
+}
+
 func TestWhichSnapshotARollbackPrefers(t *testing.T) {
 	var list api.VolumeSnapshots
 	stop := history.StopLabel
