@@ -424,7 +424,8 @@ func OfData(p api.DataProblem) Problem {
 	if p.Kind == api.DataMissing {
 		return Problem{About: cmp.Or(phrase.SomeOf(units), from), Bad: true, Subject: subject,
 			What: fmt.Sprintf("%s is missing on %s, whose disk is not mounted or was replaced", dataText(p), from),
-			Next: "mount the disk, or put the data back; to go on without it: clusterctl volume promote " + name}
+			Next: "mount the disk, or stop its units and put the data back; " +
+				"to go on without it: clusterctl volume promote " + name}
 	}
 	restore := "import an archive with clusterctl volume import " + name + " FILE --machine MACHINE, or start without the data"
 	if unit.IsDirectory(p.Volume) {
