@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
@@ -185,6 +186,27 @@ func TestUnitsWaitForTheirDisk(t *testing.T) {
 		{"one is restored", "echo named >row; tar cf a.tar row; clusterctl volume import notes a.tar --stop", atOnce, 0, ""},
 		{"", "rows named", soon, 0, "^named\n$"},
 		{"", "clusterctl status", soon, 0, "all is well"},
+	})
+}
+
+// TestCopiesWaitForAMissingDisk adds Copies= to units whose disk is not mounted.
+func TestCopiesWaitForAMissingDisk(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "pooldisk", Machines: 2}))
+	c.pushImageWithVolume("library/store:1")
+	const files = "kinds/named.container kinds/state.service"
+	c.types(localDataOn(2)+dataDiskFunctions, []typed{
+		{"units write", "formats && attaches && clusterctl apply -y kinds && writes", atOnce, 0, ""},
+		{"", "clusterctl restart host state", atOnce, 0, ""},
+		{"the disk is not mounted", "clusterctl lab kill m2 && clusterctl lab start m2", atOnce, 0, ""},
+		{"", "missing", failover, 0, "^4\n$"},
+		{"they ask for copies", `printf 'Copies=2\nMaxLoss=1min\n' | tee -a ` + files, atOnce, 0, ""},
+		{"", "clusterctl start --replace --no-block " + files, atOnce, 0, ""},
+		{"", "quiet list-units named.service state.service | grep -c 'to replicate its volumes'", soon, 0, "^2\n$"},
+		{"", "missing", atOnce, 0, "^4\n$"},
+		{"the disk returns", "attaches", atOnce, 0, ""},
+		{"", "rows named", time.Minute + soon, 0, "^named\n$"}, // the machine looks once a minute
+		{"a mount point stays out", "clusterctl list-units state.service", soon, 0, "another file system is mounted"},
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -43,6 +44,16 @@ func (c *Cluster) DataGroup(name unit.Name, seen map[unit.Name]bool) (names []un
 		return nil
 	}
 	return names
+}
+
+// IsMissing says that a machine lacks the disk that has a volume, or the directory that it stands for.
+func (c *Cluster) IsMissing(name string, id registry.MachineID) bool {
+	for _, place := range withStateDirectory(name) {
+		if v := c.volumes.on[place][id]; v != nil {
+			return v.Missing
+		}
+	}
+	return false
 }
 
 // VolumeOn returns the machines that have the current data of a plain volume.

@@ -134,6 +134,10 @@ func (v groupView) Unit(name unit.Name) regroup.Unit {
 	return to
 }
 
+func (v groupView) IsMissing(volume, id string) bool {
+	return v.Cluster.IsMissing(volume, registry.MachineID(id))
+}
+
 func (v groupView) Volume(name string) (on []string, known bool) {
 	return v.Cluster.VolumeOn(name), len(v.Cluster.VolumeUsers(name)) > 0
 }

@@ -18,6 +18,9 @@ func (ds *Controller) applyVolume(rest string, e registry.Event) {
 		return
 	}
 	ds.wakeGroupOf(volume)
+	if unit.IsDirectory(volume) {
+		ds.wakeGroupOf(unit.StateVolume(volume))
+	}
 	before := ds.Cluster.VolumeUsers(volume)
 	rec := state.ReadEvent[registry.Volume](ds.Records, e)
 	switch {

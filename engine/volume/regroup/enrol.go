@@ -52,8 +52,10 @@ func (p *planner) enrolOwn(g *group.Group, m group.Member) {
 	}
 	fresh := p.unpooled(own)
 	here := slices.DeleteFunc(p.datasetsOf(g), func(d *Dataset) bool { return d.Holder != u.On })
+	isMissing := func(volume string) bool { return p.Cluster.IsMissing(volume, u.On) }
 	switch {
 	case len(fresh) == 0 || u.On == "":
+	case slices.ContainsFunc(fresh, isMissing): // the pool would get an empty volume in its place
 	case len(here) > 0:
 		if d := slices.MinFunc(here, byClaim); !d.Removed {
 			p.add(d, without(fresh, d.Erased...)...)

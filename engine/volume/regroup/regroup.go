@@ -46,6 +46,8 @@ type Cluster interface {
 	Unit(name unit.Name) Unit
 	// Volume returns the machines that report a volume, and whether the cluster knows its name at all.
 	Volume(name string) (on []string, known bool)
+	// IsMissing says that a machine lacks the disk that has a volume outside the pool.
+	IsMissing(volume, id string) bool
 	// CanMove says that nothing is known to keep a dataset from moving to a machine now.
 	CanMove(d *Dataset, to string) bool
 	// Refuses says why the units of a dataset's groups can't all run on a machine; empty: they can.

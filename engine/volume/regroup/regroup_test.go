@@ -17,11 +17,14 @@ type scene struct {
 	machines  map[string]Machine
 	activeOn  string   // where the units run
 	refusing  []string // machines to which no dataset can move
+	missing   string   // a volume whose disk is not mounted
 }
 
 func (s *scene) Machine(id string) Machine    { return s.machines[id] }
 func (s *scene) Unit(unit.Name) Unit          { return Unit{On: "m1", ActiveOn: s.activeOn} }
 func (*scene) Volume(string) ([]string, bool) { return []string{"m1"}, true }
+
+func (s *scene) IsMissing(volume, _ string) bool { return volume == s.missing }
 
 func (s *scene) CanMove(_ *Dataset, to string) bool { return !slices.Contains(s.refusing, to) }
 
@@ -75,6 +78,26 @@ func TestWhatHoldsUpAJoin(t *testing.T) {
 		Plan(s.State)
 		if joins := len(s.base.Joining) > 0; joins != (tt.waits == "") || !strings.Contains(s.base.JoinWaits, tt.waits) {
 			t.Errorf("%s: %v", name, s.base.Dataset)
+		}
+	}
+}
+
+func TestMissingVolumeStaysOutOfThePool(t *testing.T) {
+	for _, missing := range []string{"", "wal"} {
+		s := newScene(t)
+		s.missing = missing
+		s.Datasets = nil
+		s.Recorded = func(string) bool { return false }
+		if made := Plan(s.State); (len(made) == 0) != (missing != "") {
+			t.Errorf("%q is missing, and there are %d new datasets", missing, len(made))
+		}
+	}
+	for _, missing := range []string{"", "files"} {
+		s := newScene(t, "files")
+		s.missing = missing
+		Plan(s.State)
+		if slices.Contains(s.base.Joining, "files") != (missing == "") {
+			t.Errorf("%q is missing, and %v join", missing, s.base.Joining)
 		}
 	}
 }

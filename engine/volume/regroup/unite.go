@@ -34,7 +34,9 @@ func (p *planner) unite(g *group.Group) {
 		}
 		targets[d.Holder] = d
 		for _, volume := range d.Anchors() {
-			if slices.Contains(g.Volumes, volume) {
+			if p.Cluster.IsMissing(volume, d.Holder) {
+				d.JoinWaits = "the disk of " + volume + " is not mounted"
+			} else if slices.Contains(g.Volumes, volume) {
 				p.join(g, volume, nil, d)
 			} else if slices.Contains(g.Local, volume) {
 				d.JoinWaits = volume + " mounts a file system of its machine; keep that data in an ordinary volume"
