@@ -101,7 +101,7 @@ func TestRestoreFromTheLaptopIsKilledAtEachStep(t *testing.T) {
 }
 
 // A site with a standby, and without an option on its route, comes back on a single server.
-func TestRestoredSiteTakesWritesOnceItsStandbyIsConfirmedDead(t *testing.T) {
+func TestSiteWithAStandbyTakesWritesAfterARestoreOnOneServer(t *testing.T) {
 	takeTurn(t)
 	f := twoSites(t, lab.Options{Name: "restoreone"})
 	f.types(machineAdd + "root@m2 && sed -i 's/Backup: daily/&, Copies: 2/' shop/compose.yaml")
@@ -121,10 +121,8 @@ func TestRestoredSiteTakesWritesOnceItsStandbyIsConfirmedDead(t *testing.T) {
 	f.ctl("lab", "kill", "m1")
 	f.ctl("lab", "kill", "m2")
 
-	f.answers(restoreSite+"root@m3", 1, "Volume shop_pages restored", "clusterctl machine confirm-dead")
+	f.answers(restoreSite+"root@m3", 1, "Volume shop_pages restored", "confirmed without a standby")
 	f.seesPage("shop", "m3", "old shop")
-	answersOrder("m3", "503")
-	f.types("clusterctl machine confirm-dead --yes m1 && clusterctl machine confirm-dead --yes m2")
 	answersOrder("m3", "order\norder\n200")
 	f.answers("clusterctl status; true", 0, "confirmed without a standby")
 }
