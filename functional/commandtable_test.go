@@ -50,7 +50,12 @@ func (c *cluster) unpack(files string) string {
 // functions is for the shell, which reads it first.
 func (c *cluster) types(files string, rows []typed) {
 	c.Helper()
-	dir := c.unpack(files)
+	c.typesIn(c.unpack(files), rows)
+}
+
+// typesIn is types for a directory that stays the origin of its sets.
+func (c *cluster) typesIn(dir string, rows []typed) {
+	c.Helper()
 	about := ""
 	for _, row := range rows {
 		if row.about != "" {

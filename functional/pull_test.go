@@ -58,7 +58,8 @@ func TestPullAndBuild(t *testing.T) {
 	needs.Program(t, "ssh-keygen", "openssh-client")
 	c := ownCluster(t, lab.Options{Name: "pulled", Machines: 1})
 	c.pushWhich("library/news:1", "one")
-	c.types(pulledFiles, []typed{
+	dir := c.unpack(pulledFiles)
+	c.typesIn(dir, []typed{
 		{"", "clusterctl apply -y many && clusterctl apply -y compose.yaml && runs", atOnce, 0, "runs one"},
 		{"a tag that has not moved changes nothing", "clusterctl apply --dry-run --pull compose.yaml", soon, 0, "pull +news:1"},
 		{"no migration runs without the image", "STEP=2 IMAGE=news:typo clusterctl apply -y compose.yaml", atOnce, 1, "services.web.*news:typo is not available"},
@@ -70,7 +71,7 @@ func TestPullAndBuild(t *testing.T) {
 		{"a directory hides no image", "mkdir own-app && builds image push own-app", atOnce, 0, "taking own-app from buildah"},
 	})
 	c.pushWhich("library/news:1", "two")
-	c.types(pulledFiles, []typed{
+	c.typesIn(dir, []typed{
 		{"a dry run", "clusterctl apply --dry-run --pull compose.yaml", atOnce, 8, "2 changed"},
 		{"records nothing", "clusterctl apply --dry-run compose.yaml", atOnce, 0, ""},
 		{"--pull makes a release", "clusterctl apply -y --pull many && runs many@1 news-web", atOnce, 0, "runs two one"},
@@ -82,7 +83,7 @@ func TestPullAndBuild(t *testing.T) {
 		{"", "POLICY=always clusterctl apply -y compose.yaml", atOnce, 0, ""},
 	})
 	c.pushWhich("library/news:1", "three")
-	c.types(pulledFiles, []typed{
+	c.typesIn(dir, []typed{
 		{"pull_policy: always pulls at apply, and not at a restart", "clusterctl restart news-web && runs && POLICY=always clusterctl apply -y compose.yaml && runs", atOnce, 0, "runs two.*runs three"},
 		{"a pulled image that has failed", "clusterctl apply -y --pull many", atOnce, 9, "leave out the pulled image"},
 		{"is not tried again", "clusterctl apply -y many && runs many@1", atOnce, 0, "runs one"},
