@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/needs"
 )
 
 const ownerFiles = `-- shop/shop.container --
@@ -52,7 +53,8 @@ func TestVolumesOfOtherApplications(t *testing.T) {
 		{"", "clusterctl exec blog cat /d/rows && clusterctl status", soon, 0, "42\n.*all is well"},
 		{"a deployer needs a grant", "hires pr-3 && ci pr-3 apply -y --as pr-3 blog", atOnce, 5, "grant --set pr-3 --external-volume data"},
 		{"", "for s in pr-3 pr-4; do clusterctl grant --set $s --external-volume data; done", atOnce, 0, ""},
-		{"", "hires pr-4 && for s in pr-3 pr-4; do ci $s apply -y --as $s blog || exit; done", atOnce, 0, ""},
+		{"", "hires pr-4 && for s in pr-3 pr-4; do ci $s apply -y --as $s blog || exit; done >plans", atOnce, 0, ""},
+		{"", "grep 'starts empty' plans", atOnce, 1, ""},
 		{"", "ci pr-3 exec pr-3-blog cat /d/rows && ci pr-4 exec pr-4-blog cat /d/rows", atOnce, 0, "42\n.*42\n$"},
 		{"", "for s in pr-3 pr-4; do ci $s destroy --set $s --purge --yes || exit; done", atOnce, 0, ""},
 		{"which doesn't make it the owner", "ssh m1 'sed -i /External/d /root/blog/*'; ci pr-3 apply -y --as pr-3 blog", atOnce, 0, ""},
@@ -68,5 +70,49 @@ func TestVolumesOfOtherApplications(t *testing.T) {
 		{"docker has it", "in_docker; sed -i 's/, external: true//' wiki/compose.yaml; clusterctl apply -y wiki", atOnce, 5, "although docker on m1"},
 		{"the empty start", `eval "$(clusterctl apply -y wiki 2>&1 | sed -n 's/.*to start empty: //p')"`, atOnce, 0, ""},
 		{"", "clusterctl apply -y wiki >&2 && clusterctl exec wiki-web sh -c 'touch /p/new; ls /p'", atOnce, 0, "new\n$"},
+	})
+}
+
+const sharingFiles = `-- shop/shop.container --
+[Container]
+Image=busybox
+Exec=sleep infinity
+StopSignal=KILL
+Volume=data:/d
+[X-Cluster]
+UpdateSettle=0
+-- report/compose.yaml --
+services:
+  web:
+    image: busybox
+    command: sleep ${PAUSE:-infinity}
+    stop_signal: SIGKILL
+    restart: always
+    volumes: ["own:/own", "data:/d"]
+    x-cluster: {UpdateSettle: 0}
+volumes:
+  own: {x-cluster: {Backup: daily}}
+  data: {external: true}
+-- functions --
+writes() { clusterctl exec report-web sh -c "echo $1 | tee /own/row >/d/row; sync"; }
+rows() { echo $(clusterctl exec report-web cat /own/row /d/row 2>/dev/null); }
+`
+
+// TestGoingBackSparesAnExternalVolume restores and rolls back a set that mounts the volume of another.
+func TestGoingBackSparesAnExternalVolume(t *testing.T) {
+	takeTurn(t)
+	needs.Program(t, "restic", "restic")
+	c := ownCluster(t, lab.Options{Name: "spared", Machines: 1})
+	const repository = `printf 'RESTIC_REPOSITORY=/var/backups/repo\nRESTIC_PASSWORD=horse\n' | clusterctl secret set backup`
+	c.types(sharingFiles, []typed{
+		{"", repository + " && clusterctl apply -y shop && clusterctl apply -y report", atOnce, 0, ""},
+		{"", "writes one && clusterctl volume backup --all && writes two", soon, 0, ""},
+		{"a restore", "clusterctl restore --set report --yes", atOnce, 0, "data is left out: it belongs to the set shop"},
+		{"", "rows", soon, 0, "^one two\n$"},
+		{"of one volume", "writes three && clusterctl volume restore report_own --from-backup --replace --stop", atOnce, 0, ""},
+		{"", "rows", soon, 0, "^one three\n$"},
+		{"a rollback", "PAUSE=1d clusterctl apply -y report && writes four", atOnce, 0, ""},
+		{"", "clusterctl rollback --set report --data --yes", atOnce, 0, "data stays as it is"},
+		{"", "rows", soon, 0, "^one four\n$"},
 	})
 }

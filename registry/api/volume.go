@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,8 @@ type Volume struct {
 	Used      time.Time          `json:"used,omitzero"`
 	// Owner is the set that has first declared it, other than as external; empty: none is recorded.
 	Owner string `json:"owner,omitempty"`
+	// Sets are those of its units, sorted.
+	Sets []string `json:"sets,omitempty"`
 	// SetAside marks the volume of an image's VOLUME whose unit's name another set has taken since.
 	SetAside bool `json:"setAside,omitempty"`
 	// Replication is nil for a plain directory.
@@ -206,6 +209,18 @@ func FollowCopy[In any](ctx context.Context, c *Client, call Call[In, VolumeProg
 // PartialOf returns the name of the volume of which this is the partial copy, left by an
 // interrupted move; false if it is a volume.
 func (v Volume) PartialOf() (string, bool) { return strings.CutPrefix(v.Name, ".coming.") }
+
+// WhyForeign says why a restore or a rollback of some sets must leave the volume as it is; empty: it need not.
+func (v Volume) WhyForeign(sets ...string) string {
+	isOther := func(set string) bool { return !slices.Contains(sets, set) }
+	if v.Owner != "" && isOther(v.Owner) {
+		return "it belongs to the set " + v.Owner
+	}
+	if i := slices.IndexFunc(v.Sets, isOther); i >= 0 && v.Owner == "" {
+		return "it has no owner, and the set " + v.Sets[i] + " uses it, too"
+	}
+	return ""
+}
 
 // Called is what people call the machine that has the volume.
 func (v Volume) Called() string { return cmp.Or(v.Hostname, v.Machine.Short()) }

@@ -142,3 +142,16 @@ func TestDeployerEndsNoProtectionOfAnExternalVolume(t *testing.T) {
 	r.expect("what an operator has applied", r.tries(r.ci, shopRuns("shop-b.service", confinedBase)), "0")
 	r.expect("its removal", r.tries(r.ci, shopRuns("shop-a.service", "")), "0")
 }
+
+func TestDeployerRestartsNoOwnerOfAnExternalVolume(t *testing.T) {
+	r := newPolicyRig(t)
+	r.setValues(r.client, "", "backup=1")
+	r.mustApplyAll(startedIn("wiki", "wiki.service", keeping("data", "")))
+	r.put(registry.VolumeKey(machineA, "data"), &registry.Volume{Units: []string{"wiki.service"}})
+	r.mustAllow(grant.Policy{ExternalVolumes: []string{"data"}, BackupSecrets: []string{"backup"}})
+	mounts := shopRuns("shop-a.service", keeping("data", "ExternalVolume=data"))
+	r.expect("a mount", r.tries(r.ci, mounts), "0")
+	backsUp := shopRuns("shop-a.service", keeping("data:/e\nVolume=shop-own", "ExternalVolume=data Backup=daily"))
+	r.expect("Backup=", r.tries(r.ci, backsUp), "5 would also cover an external volume")
+	r.expect("in another unit", r.tries(r.ci, shopRuns("shop-b.service", keeping("shop-own", "Backup=daily"))), "0")
+}

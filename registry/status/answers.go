@@ -132,12 +132,7 @@ func (p *Snapshot) unitsOn(m registry.MachineID) iter.Seq[api.Unit] {
 
 // AnswerVolumes answers api.VolumesCall.
 func AnswerVolumes(p *Snapshot, _ *http.Request) (*api.Volumes, error) {
-	volumes := p.Volumes("")
-	sets := DeclaringSets(p.View)
-	for i, v := range volumes {
-		volumes[i].Owner = sets[DeclaredName(v.Name)]
-	}
-	return &api.Volumes{Volumes: volumes, Stale: p.Stale, Notice: p.Notice}, nil
+	return &api.Volumes{Volumes: p.VolumesWithSets(), Stale: p.Stale, Notice: p.Notice}, nil
 }
 
 // AnswerOperators answers api.OperatorsCall.

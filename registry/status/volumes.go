@@ -51,6 +51,23 @@ func (p *Snapshot) Volumes(name string) []api.Volume {
 	return list
 }
 
+// VolumesWithSets lists all volumes, with their owners and the sets of their units.
+func (p *Snapshot) VolumesWithSets() []api.Volume {
+	volumes := p.Volumes("")
+	owners := DeclaringSets(p.View)
+	for i, v := range volumes {
+		var sets []string
+		for _, name := range v.Units {
+			if set := p.SetOf(name); set != "" {
+				sets = append(sets, set)
+			}
+		}
+		volumes[i].Owner = owners[DeclaredName(v.Name)]
+		volumes[i].Sets = slices.Compact(slices.Sorted(slices.Values(sets)))
+	}
+	return volumes
+}
+
 // usersOf are the units on a machine whose containers have the volume of a .volume file. The
 // machine knows it as the volume of the unit that makes it.
 func (p *Snapshot) usersOf(maker unit.Name, m registry.MachineID) (users []unit.Name) {

@@ -154,6 +154,9 @@ func (c *changeSet) checkExternalData(p *status.Snapshot, set string, steps []*s
 	}
 	files := dataFiles{c, p, map[string]deploy.File{}, map[string]bool{}}
 	asked := files.placed(others)
+	if forecast.PoolsVolumeOf(asked, files.placed(before), files.placed(after)) {
+		return api.Refused("set %s: Copies=, Backup= or DataMax= would also cover an external volume, and restart the units of another set; mount that volume in a unit without these keys, or ask an operator to make this change", set)
+	}
 	present := forecast.Reductions(asked, files.placed(before))
 	for _, next := range []unitRecords{after, after.restarted(before)} {
 		for _, r := range forecast.Reductions(asked, files.placed(next)) {

@@ -14,7 +14,7 @@ import (
 )
 
 // siblings returns the volumes that an operation leaves alone, although a unit has them beside a replaced
-// one, and those units. Only the units for which counts is true are looked at.
+// one, and those units. Only the units for which counts is true are looked at, and no volume of another set.
 func siblings(p *status.Snapshot, o *registry.Operation, counts func(unit.Name) bool) (names, units []string) {
 	datasets := p.Datasets()
 	isUnused := func(volume string) bool { return slices.Contains(datasets[volume].GetUnused(), volume) }
@@ -27,7 +27,7 @@ func siblings(p *status.Snapshot, o *registry.Operation, counts func(unit.Name) 
 	users = slices.DeleteFunc(users, func(u unit.Name) bool { return !counts(u) })
 	// While a unit is destroyed, all its volumes are unused. It may come back with them all.
 	isUnitGone := slices.ContainsFunc(o.Volumes(), isUnused)
-	for _, v := range p.Volumes("") {
+	for _, v := range p.VolumesWithSets() {
 		isOnItsMachine := func(part *registry.OperationPart) bool { return part.Machine == string(v.Machine) }
 		here := slices.ContainsFunc(o.Parts, isOnItsMachine)
 		isFormer := isUnused(v.Name) && !isUnitGone
@@ -35,7 +35,7 @@ func siblings(p *status.Snapshot, o *registry.Operation, counts func(unit.Name) 
 			continue
 		}
 		for _, u := range v.Units {
-			if slices.Contains(users, u) {
+			if slices.Contains(users, u) && v.WhyForeign(p.SetOf(u)) == "" {
 				names = append(names, v.Name)
 				units = append(units, string(u))
 			}

@@ -139,7 +139,7 @@ func (f *forecast) compareUse(names []string) {
 		_, stored := f.Stored[name]
 		switch was, is := f.before.volumes[name].used(), f.after.volumes[name].used(); {
 		case is && !was && !stored:
-			if !f.takesOverDirectory(name) {
+			if !f.takesOverDirectory(name) && !f.after.isExternal(name) { // a deployer doesn't see such a volume
 				fresh = append(fresh, name)
 			}
 		case was && !is && stored:

@@ -47,6 +47,16 @@ func layoutOf(units []Unit) layout {
 	return l
 }
 
+// isExternal says that a unit declares a volume as external, so that it is never made.
+func (l layout) isExternal(volume string) bool {
+	declares := func(m group.Member) bool { return slices.Contains(m.Options.ExternalVolumes(), volume) }
+	v := l.volumes[volume]
+	if v.group != nil {
+		return slices.ContainsFunc(v.group.Members, declares)
+	}
+	return slices.ContainsFunc(v.users, func(u Unit) bool { return declares(u.Member) })
+}
+
 func (l layout) addGroup(g *group.Group) {
 	backup, limit := g.Backup(), g.DataMax()
 	asksMost := func(m group.Member) bool { return m.Options.Replication().Copies == g.Copies }

@@ -25,6 +25,18 @@ func Reductions(before, after []Unit) (all []Reduction) {
 	return all
 }
 
+// PoolsVolumeOf says that a change moves a volume of some units into the pool, which restarts them.
+func PoolsVolumeOf(units, before, after []Unit) bool {
+	old := layoutOf(before).volumes
+	next := layoutOf(after).volumes
+	for name := range layoutOf(units).volumes {
+		if old[name].copies == 0 && next[name].copies > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // reductionsOf lists every reduction of a volume, since some callers act on only a few of the keys.
 func reductionsOf(name string, was, is volume) (all []Reduction) {
 	add := func(key, format string) {

@@ -1,6 +1,7 @@
 package restoreplan
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -99,20 +100,23 @@ func (s *selector) volumesOf(units []unit.Name) (volumes []string) {
 	return sortedSet(volumes)
 }
 
-// restorableFor returns the volumes of some units with their siblings, except those that another set owns.
+// restorableFor returns the volumes of some units with their siblings, except those of other sets.
 // Such a volume is restored only if it is lost, since its dataset comes back as a whole.
 func (s *selector) restorableFor(units []unit.Name) []string {
-	owners := status.DeclaringSets(s.p.View)
+	var sets []string
+	for _, name := range units {
+		sets = append(sets, s.p.SetOf(name))
+	}
+	whyForeign := map[string]string{}
+	for _, v := range s.p.VolumesWithSets() {
+		whyForeign[v.Name] = cmp.Or(whyForeign[v.Name], v.WhyForeign(sets...))
+	}
 	return slices.DeleteFunc(s.withSiblings(s.volumesOf(units)), func(volume string) bool {
-		owner := owners[status.DeclaredName(volume)]
-		isOfOwner := func(name unit.Name) bool { return s.p.SetOf(name) == owner }
-		if owner == "" || slices.ContainsFunc(units, isOfOwner) {
+		isLost := s.isBackedUp(volume) && s.p.LacksCopies(s.datasets[volume])
+		if whyForeign[volume] == "" || isLost {
 			return false
 		}
-		if s.isBackedUp(volume) && s.p.LacksCopies(s.datasets[volume]) {
-			return false
-		}
-		s.leaveOut(volume, "it belongs to the set %s", owner)
+		s.leaveOut(volume, "%s", whyForeign[volume])
 		return true
 	})
 }

@@ -70,9 +70,9 @@ func (m *dataRollback) plan(ctx context.Context) error {
 		if !isOwn && len(v.Units) > 0 {
 			continue
 		}
-		if v.Owner != "" && v.Owner != m.Set {
+		if why := v.WhyForeign(m.Set); why != "" {
 			if isOwn {
-				m.Note("clusterctl: note: volume %s stays as it is: it belongs to the set %s", v.Name, v.Owner)
+				m.Note("clusterctl: note: volume %s stays as it is: %s", v.Name, why)
 			}
 			continue
 		}

@@ -65,6 +65,7 @@ func TestRollbackLeavesAVolumeThatAnotherSetOwns(t *testing.T) {
 	c.has([]api.Volume{
 		{Name: "pr-cache", Owner: "pr", Units: units, Replication: group},
 		{Name: "rows", Owner: "shop", Units: []unit.Name{"db.service", "pr-web.service"}, Replication: group},
+		{Name: "fixtures", Sets: []string{"pr", "qa"}, Units: units, Replication: group},
 	})
 	answer(c, api.VolumeSnapshotsCall, func(string, api.None) api.VolumeSnapshots {
 		taken := api.VolumeSnapshot{Name: "s", Snapshot: history.Snapshot{Release: "next"}}
