@@ -7,8 +7,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// BarrierPatience is how long a barrier waits for a standby whose rounds fail, or that is still
-// getting its first copy.
+// BarrierPatience is how long a barrier waits for a standby that is silent, whose rounds fail, or that is
+// still getting its first copy.
 const BarrierPatience = 30 * time.Second
 
 // barrier is a request in the order to make all writes until then durable. The zero value is none.
@@ -64,7 +64,7 @@ func (b *Barriers) Pass(order *registry.Dataset, standbys map[string]Progress, n
 	isPatient := now.Sub(b.pending.began) < BarrierPatience
 	holdsUp := func(id string) bool {
 		s := standbys[id]
-		takesIncrements := !s.Fails && s.Has != registry.SnapshotID{}
+		takesIncrements := !s.Fails && !s.IsFailing() && s.Has != registry.SnapshotID{}
 		promotable := !slices.Contains(order.MissedBarrier, id)
 		isAwaited := takesIncrements || promotable && isPatient
 		return isAwaited && !b.pending.hasReached(s)

@@ -11,6 +11,7 @@ import (
 func TestBarrier(t *testing.T) {
 	behind := snapshot(3, 9)
 	failing := Progress{Has: behind, Fails: true}
+	silent := Progress{Has: behind, SilentFor: silentPatience, BusyFor: silentPatience} // its round has yet to fail
 	for name, tt := range map[string]struct {
 		b              Progress
 		waited         time.Duration
@@ -23,6 +24,9 @@ func TestBarrier(t *testing.T) {
 		"it keeps failing":            {b: failing, waited: 30 * time.Second, passes: true, misses: true},
 		"its first copy takes long":   {waited: 30 * time.Second, passes: true, misses: true},
 		"it can't be promoted anyway": {b: failing, missedBefore: []string{"b"}, passes: true, misses: true},
+		"it has just gone silent":     {b: silent, waited: 29 * time.Second},
+		"it stays silent":             {b: silent, waited: 30 * time.Second, passes: true, misses: true},
+		"it has died in a round":      {b: silent, missedBefore: []string{"b"}, passes: true, misses: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := order(func(o *registry.Dataset) { o.BarrierAsked = 1 })
