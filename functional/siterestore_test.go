@@ -197,3 +197,22 @@ func TestRestoreFromTheLaptopJoinsAReinstalledServer(t *testing.T) {
 	f.seesPage("blog", "m2", "old blog")
 	f.answers("clusterctl volume backup --all && clusterctl status", 0, "2 alive")
 }
+
+// The server keeps its ID, but not the volume, which has no backups.
+func TestRestoreOnAReinstalledServerStartsNothingEmpty(t *testing.T) {
+	takeTurn(t)
+	f := twoSites(t, lab.Options{Name: "restoreempty", Machines: 1, Machine: lab.Kind{Routed: true}})
+	withoutBackups := strings.NewReplacer("x-cluster: {Backup: daily}", "")
+	f.write("notes/compose.yaml", withoutBackups.Replace(fmt.Sprintf(backedUpSite, "notes")))
+	f.types("clusterctl apply --yes --timeout 3m notes/compose.yaml")
+	f.writesPage("notes", "old notes")
+	f.types("clusterctl backup --now")
+	f.reinstall("m1")
+	f.answers(restoreSite+"root@m1", 1, "Volume shop_pages restored", "is restored, but has problems with", "notes_pages")
+	f.must("m1", "test", "!", "-e", "/var/lib/nsrun/volumes/notes_pages")
+	f.types("clusterctl volume promote --yes notes_pages")
+	f.eventually("notes starts with an empty volume", 2*soon, func() (string, bool) {
+		r := f.tries("clusterctl is-active notes-web")
+		return r.String(), r.code == 0
+	})
+}

@@ -27,7 +27,7 @@ func Describe(b siterestore.Backup) string {
 	if b.StaleSecret != "" {
 		text += "The secret " + b.StaleSecret + " had another address or password, and gets the content of your file.\n"
 	}
-	text += "A new machine replaces a lost one with its host name or ID; volumes there that have no backups start empty.\n"
+	text += "A new machine replaces a lost one with its host name or ID; units whose data there has no backup then wait.\n"
 	if b.HasSurvivors {
 		return text + "Some of its machines still answer, and rejoin. They may have newer data, so no volume is restored.\n"
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"iter"
+	"math"
 	"path"
 	"slices"
 	"strings"
@@ -193,6 +194,19 @@ func replaceMachines(saved backup.Cluster, own registry.MachineID, now time.Time
 		}
 	})
 	return marks
+}
+
+// formerDisk stands for no file system that a machine has.
+const formerDisk = math.MaxUint64
+
+// doubtOwnDisks makes the data that this machine doesn't find count as missing, and not as deleted. A
+// reinstalled server may have the ID and the root file system of the lost one.
+func doubtOwnDisks(saved backup.Cluster, own registry.MachineID) {
+	edit(saved, registry.VolumesOf(own), func(_ string, v *registry.Volume) {
+		if v.Disk != 0 {
+			v.Disk = formerDisk
+		}
+	})
 }
 
 // keepOrders returns the records that make this machine a keeper of the images that it has got.

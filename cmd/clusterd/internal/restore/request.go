@@ -164,6 +164,7 @@ func (r *Request) Run(ctx context.Context, c config.Config, confirm func() error
 	}
 	added := keepOrders(saved, id.Machine, images)
 	if alone {
+		doubtOwnDisks(saved, id.Machine)
 		added = append(added, replaceMachines(saved, id.Machine, time.Now())...)
 	}
 	if err := Restore(ctx, c, id, saved, added...); err != nil {
