@@ -208,8 +208,9 @@ func (d *Dir) Stop(name, signal string, limit time.Duration) error {
 }
 
 // StopDeaf ends a container that is deaf to TERM, which systemd has sent it already, and
-// leaves any other alone.
-func (d *Dir) StopDeaf(name string) error {
+// leaves any other alone. isStopping is asked once the process is certain, since the container of the
+// unit's next start may have taken the name by then.
+func (d *Dir) StopDeaf(name string, isStopping func() bool) error {
 	c, err := d.Get(name)
 	if err != nil || c.Live == nil {
 		return err
@@ -222,7 +223,7 @@ func (d *Dir) StopDeaf(name string) error {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	defer unix.Close(fd)
-	if awaitExec(c.Live.PID); !ignoresSignal(c.Live.PID, unix.SIGTERM) {
+	if awaitExec(c.Live.PID); !ignoresSignal(c.Live.PID, unix.SIGTERM) || !isStopping() {
 		return nil
 	}
 	d.LeaveHealth(c)

@@ -124,6 +124,12 @@ func beingStopped(unit string) bool {
 	return err == nil && hasStopJob(string(jobs), unit)
 }
 
+// isDeactivating also holds for a unit whose start has timed out, which has no stop job.
+func isDeactivating(unit string) bool {
+	state, _ := exec.Command("systemctl", "is-active", "--", unit).Output() // it fails for all states but one
+	return strings.TrimSpace(string(state)) == "deactivating"
+}
+
 // hasStopJob reads lines of job, unit, type and state.
 func hasStopJob(jobs, unit string) bool {
 	for line := range strings.Lines(jobs) {

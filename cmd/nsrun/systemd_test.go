@@ -555,3 +555,26 @@ func TestListenFDsAreHandedOn(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+// TestLateStopSparesTheNextRun has the stop of a starting unit arrive after the unit has started again.
+func TestLateStopSparesTheNextRun(t *testing.T) {
+	m := newManager(t)
+	pid, ready := m.handOver(m.run("--name", "loop", "sh", "-c", "while true; do sleep 1; done")...)
+	if !ready {
+		t.Fatalf("not ready:\n%s", m.output)
+	}
+	survives := func(unitState string) bool {
+		must(t, os.WriteFile(filepath.Join(m.dir, "systemctl"), []byte("#!/bin/sh\necho "+unitState+"\n"), 0o755))
+		env := []string{"PATH=" + m.dir + ":/bin:/usr/bin"}
+		must(t, m.command(env, "stop", "--deaf", "--unit", "loop.service", "loop").Run())
+		running, _ := m.nsrun("ps")
+		return strings.Contains(running, "loop")
+	}
+	if !survives("activating") {
+		t.Error("the next run was ended")
+	}
+	if survives("deactivating") {
+		t.Fatal("the run that is being stopped goes on")
+	}
+	reap(t, pid)
+}

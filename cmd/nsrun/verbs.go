@@ -85,7 +85,8 @@ func (a *app) stop(args []string) error {
 	defer a.keepNetworks(names)()
 	stop := func(name string) error { return a.stopAndFlush(name, signal, limit) }
 	if deaf {
-		stop = a.dir.StopDeaf
+		isStopping := func() bool { return unit == "" || isDeactivating(unit) }
+		stop = func(name string) error { return a.dir.StopDeaf(name, isStopping) }
 	}
 	return a.each(names, func(name string) error {
 		err := a.stopOne(name, stop)
