@@ -199,6 +199,7 @@ func (a *Agent) handleAssignment(e registry.Event) {
 		Secrets: hook.RevisionsOf(r.Secrets), Reload: r.ReloadGeneration, TimerMoves: r.TimerMoves,
 		Images: digestList(r.Images), Origin: registry.Origin(r.Origin),
 		Pooled: strings.Join(r.Pooled, " "), Fenced: r.Fenced,
+		ClosesPorts: r.ClosesPorts, GuardedPorts: hook.PortsOf(r.GuardedPorts),
 		Carries: r.Carry != nil, SparesRun: r.SparesRun,
 		Held: r.Order != nil && r.Order.ClearedFor != a.Incarnation,
 

@@ -189,8 +189,8 @@ func hasStateVolume(pooled string) bool {
 func describe(u unit.Name, want Desired) hook.Unit {
 	return hook.Unit{
 		Name: u, Hash: want.File, Secrets: want.Secrets, Pooled: strings.Fields(want.Pooled),
-		Carries: want.Carries,
-		Fenced:  want.Fenced, Held: want.Held, StopSnapshot: want.StopSnapshot,
+		Carries: want.Carries, ClosesPorts: want.ClosesPorts, GuardedPorts: want.GuardedPorts,
+		Fenced: want.Fenced, Held: want.Held, StopSnapshot: want.StopSnapshot,
 	}
 }
 

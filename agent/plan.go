@@ -74,6 +74,9 @@ type Desired struct {
 	KeptHostName string
 	Recreate     uint64
 	VolumeSeries uint32
+	// ClosesPorts and GuardedPorts are as in its assignment.
+	ClosesPorts  bool
+	GuardedPorts hook.Ports
 	// StopSnapshot is as in its assignment.
 	StopSnapshot string
 	// Watch is how long each run is checked closely; see [hook.Watcher].
@@ -87,6 +90,8 @@ func (d Desired) same(other Desired) bool {
 	d.KeptHostName = other.KeptHostName
 	d.Recreate = other.Recreate
 	d.VolumeSeries = other.VolumeSeries
+	d.ClosesPorts = other.ClosesPorts
+	d.GuardedPorts = other.GuardedPorts
 	d.StopSnapshot = other.StopSnapshot
 	d.Watch = other.Watch
 	return d == other

@@ -32,6 +32,7 @@ type presence struct {
 	condition atomic.Pointer[Condition]
 	network   atomic.Pointer[OwnNetwork]
 	paths     atomic.Pointer[[]*registry.PathFault]
+	firewall  atomic.Int32 // a registry.Firewall
 
 	registered func()           // called when the registry did not know the machine, and does now
 	epoch      func() uint64    // the cluster's; see hook.Env
@@ -250,6 +251,13 @@ func (a *Agent) SetPathFaults(faults []*registry.PathFault) {
 	a.presence.update()
 }
 
+// SetFirewall changes what the machine's record says of its firewall.
+func (a *Agent) SetFirewall(firewall registry.Firewall) {
+	if a.presence.firewall.Swap(int32(firewall)) != int32(firewall) {
+		a.presence.update()
+	}
+}
+
 // SetLearner changes the report of the machine's copy of the registry. The agent owns it afterwards.
 func (a *Agent) SetLearner(report *registry.LearnerReport) {
 	a.presence.learner.Store(report)
@@ -306,6 +314,7 @@ func (p *presence) register(ctx context.Context) error {
 	if faults := p.paths.Load(); faults != nil {
 		p.Machine.PathFaults = *faults
 	}
+	p.Machine.Firewall = registry.Firewall(p.firewall.Load())
 	if report := p.learner.Load(); report != nil {
 		p.Machine.Learner = report
 	}

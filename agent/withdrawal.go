@@ -39,6 +39,11 @@ func (a *Agent) reportRoute(u unit.Name, m *managed, o *registry.Observed) (chan
 	var route hook.Route
 	if routed {
 		run := hook.Run{Started: m.state.MainStart, Starting: o.Active == "activating", Wakes: wakes, Asleep: !runs}
+		if m.want != nil && m.want.File == m.hash {
+			run.IsAssigned = true
+			run.ClosesPorts = m.want.ClosesPorts
+			run.GuardedPorts = m.want.GuardedPorts
+		}
 		route, routed = a.hooks.Route(u, run)
 	}
 	// A stop goes on after the program's exit, until its closed sockets have sent their data. Without

@@ -44,7 +44,7 @@ var textReaders = map[string][]string{
 
 // formatMarks look like phrases, but are fixed parts of a format, and are never reworded.
 var formatMarks = []string{
-	"magic", "header", "addressHeader", "standsAfter", `"compose run "`, `" --pull always "`, // in files
+	"magic", "header", "addressHeader", "standsAfter", "pinsHeader", `"compose run "`, `" --pull always "`, // in files
 	"ourChain", "crashPrefix", "prestop.Failed", // in a rule's comment, a crash file and the journal
 	"registry.WhyFleetStop", "oneoff.MachineLost", "membership.DiskFull", // codes in records
 }

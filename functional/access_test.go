@@ -39,9 +39,9 @@ printf '[Clusterd]\nSocketGroup=cluster\nSocketPublic=yes\n' >/etc/clusterd/clus
 		{"m1", "ada", "clusterctl start reach", 0, "launched"}, // in root's home, where ada may not look for a file
 		{"m1", "bob", looks, 0, "running"},
 		{"m1", "bob", changes, 5, "refused to bob on this machine"},
-		{ordinary, "root", looks, 0, "running"},
-		{ordinary, "root", changes, 5, "without an operator's certificate access is read-only"},
-		{ordinary, "bob", looks, 0, "running"},
+		{ordinary, "root", looks, 5, "needs an operator's certificate"},
+		{ordinary, "root", changes, 5, "needs an operator's certificate"},
+		{ordinary, "bob", looks, 5, "needs an operator's certificate"},
 	} {
 		if out, code := c.on(who.machine, "su", who.user, "-c", who.command); code != who.code || !strings.Contains(out, who.says) {
 			t.Errorf("%s by %s on %s: exit code %d, want %d and %q: %s", who.command, who.user, who.machine, code, who.code, who.says, out)

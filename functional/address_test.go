@@ -62,10 +62,13 @@ func (m *moving) knows(by string, machines ...string) (string, bool) {
 	return "", r.code == 0
 }
 
-// known waits until all machines that run know where some are.
+// known waits until all control machines that run know where some are.
 func (m *moving) known(machines ...string) {
 	m.Helper()
 	for _, by := range m.running() {
+		if !slices.Contains(m.controls, by) {
+			continue // it may not list them
+		}
 		m.eventually(fmt.Sprint(by, " knows where ", machines, " are"), time.Minute, func() (string, bool) { return m.knows(by, machines...) })
 	}
 }
@@ -107,7 +110,7 @@ func (m *moving) reached(machine string) {
 func TestAMachineGetsAnotherAddress(t *testing.T) {
 	takeTurn(t)
 	m := newMoving(ownCluster(t, lab.Options{Name: "address", Machines: 4}))
-	m.script(m.controls[0], "cd /root; clusterd operator ada")
+	m.script(m.controls[0], "cd /root; clusterd operator ada --role admin")
 	m.undisturbed("a machine gets another address", func() {
 		m.move(m.worker, "10.77.0.99")
 		m.known(m.worker)

@@ -52,7 +52,7 @@ func TestAdviceForBackups(t *testing.T) {
 	beside("chattr -i /var/backups/repo/snapshots/*")
 	c.adviceEnds("keeps its old backups", "clusterctl volume backup rows")
 
-	c.ctl("start", "--replace", c.file("db.container", db))
+	c.ctl("start", "--replace", "--unprotect=rows", c.file("db.container", db))
 	c.cutPower("m2")
 	c.awaitState("m2", "dead")
 	c.ctl("machine", "remove", "--yes", "m2")

@@ -70,7 +70,7 @@ type agingSite struct {
 // openAgingSite deploys the store, with an option for its route. now is the cluster's date.
 func openAgingSite(c *cluster, deployer []string, option string, now func() time.Time) *agingSite {
 	s := &agingSite{cluster: c, deployer: deployer, front: "m1", option: option, workDir: c.TempDir(), now: now}
-	s.rootPEM = c.ctl("ingress", "ca")
+	s.rootPEM = c.ctl("ingress", "ca", "--domains=")
 	program, err := os.ReadFile(needs.Built(c, "../bin/helpers/store", "lab-helpers"))
 	c.check(err)
 	busybox, err := lab.Busybox(c.Context())

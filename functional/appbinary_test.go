@@ -37,6 +37,7 @@ func (a *appTrial) deployBinary() {
 		a.Fatalf("unpack Gitea: %v: %s", err, out)
 	}
 	a.writeFile(a.unit, strings.ReplaceAll(a.readFile(a.unit), "192.0.2.11", "10.77.0.101"))
+	a.admitted = []int{2222}
 	for _, server := range a.servers {
 		a.must(server, "ufw", "allow", "2222/tcp")
 	}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
 )
 
 // application is a compose project in apps/, with the promises that it gets.
@@ -29,7 +31,12 @@ type application struct {
 	hasMajority bool
 	// oneServer puts all services on one machine.
 	oneServer bool
+	// profile is that of its machines, so that the suite is scanned beside each firewall. Empty: ufw.
+	profile lab.Profile
 }
+
+// noProfile stands for machines without a firewall.
+const noProfile lab.Profile = "none"
 
 // appStep is something that happens to an application. After each, the client must have all
 // promised data, and the cluster must agree with the client.
@@ -71,15 +78,17 @@ func TestAppGitea(t *testing.T) {
 
 func TestAppCelery(t *testing.T) {
 	job := appStep{"deploy during a scheduled job", (*appTrial).deployDuringJob}
-	application{name: "celery", service: "db", volume: "db", confirmed: true}.goesThrough(t, lifeAnd(job))
+	app := application{name: "celery", service: "db", volume: "db", confirmed: true, profile: lab.Nftables}
+	app.goesThrough(t, lifeAnd(job))
 }
 
 func TestAppRabbitMQ(t *testing.T) {
-	application{name: "rabbitmq", service: "broker", volume: "data", confirmed: true}.goesThrough(t, lifeAnd())
+	app := application{name: "rabbitmq", service: "broker", volume: "data", confirmed: true, profile: lab.Firewalld}
+	app.goesThrough(t, lifeAnd())
 }
 
 func TestAppNATS(t *testing.T) {
-	application{name: "nats", service: "nats", volume: "store"}.goesThrough(t, lifeAnd())
+	application{name: "nats", service: "nats", volume: "store", profile: lab.Docker}.goesThrough(t, lifeAnd())
 }
 
 // Redis delays the write to its log for up to 2 s while the disk is busy.
@@ -128,7 +137,7 @@ func TestAppZooKeeper(t *testing.T) {
 }
 
 func TestAppOpenLDAP(t *testing.T) {
-	application{name: "openldap", service: "ldap", volume: "data"}.goesThrough(t, lifeAnd())
+	application{name: "openldap", service: "ldap", volume: "data", profile: noProfile}.goesThrough(t, lifeAnd())
 }
 
 func TestAppMail(t *testing.T) {

@@ -3,6 +3,8 @@ package functional
 import (
 	"cmp"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/functional/apps"
+	"github.com/clusterd/clusterd/functional/lab"
 )
 
 var (
@@ -37,23 +40,23 @@ func (a *appTrial) deploy() {
 
 func (a *appTrial) enableIngress() {
 	a.ctl("ingress", "enable", "--machines", strings.Join(a.servers, ","), "--address", appSiteAddress+"/24")
-	a.giveJudge("ingress.crt", a.ctl("ingress", "ca"))
+	a.giveJudge("ingress.crt", a.ctl("ingress", "ca", "--domains="))
 }
 
 var tcpRoutePort = regexp.MustCompile(`tcp://:(\d+)`)
 
-// allowTCPRoutes opens the ports of the compose file's TCP routes in the servers' ufw.
+// allowTCPRoutes opens the ports of the compose file's TCP routes in the servers' firewalls.
 func (a *appTrial) allowTCPRoutes() {
 	for _, found := range tcpRoutePort.FindAllStringSubmatch(a.readFile("compose.yaml"), -1) {
 		for _, server := range a.servers {
-			a.must(server, "ufw", "allow", found[1]+"/tcp")
+			a.admit(server, cmp.Or(a.profile, lab.UFW), found[1])
 		}
 	}
 }
 
 // protect applies the directory, which adds compose.override.yaml.
 func (a *appTrial) protect() {
-	a.must(a.witness, "ufw", "allow", "22/tcp")
+	a.admit(a.witness, cmp.Or(a.profile, lab.UFW), "22")
 	a.setUpBackups()
 	defer a.keptMajority(time.Now())
 	a.succeeds("apply", "--yes", ".")
@@ -337,4 +340,33 @@ func (a *appTrial) upgradeRedis() {
 	a.containerSays("queue", "redis_version:8", "redis-cli", "info", "server")
 	a.goesBackTo(begun, "rollback", "--set", a.name, "--data", "--yes")
 	a.containerSays("queue", "redis_version:7", "redis-cli", "info", "server")
+}
+
+var publishedPort = regexp.MustCompile(`ports: \["(\d+):`)
+
+// opensOnlyItsOwnPorts scans all machines. The one application with a published port is beside ufw.
+func (a *appTrial) opensOnlyItsOwnPorts() {
+	a.Helper()
+	files, _ := filepath.Glob(filepath.Join(a.project, "*")) // the pattern is valid
+	var text []byte
+	for _, file := range files {
+		content, _ := os.ReadFile(file) // a directory has none
+		text = append(text, content...)
+	}
+	findsOnly := func(where string, from scanner, patterns ...*regexp.Regexp) {
+		for machine, ports := range a.scan(from) {
+			for _, port := range ports {
+				isOwn := func(p *regexp.Regexp) bool {
+					return slices.ContainsFunc(p.FindAllSubmatch(text, -1), func(found [][]byte) bool {
+						return string(found[1]) == strconv.Itoa(port)
+					})
+				}
+				if !slices.ContainsFunc(patterns, isOwn) && !slices.Contains(a.admitted, port) {
+					a.Errorf("port %d of %s answers %s", port, machine, where)
+				}
+			}
+		}
+	}
+	findsOnly("the outside", a.fromOutside, tcpRoutePort)
+	findsOnly("a container of another application", a.fromContainer(a.witness), tcpRoutePort, publishedPort)
 }

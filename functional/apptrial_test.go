@@ -28,8 +28,9 @@ var appSteps = flag.String("app-steps", "", "a regular expression for the steps 
 
 const (
 	appSiteAddress = "10.77.0.100"
-	appVariables   = "PASSWORD=correct-horse\nADDRESS=10.77.0.101\nCLIENTS=10.77.0.0/24\n"
-	appWriteEvery  = 2 * time.Second
+	appVariables   = "PASSWORD=correct-horse\nADDRESS=10.77.0.101\n" +
+		"CLIENTS=10.77.0.0/24,10.77.0.13,10.77.0.14\n" // a witness is inside the cluster, so it has to be named
+	appWriteEvery = 2 * time.Second
 )
 
 // judgeProject runs the clients on the application's network. Sites are called as from outside.
@@ -62,6 +63,7 @@ type appTrial struct {
 	// lastWrite is the result of the client that writes through all steps.
 	lastWrite atomic.Pointer[error]
 
+	admitted     []int  // the ports that the test has opened in the servers' firewalls
 	formerHolder string // the machine that is back from the power cut
 }
 
@@ -89,6 +91,7 @@ func (app application) goesThrough(t *testing.T, steps []appStep) {
 			defer a.sampleSideBySide(visitor)()
 		}
 		a.agrees(a.isWhole, a.statusVerdict)
+		a.opensOnlyItsOwnPorts()
 		t.Logf("%s, %s: took %.0f s, away for %.0f s, lost %d writes", app.name, step.name,
 			time.Since(begun).Seconds(), a.ledger.LongestGap(begun).Seconds(), a.lost-lostBefore)
 	}
@@ -102,7 +105,12 @@ func (app application) boot(t *testing.T) *appTrial {
 	if app.oneServer {
 		count = 1
 	}
-	c := ownCluster(t, servers(lab.Options{Name: cmp.Or(app.labName, app.name), Machines: count + 1}))
+	options := servers(lab.Options{Name: cmp.Or(app.labName, app.name), Machines: count + 1})
+	options.Machine.Profile = cmp.Or(app.profile, lab.UFW)
+	if app.profile == noProfile {
+		options.Machine.Profile = ""
+	}
+	c := ownCluster(t, options)
 	a := &appTrial{cluster: c, application: app, images: map[string]v1.Image{}}
 	machines := c.running()
 	a.servers = machines[:count]

@@ -104,7 +104,8 @@ func TestClosedPathsOfASingleMachine(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "closedalone", Machines: 1})
 	c.ctl("ingress", "enable")
-	c.ctl("start", c.file("db.container", idleContainer+"PublishPort=5432:5432\nPublishPort=127.0.0.1:5433:5433\n"))
+	c.ctl("start", c.file("db.container", idleContainer+
+		"PublishPort=0.0.0.0:5432:5432\nPublishPort=127.0.0.1:5433:5433\n"))
 	c.must("m1", "iptables-nft", "-A", "INPUT", "-p", "tcp", "--dport", "80", "-j", "REJECT")
 	c.followsStatus(closedPath{"m1", "ingress can't reach 80/tcp", "iptables -I INPUT"})
 	c.doctorFinds("containers reach other machines", "bypass the rules of iptables for incoming connections: 5432/tcp ")

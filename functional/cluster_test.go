@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -87,6 +88,21 @@ func (c *cluster) tryIn(dir string, args ...string) result {
 func (c *cluster) ctl(args ...string) string {
 	c.Helper()
 	r := c.try(args...)
+	if r.code != 0 {
+		c.Fatalf("clusterctl %s: %v", strings.Join(args, " "), r)
+	}
+	return r.stdout
+}
+
+var advisedConsent = regexp.MustCompile(`add (--unprotect=\S+)`)
+
+// agreeing is ctl for a command that may end a protection. It adds the flag that a refusal advises.
+func (c *cluster) agreeing(args ...string) string {
+	c.Helper()
+	r := c.try(args...)
+	if advice := advisedConsent.FindStringSubmatch(r.stderr); r.code == 5 && advice != nil {
+		return c.ctl(append(args, advice[1])...)
+	}
 	if r.code != 0 {
 		c.Fatalf("clusterctl %s: %v", strings.Join(args, " "), r)
 	}

@@ -46,7 +46,8 @@ func TestComposeSwarm(t *testing.T) {
 		{"scaling keeps the first container", "clusterctl compose scale shell=2 && clusterctl exec stack-shell ls /layer /own/first", atOnce, 0, ""},
 		{"the second has its own anonymous volume", "clusterctl exec stack-shell-2 ls /own/first", atOnce, 1, "No such file"},
 		{"and its own machine", "clusterctl list-units --no-legend --fields hostname stack-shell stack-shell-2 | sort | xargs", atOnce, 0, "(?m)^m1 m2$"},
-		{"up returns to the file's number", "clusterctl compose up -d --scale store=1", atOnce, 0, `removed +stack-shell-2`},
+		{"up returns to the file's number", "clusterctl compose up -d --scale store=1 " +
+			"--unprotect=stack_service.shell.own-2", atOnce, 0, `removed +stack-shell-2`},
 		{"", "clusterctl exec stack-shell ls /layer && clusterctl exec stack-store@1 ls /data/node", atOnce, 0, ""},
 		{"a misspelled service is refused", "clusterctl compose up -d --scale shel=2", atOnce, 4, "no service"},
 		{"the volumes are found again", "clusterctl compose down && clusterctl compose up -d && stores 'cat /data/node'", atOnce, 0, "(?m)^m1 m2$"},

@@ -59,15 +59,16 @@ func TestComposeSharesMachines(t *testing.T) {
 	}
 	c.must("m3", "test", "-f", "/srv/bound/busybox")
 
-	warns := func(want bool) {
+	refuses := func(want bool) {
 		t.Helper()
-		if r := c.try("apply", "--dry-run", media); r.code != 0 || strings.Contains(r.stderr, "does not get") != want || strings.Contains(r.stderr, "may have") {
-			t.Errorf("want no change, and a warning of edits: %v; got %v", want, r)
+		if r := c.try("apply", "--dry-run", media); (r.code != 0) != want ||
+			strings.Contains(r.stderr, "does not get") != want || strings.Contains(r.stderr, "may have") {
+			t.Errorf("want a refusal for its edits: %v; got %v", want, r)
 		}
 	}
-	warns(false)
+	refuses(false)
 	write("media/config/a.conf", "two")
-	warns(true)
+	refuses(true)
 	c.in(media, "compose", "cp", "./config/a.conf", "tv:/etc/app/a.conf")
-	warns(false)
+	refuses(false)
 }

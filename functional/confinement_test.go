@@ -57,7 +57,7 @@ UpdateSettle=1
 	for _, hand := range []struct{ kind, text string }{
 		{"volume", "[Volume]\nVolumeName=kiosk-hand\n"},
 		{"network", "[Network]\nNetworkName=kiosk-hand\n"},
-		{"container", "[Container]\nImage=busybox\nUserNS=auto\nContainerName=kiosk-hand\n"},
+		{"container", "[Container]\nImage=busybox\nUserNS=auto\nDropCapability=NET_RAW\nContainerName=kiosk-hand\n"},
 	} {
 		write("kiosk-thief."+hand.kind, hand.text)
 		ci(5, "apply --yes kiosk", "machine m2 has a "+hand.kind+" kiosk-hand")
@@ -66,7 +66,7 @@ UpdateSettle=1
 	}
 
 	c.hostUnit("m2", "/etc/systemd/system", "kiosk-own.service", "kiosk-own.service")
-	write("kiosk-own.container", "[Container]\nImage=busybox\nUserNS=auto\n")
+	write("kiosk-own.container", "[Container]\nImage=busybox\nUserNS=auto\nDropCapability=NET_RAW\n")
 	write("kiosk.container", confined+"[Unit]\nWants=kiosk-own.service\n")
 	ci(5, "apply --yes kiosk", "machine m2 has a unit of that name")
 

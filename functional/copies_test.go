@@ -141,10 +141,10 @@ func TestDataSurvivesItsMachine(t *testing.T) {
 
 	l.waitsForAnOperator()
 
-	l.refused(1, []string{"still has it"}, "volume", "rm", "rows", "wal", "--yes")
-	l.ctl("destroy", "ledger", "rows-volume")
-	l.ctl("volume", "rm", "rows", "--yes")
-	l.ctl("volume", "rm", "wal", "--yes")
+	l.refused(1, []string{"still has it"}, "volume", "rm", "rows", "wal", "--yes", "--unprotect=rows,wal")
+	l.agreeing("destroy", "ledger", "rows-volume")
+	l.agreeing("volume", "rm", "rows", "--yes")
+	l.agreeing("volume", "rm", "wal", "--yes")
 	for _, m := range l.running() {
 		l.eventually("nothing is left on "+m, soon, func() (string, bool) {
 			left, _ := l.on(m, "sh", "-c", "ls /var/lib/nsrun/pool /var/lib/nsrun/volumes 2>/dev/null | grep -v '^/'")

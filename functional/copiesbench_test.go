@@ -195,7 +195,7 @@ func BenchmarkReplicatedIdle(b *testing.B) {
 	c.ctl("submit", c.file("idle@.container", "[Container]\nImage=busybox\nNetwork=none\n"+
 		"Volume=idle-%i:/data\nExec=sleep infinity\n"+
 		"[X-Cluster]\nCopies=2\nMaxLoss=1min\nPrefer=hostname=m1\n"))
-	c.ctl("scale", "idle@", strconv.Itoa(volumes), "--timeout", "5m")
+	c.agreeing("scale", "idle@", strconv.Itoa(volumes), "--timeout", "5m")
 	c.eventually("all standbys are in sync", 5*time.Minute, func() (string, bool) {
 		said := c.ctl("volume", "list", "-o", "json")
 		return c.try("volume", "problems").stdout, strings.Count(said, `"inSync": true`) == volumes

@@ -162,7 +162,7 @@ func TestPrivateImages(t *testing.T) {
 		{"a VOLUME that no plan saw is kept", "clusterctl exec shop-db touch /db/rows", time.Minute, 0, ""},
 		{"", "clusterctl restart --timeout 1m shop-db && clusterctl exec shop-db ls /db", atOnce, 0, "rows"},
 		{"", "clusterctl apply -y --timeout 1m shop && clusterctl exec shop-db ls /db", atOnce, 0, "rows"},
-		{"another architecture", "clusterctl apply --dry-run mac", atOnce, 8, "warning: [^\n]*made for mips64"},
+		{"another architecture", "clusterctl apply --dry-run mac", atOnce, 5, "made for mips64"},
 	})
 	most := 2 + 2*int(time.Since(began)/(30*time.Second))
 	if got := int(limited.Load()); got == 0 || got > most {
@@ -171,11 +171,10 @@ func TestPrivateImages(t *testing.T) {
 	valid.Store(new("second"))
 	c.types(files, []typed{
 		{"the recipe", "aws_does 'echo second' && clusterctl apply -y --timeout 1m renewal", atOnce, 0, ""},
-		{"", "clusterctl apply --dry-run units", soon, 8, "warning: [^\n]*made for mips64"},
+		{"", "clusterctl apply --dry-run units", soon, 5, "made for mips64"},
 		{"a failure keeps the login", "aws_does false; on_m1 systemctl start registry-login", soon, 1, "failed"},
-		{"a strict cluster", "clusterctl machine strict on --yes", atOnce, 0, ""},
-		{"", "clusterctl apply -y --no-block mac", atOnce, 5, "made for mips64.*strict"},
-		{"", "clusterctl apply -y --no-block --pull units", atOnce, 5, "made for mips64.*strict"},
+		{"", "clusterctl apply -y --no-block mac", atOnce, 5, "made for mips64"},
+		{"", "clusterctl apply -y --no-block --pull units", atOnce, 5, "made for mips64"},
 		{"with an emulator", "echo PodmanArgs=--platform=linux/mips64 >>units/web.container", atOnce, 0, ""},
 		{"", "clusterctl apply --dry-run units", atOnce, 8, ""},
 	})

@@ -104,9 +104,6 @@ say "Three machines, each with systemd as process 1 and a disk that loses cached
 run "$ctl" lab up --machines 3 --disk 16G
 run "$ctl" list-machines --fields machine,hostname,ip,state,member
 
-say "A strict cluster refuses changes that end a protection, or open a port, by accident."
-run "$ctl" machine strict on
-
 say "A unit for systemd that runs a container."
 run cat "$units/busybox.service"
 

@@ -22,15 +22,16 @@ func TestDeployer(t *testing.T) {
 		}
 		return out
 	}
-	c.pipe("m1", []byte("[Container]\nImage=busybox\nUserNS=auto\nRunInit=true\nExec=sleep infinity\n"), "cat >"+dir+"/till/till-job@.container")
+	c.pipe("m1", []byte("[Container]\nImage=busybox\nUserNS=auto\nDropCapability=NET_RAW\n"+
+		"RunInit=true\nExec=sleep infinity\n"), "cat >"+dir+"/till/till-job@.container")
 	for _, version := range []string{"one", "two"} {
-		text := fmt.Sprintf("[Container]\nImage=busybox\nUserNS=auto\nEnvironment=VERSION=%s\nRunInit=true\nExec=sh -c 'echo serving %[1]s; exec sleep infinity'\n[X-Cluster]\nUpdateSettle=1\n", version)
+		text := fmt.Sprintf("[Container]\nImage=busybox\nUserNS=auto\nDropCapability=NET_RAW\nEnvironment=VERSION=%s\nRunInit=true\nExec=sh -c 'echo serving %[1]s; exec sleep infinity'\n[X-Cluster]\nUpdateSettle=1\n", version)
 		c.pipe("m1", []byte(text), "cat >"+dir+"/till/till.container")
 		ci(0, "verify ./till", "ok")
 		ci(8, "apply --dry-run ./till", "till.service")
 		ci(0, "apply --yes ./till", "till.service")
 	}
-	c.pipe("m1", []byte("[Container]\nImage=busybox\nUserNS=auto\nExec=sh -c 'echo no such table | tr a-z A-Z; exit 3'\n[Service]\nType=oneshot\n[Unit]\nBefore=till.service\n"),
+	c.pipe("m1", []byte("[Container]\nImage=busybox\nUserNS=auto\nDropCapability=NET_RAW\nExec=sh -c 'echo no such table | tr a-z A-Z; exit 3'\n[Service]\nType=oneshot\n[Unit]\nBefore=till.service\n"),
 		"cat >"+dir+"/till/till-migrate.container")
 	ci(9, "apply --yes ./till", "NO SUCH TABLE") // the job's output, not its text
 	c.must("m1", "rm", dir+"/till/till-migrate.container")

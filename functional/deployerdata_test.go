@@ -24,6 +24,7 @@ volumes: {rows: {x-cluster: {Copies: 2, MaxLoss: 1min, Backup: yearly}}}
 -- desk/site.yaml --
 services:
   db:
+    x-cluster: {Publish: true}
     labels:
       traefik.http.routers.db.rule: Host("desk.test")
       traefik.http.services.db.loadbalancer.server.port: "8080"
@@ -59,7 +60,7 @@ func TestDeployerKeepsProtectedData(t *testing.T) {
 	c.types(deskFiles, []typed{
 		{"", "tar -c desk | inside 'tar -x && clusterd operator ci --role deployer --set desk' && clusterctl secret set backup repository", atOnce, 0, ""},
 		{"the keys need a grant", "ci apply -y $both", atOnce, 5, "prod.yaml:1.*grant --set desk --copies 2"},
-		{"", "clusterctl grant --set desk --copies 2 --backup backup --isolate --run-image docker.io/library/busybox && ci apply -y $both", atOnce, 0, "--records 64M"},
+		{"", "clusterctl grant --set desk --copies 2 --backup backup --isolate && ci apply -y $both", atOnce, 0, "records up to 64 MiB"},
 		{"", "ci exec desk-db -- cp /db.conf /data/row && ci exec desk-db chown 999 /data/row && clusterctl volume backup desk_rows", atOnce, 0, ""},
 		{"the admin's turn changes nothing", "inside clusterctl apply --dry-run $both", atOnce, 0, ""},
 		{"CI forgets a file", "ci apply -y desk/compose.yaml", atOnce, 5, "may not end the backups of desk_rows"},

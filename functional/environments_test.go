@@ -74,7 +74,7 @@ func TestEnvironments(t *testing.T) {
 			gets("test-"+kind, host, "test")
 		}
 	}
-	gets("shop-staging-web", "sql:8095", "production") // a unit of an unrelated set
+	gets("shop-staging-web", "sql:8095", "") // a unit of another set
 	r.ctl("apply", "--yes", "--as", "part", r.cluster.dir(map[string]string{"bridge.container": withResolvers}))
 	r.resolves("part-bridge", "sql", "") // it never had one
 	if got := r.ctl("exec", "test-plain", "cat", "/var/lib/test-plain/greeting"); strings.TrimSpace(got) != "test" {

@@ -65,7 +65,7 @@ func TestEventsOutlastTheJournal(t *testing.T) {
 		systemctl restart clusterd`)
 	c.awaitAlive()
 	c.active("new.service")
-	c.must("m1", "sh", "-ec", `for i in $(seq 40); do clusterctl exec new true $(printf '%030000d' $i); done`)
+	c.must("m1", "sh", "-ec", `for i in $(seq 40); do ! clusterctl exec new $(printf '%030000d' $i) 2>/dev/null; done`)
 	c.eventually("the user is told of deleted entries", time.Minute, func() (string, bool) {
 		r := c.try("events", "--lines=-1", "old")
 		isTold := strings.Contains(r.stderr, "audit log up to") && strings.Contains(r.stderr, "EventsMiB=3")

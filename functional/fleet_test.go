@@ -104,7 +104,7 @@ func fleetClient() []typed {
 		{"a lab that is named, where a cluster runs or is configured", "clusterctl lab shell m1 -- env CLUSTERD_LAB=none clusterctl list-machines", atOnce, 7, "no machine of lab none"},
 		{"", `mkdir -p clusterctl; printf '[Cluster]\nEndpoint=unix://%s/none\n' $PWD >clusterctl/config; XDG_CONFIG_HOME=$PWD clusterctl list-machines`, atOnce, 0, "context: lab.*MACHINE"},
 		{"an endpoint that is one slash short", "CLUSTERCTL_ENDPOINT=unix:/$SOCKET clusterctl list-machines", atOnce, 2, "want unix:///path"},
-		{"from outside, with a certificate", "clusterctl lab shell m1 -- sh -c 'cd /root && rm -f ada* && clusterd operator ada && clusterctl --endpoint https://10.77.0.12:7421 --cert ada.crt --key ada.key --ca ada-ca.crt list-machines'", atOnce, 0, "MACHINE.*10.77.0.12"},
+		{"from outside, with a certificate", "clusterctl lab shell m1 -- sh -c 'cd /root && rm -f ada* && clusterd operator ada --role admin && clusterctl --endpoint https://10.77.0.12:7421 --cert ada.crt --key ada.key --ca ada-ca.crt list-machines'", atOnce, 0, "MACHINE.*10.77.0.12"},
 		{"ssh MACHINE, ssh UNIT", "clusterctl shell m3 hostname", atOnce, 0, "m3"},
 		{"", "clusterctl start fleet-hello.service && clusterctl exec fleet-hello id -u", atOnce, 0, "launched.*0\n"},
 		{"", "clusterctl ssh m1", atOnce, 2, "on a machine: clusterctl shell"},
@@ -234,8 +234,11 @@ func TestFleetWhenMachinesFail(t *testing.T) {
 	// Each fault begins with a whole cluster. A clusterd has started before it has registered: cut
 	// off in between, its machine is still away, and rightly keeps its units.
 	allAlive := typed{"", "clusterctl list-machines --no-legend --fields state >states && grep -cx alive states", soon, 0, `4\n$`}
+	controls, ordinary := c.roles()
+	listOn := func(machine string) string { return "clusterctl lab shell " + machine + " -- clusterctl list-machines" }
 	c.types(fleetFiles, []typed{
-		{"the client on any machine", "clusterctl lab shell m4 -- clusterctl list-machines", atOnce, 0, "10.77.0.11"},
+		{"the client on any control machine", listOn(controls[2]), atOnce, 0, "10.77.0.11"},
+		{"another one names them", listOn(ordinary[0]), atOnce, 5, "10.77.0.11:7421"},
 		{"an ordinary user", `clusterctl lab shell m1 -- sh -c 'groupadd -f cluster; useradd -G cluster ada; mkdir -p /etc/clusterd; printf "[Clusterd]\nSocketGroup=cluster\n" >/etc/clusterd/clusterd.conf; systemctl restart clusterd; su ada -c "clusterctl list-machines"'`, atOnce, 0, "10.77.0.11"},
 		{"metadata=region=us-west,az=us-west-1, as fleet's file had it, by a reload", `clusterctl lab shell m1 -- sh -c 'printf "Metadata=\"region=us-west,az=us-west-1\"\n" >>/etc/clusterd/clusterd.conf; systemctl reload clusterd'`, atOnce, 0, ""},
 		{"", `wish west MachineID=m1 MachineMetadata=region=us-west MachineMetadata=az=us-west-1; clusterctl start fleet-west.service`, soon, 0, "launched"},

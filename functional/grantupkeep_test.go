@@ -112,7 +112,8 @@ func (s *grantedSite) whileFrozen(do func()) {
 // freezesBesideFinishedJob has the database require a job that has prepared its volume.
 func (s *grantedSite) freezesBesideFinishedJob() {
 	s.ctl("apply", "--yes", s.dir(map[string]string{
-		"prepare.container": "[Container]\nImage=store\nExec=true\nVolume=site_data:/data\n[Service]\nType=oneshot\n",
+		"prepare.container": "[Container]\nImage=store\nExec=true\nVolume=site_data:/data\n[Service]\nType=oneshot\n" +
+			"[X-Cluster]\nExternalVolume=site_data\n",
 	}))
 	s.must(s.holder, "systemctl", "add-requires", "--runtime", "site-db.service", "prepare.service")
 	defer s.on(s.holder, "sh", "-c", "rm /run/systemd/system/site-db.service.requires/prepare.service; systemctl daemon-reload")

@@ -53,7 +53,7 @@ RestartSec=0
 		return strings.Join([]string{now["MainPID"], now["ActiveState"], now["StatusText"], now["NRestarts"]}, " "),
 			now["MainPID"] != before && now["ActiveState"] == "active" && now["StatusText"] == "healthy" && now["NRestarts"] == "1"
 	})
-	c.says(machine, name, "systemd-health is unhealthy, so it is killed: exit 1: ls: /tmp/well: No such file or directory")
+	c.says(machine, name, "systemd-health is unhealthy, so it is killed: exit 1: ls: {{secret.WELL}}: No such file or directory")
 	c.eventually("the cluster sees it healthy again", soon, func() (string, bool) {
 		seen := health()
 		return seen, seen == "active healthy"

@@ -33,12 +33,12 @@ UserNS=auto
 -- functions --
 on_m1() { clusterctl lab shell m1 -- sh -ec "cd /root; $*"; }
 as() { who=$1; shift; on_m1 clusterctl --endpoint https://10.77.0.11:7421 --cert $who.crt --key $who.key --ca $who-ca.crt "$@"; }
-applies() { as $1 apply -y --set $1 --image db=shipped:$2 units; }
+applies() { on_m1 clusterctl apply -y --set $1 --image db=shipped:$2 units; }
 has() { echo has $(clusterctl exec db ls /data); }
 `
 
-// TestImageVolumesFollowSetsAndImages has two deployers use one name in turn. The image ships a file
-// at its VOLUME.
+// TestImageVolumesFollowSetsAndImages gives one name to the sets of two deployers in turn. The image
+// ships a file at its VOLUME.
 func TestImageVolumesFollowSetsAndImages(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "reused", Machines: 1}))

@@ -51,7 +51,7 @@ func TestPrivateSites(t *testing.T) {
 	c.pipe("m1", []byte(users), "cat >/var/lib/users")
 	c.ctl("ingress", "enable")
 	c.ctl("secret", "set", "admins", c.file("users", users))
-	c.ctl("apply", "--yes", "--set", "wiki", c.dir(map[string]string{
+	c.agreeing("apply", "--yes", "--set", "wiki", c.dir(map[string]string{
 		"sso.service":  oauth2Proxy,
 		"wiki.service": "[Service]\nExecStart=/var/lib/site wiki\n" + routed(privateRoutes),
 	}))
@@ -88,7 +88,7 @@ func TestPrivateSites(t *testing.T) {
 
 	c.ctl("stop", "sso")
 	v.browses("docs.example.org/headers", "503 ")
-	c.ctl("destroy", "sso") // /oauth2/auth now leads to the wiki, which answers 200
+	c.agreeing("destroy", "sso") // /oauth2/auth now leads to the wiki, which answers 200
 	v.gets("https://wiki.example.org/oauth2/auth", "wiki")
 	v.browses("wiki.example.org/headers", "503 ")
 }

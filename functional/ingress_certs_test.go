@@ -80,7 +80,7 @@ key=$(grep -A1 'BEGIN.*PRIVATE KEY' /var/lib/clusterd-ingress/certificates/`+hos
 // servesPrivateSite gives a site a certificate of a limited authority, beside ACME.
 func (c *cluster) servesPrivateSite() {
 	const host = "admin.example.org"
-	c.must("m1", "sh", "-ec", `cd /root; clusterctl ingress ca >old.pem; clusterctl ingress ca --domains internal >other.pem`)
+	c.must("m1", "sh", "-ec", `cd /root; clusterctl ingress ca --domains= >old.pem; clusterctl ingress ca --domains internal >other.pem`)
 	if r := c.try("start", c.file("admin.service", sleeper("[X-Cluster]\nRoute="+host+" redirect=example.org certificate=cluster\n"))); !strings.Contains(r.stderr, "outside the domains") {
 		c.Errorf("want a warning:\n%s", r)
 	}

@@ -72,7 +72,8 @@ func (c dnsLab) wantOrders(want int, record string, made int) {
 
 // preview has the deployer apply a set, with more lines of [Container].
 func (c dnsLab) preview(set, lines string) result {
-	text := "[Container]\nImage=busybox\nUserNS=auto\nRunInit=true\nExec=sleep infinity\n" + lines +
+	text := "[Container]\nImage=busybox\nUserNS=auto\nDropCapability=NET_RAW\nRunInit=true\nExec=sleep infinity\n" +
+		lines +
 		redirecting(set+".preview.example.test") + "UpdateSettle=1\n"
 	return c.try(append(slices.Clone(c.deployer), "apply", "--yes", "--set", set, c.file(set+".container", text))...)
 }

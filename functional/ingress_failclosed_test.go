@@ -98,7 +98,7 @@ func (o backOffice) updates() {
 	o.refused(5, []string{"shop.service names it"}, "secret", "rm", "admins")
 	o.setSecret("admins", "bob"+officeHash)
 	o.admits("bob", "v1")
-	o.m2.losesNoRequest(adminURL("bob"), func() { o.ctl(o.apply("v2", "m2", officeGuards)...) })
+	o.m2.losesNoRequest(adminURL("bob"), func() { o.agreeing(o.apply("v2", "m2", officeGuards)...) })
 	o.admits("bob", "v2")
 
 	// The program can't listen on this port, so the release that guards another path is rolled back.
@@ -122,7 +122,7 @@ func (o backOffice) restores() {
 	o.m1.meetsStatus(shopURL+"admin", http.StatusServiceUnavailable)
 	o.m2.meetsStatus(shopURL+"lan", http.StatusServiceUnavailable)
 	o.awaitAlive() // until m2 reports, the restored registry lists it with the last release
-	o.ctl(o.apply("v4", "m2", officeGuards)...)
+	o.agreeing(o.apply("v4", "m2", officeGuards)...)
 	o.reports("it had newer passwords")
 	o.m1.meetsStatus(adminURL("ann"), http.StatusServiceUnavailable)
 	o.setSecret("admins", "bob"+officeHash)

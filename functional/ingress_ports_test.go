@@ -22,7 +22,6 @@ func newTwoPorts(t *testing.T, name string) twoPorts {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: name, Machines: 2}))
 	c.install("site")
-	c.must("m2", "ufw", "allow", "9000:9001/tcp") // for the plain service
 	c.ctl("ingress", "enable", "--machines", "m1")
 	return twoPorts{c.visit("10.77.0.11", false)}
 }
@@ -84,10 +83,10 @@ func (p twoPorts) staysPublic(change func()) {
 func TestRoutesWithTheirOwnPorts(t *testing.T) {
 	p := newTwoPorts(t, "ports")
 	plan := p.deploy(9000, 9001)
-	if strings.Count(plan, ".org becomes public") != len(twoPortSites) || strings.Count(plan, "can be bypassed") != 2 {
-		t.Errorf("want the public routes, and the ways to published and plain:\n%s", plan)
+	if strings.Count(plan, ".org becomes public") != len(twoPortSites) || strings.Contains(plan, "bypassed") {
+		t.Errorf("want the public routes, and no way around a guard:\n%s", plan)
 	}
-	if strings.Count(plan, "of published.service becomes public") != 2 {
+	if !strings.Contains(plan, "9100/tcp of published.service") || !strings.Contains(plan, "of published.service is closed") {
 		t.Errorf("want both published ports:\n%s", plan)
 	}
 	p.servesAll()

@@ -37,10 +37,11 @@ func (s *staleProxy) guard(path string) []string {
 	return s.apply("v1", "m1", s.guards)
 }
 
-// names checks whether a command names m2.
+// names checks whether a command names m2, and so exits with 10.
 func (s *staleProxy) names(want bool, command ...string) {
 	s.Helper()
-	if r := s.try(command...); r.code != 0 || strings.Contains(r.String(), "not confirmed by m2") != want {
+	code := map[bool]int{true: 10}[want]
+	if r := s.try(command...); r.code != code || strings.Contains(r.String(), "not confirmed by m2") != want {
 		s.Errorf("m2 should be named: %v; %v", want, r)
 	}
 }
@@ -91,14 +92,9 @@ func (s *staleProxy) hasAFullDisk() {
 }
 
 func (s *staleProxy) isCutOff() {
-	s.ctl("machine", "strict", "on")
 	s.check(s.lab.Partition("m2"))
-	if r := s.try(s.guard("strict")...); r.code != 10 {
-		s.Errorf("a strict cluster should exit with 10: %v", r)
-	}
-	s.ctl("machine", "strict", "off", "--yes")
 	s.names(true, s.guard("cut")...)
-	s.names(true, "start", s.file("old.target", "[X-Cluster]\nMachineMetadata=hostname=m1\nRoute=old.example.org redirect=shop.example.org allow=none\n"))
+	s.names(false, "start", s.file("old.target", "[X-Cluster]\nMachineMetadata=hostname=m1\nRoute=old.example.org redirect=shop.example.org allow=none\n"))
 	s.names(true, "secret", "set", "admins", s.file("admins", "bob"+officeHash))
 	s.names(false, "secret", "set", "other", s.file("other", "text"))
 	s.check(s.lab.Heal())
@@ -115,7 +111,8 @@ func (s *staleProxy) rejoinsOutsideTheIngress() {
 		r := s.try("machine", "remove", "--force", "m2")
 		return r.String(), r.code == 0
 	})
-	s.must("m2", "sh", "-ec", "systemd-id128 new >/etc/machine-id; clusterd join --address 10.77.0.12 "+token+"; systemctl start clusterd")
+	s.must("m2", "sh", "-ec", "hostname worker; systemd-id128 new >/etc/machine-id\n"+
+		"clusterd join --address 10.77.0.12 "+token+"; systemctl start clusterd")
 	s.eventually("the proxy and its keys are gone", 2*soon, func() (string, bool) {
 		left, _ := s.on("m2", "sh", "-c", "ls -d /run/clusterd-ingress* /var/lib/private/clusterd-ingress 2>/dev/null; ss -Hltn sport = 443")
 		return left, strings.TrimSpace(left) == ""

@@ -107,7 +107,7 @@ func (s storefront) servesEachKind() {
 		v.gets(shopURL+"api/orders", "api")
 		v.gets("https://wiki.example.org/", "wiki")
 	}
-	s.must("m3", "sh", "-c", "clusterctl ingress ca >/run/root.crt")
+	s.must("m3", "sh", "-c", "clusterctl ingress ca --domains= >/run/root.crt")
 	got := s.must("m3", "curl", "-sSL", "--cacert", "/run/root.crt", "--connect-to", "::10.77.0.11", "-H", "X-Forwarded-For: 192.0.2.66", "-w", "%{url_effective} %{http_version}", "http://shop.example.org/a?b")
 	if want := "shop 10.77.0.13\nhttps://shop.example.org/a?b 2"; got != want {
 		s.Errorf("curl, by way of port 80, got %q, want %q", got, want)
@@ -119,7 +119,7 @@ func (s storefront) servesEachKind() {
 
 // servesBrowser runs Chromium in the lab's network, with only the cluster's authority added.
 func (s storefront) servesBrowser() {
-	home := s.cluster.dir(map[string]string{"root.crt": s.ctl("ingress", "ca")})
+	home := s.cluster.dir(map[string]string{"root.crt": s.ctl("ingress", "ca", "--domains=")})
 	ctx, cancel := context.WithCancel(s.Context())
 	browser := exec.CommandContext(ctx, "nsenter", "--net="+s.lab.Netns(), "sh", "-ec", `mkdir -p .pki/nssdb
 certutil -d sql:.pki/nssdb -N --empty-password

@@ -29,7 +29,7 @@ func (c *cluster) resolves(unit, name, want string) {
 func (c *cluster) callsRoutedNames() {
 	c.ctl("ingress", "enable", "--machines", "m1")
 	files := map[string]string{
-		"roots.crt":   c.ctl("ingress", "ca") + "\n",
+		"roots.crt":   c.ctl("ingress", "ca", "--domains=") + "\n",
 		"web.network": "[Network]\nDriver=overlay\n",
 		"site.container": `[Container]
 Image=busybox
@@ -41,7 +41,7 @@ RoutePort=80
 Route=open.site.test
 Route=*.apps.test certificate=cluster
 Route=loopback.site.test allow=127.0.0.0/8,::1/128
-Route=machines.site.test allow=10.77.0.0/24
+Route=machines.site.test allow=10.77.0.11,10.77.0.12
 Route=containers.site.test allow=10.86.0.0/15,10.48.0.0/12
 `,
 	}
@@ -52,7 +52,7 @@ Route=containers.site.test allow=10.86.0.0/15,10.48.0.0/12
 		files[name+".container"] = withResolvers + "Network=" + strings.Replace(kind, "overlay", "web.network", 1) +
 			"\nVolume=./roots.crt:/etc/cluster-roots.crt:ro\nEnvironment=SSL_CERT_FILE=/etc/cluster-roots.crt\n[X-Cluster]\nMachineID=" + machine + "\n"
 	}
-	c.ctl("apply", "--yes", "--set", "sites", c.dir(files))
+	c.agreeing("apply", "--yes", "--set", "sites", c.dir(files))
 	for name, want := range callers {
 		c.resolves(name, "open.site.test", "10.77.0.11")
 		c.eventually(name+" gets "+want, soon, func() (string, bool) {

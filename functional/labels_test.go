@@ -55,7 +55,7 @@ func TestLabelsKeepTheirGuards(t *testing.T) {
 	c.ctl("ingress", "enable")
 	c.ctl("ingress", "declare", "publish", "on-request")
 	c.ctl("ingress", "declare", "middleware", "lan@file", "allow=192.0.2.0/24")
-	c.ctl("apply", "--yes", dir)
+	c.ctl("apply", "--yes", "--unprotect=lan.example,wiki.example", dir) // open.example has the same port
 	v := c.visit("10.77.0.11", true)
 	answers := func(address string, status int) {
 		t.Helper()
@@ -90,7 +90,8 @@ func TestLabelsKeepTheirGuards(t *testing.T) {
 	answers("eve:password@open.example/etc/passwd", http.StatusOK)
 	answers("ann:password@open.example/etc/passwd", http.StatusUnauthorized)
 
-	c.ctl("apply", "--yes", "--as", "staging", c.dir(map[string]string{"compose.yaml": strings.ReplaceAll(guardedProject, ".example", ".test")}))
+	staging := c.dir(map[string]string{"compose.yaml": strings.ReplaceAll(guardedProject, ".example", ".test")})
+	c.ctl("apply", "--yes", "--unprotect=lan.test,wiki.test", "--as", "staging", staging)
 	answers("ann:password@open.test/etc/passwd", http.StatusOK)
 	answers("eve:password@open.test/etc/passwd", http.StatusUnauthorized)
 	answers("bob:secret@wiki.test/passwd", http.StatusOK)

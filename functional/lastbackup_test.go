@@ -45,24 +45,24 @@ func TestDeletionTakesALastBackup(t *testing.T) {
 		test "$(tar -xOf /tmp/e.tar --wildcards '*z-last')" = before
 		test -z "$(ls /var/lib/nsrun/pool/spare/exports)"`)
 
-	c.ctl("destroy", "ledger", "spare")
+	c.agreeing("destroy", "ledger", "spare")
 	c.setSecret("far", secret+"mule\n")
 	failed := []string{"last backup", "wrong password", "--allow-no-backup"}
-	c.refused(1, failed, "volume", "rm", "ledger", "--yes", "--unprotect")
-	c.refused(1, failed, "destroy", "--set", "shop", "--purge", "--yes", "--unprotect")
+	c.refused(1, failed, "volume", "rm", "ledger", "--yes", "--unprotect=ledger")
+	c.refused(1, failed, "destroy", "--set", "shop", "--purge", "--yes", "--unprotect=shop-rows")
 	c.prints([]string{"its purge has stopped"}, "status")
-	c.ctl("volume", "rm", "spare", "--yes", "--allow-no-backup")
+	c.agreeing("volume", "rm", "spare", "--yes", "--allow-no-backup")
 
 	t.Log("an apply ends the purge that has stopped")
 	c.ctl("apply", "--yes", "--set", "shop", shop)
-	c.refused(1, failed, "destroy", "--set", "shop", "--purge", "--yes")
+	c.refused(1, failed, "destroy", "--set", "shop", "--purge", "--yes", "--unprotect=shop-rows")
 
 	c.setSecret("far", secret+"horse\n")
-	if said := c.ctl("volume", "rm", "ledger", "--yes"); strings.Count(said, "backed up as") != 1 {
+	if said := c.agreeing("volume", "rm", "ledger", "--yes"); strings.Count(said, "backed up as") != 1 {
 		t.Errorf("volume rm says:\n%s", said)
 	}
 	isClosed("ledger")
-	c.ctl("destroy", "--set", "shop", "--purge", "--yes")
+	c.agreeing("destroy", "--set", "shop", "--purge", "--yes")
 	isClosed("shop-rows")
 }
 

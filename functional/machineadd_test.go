@@ -95,13 +95,13 @@ func TestMachineAddOverTheYears(t *testing.T) {
 
 	// One machine, on a terminal, and then two more.
 	f.answers(`printf 'wrong\nhorse\ny\nn\n' | script -qec 'clusterctl machine add first.last@m1' /dev/null`, 0,
-		"without a password", "Create a new cluster?", "machine strict on")
+		"make the admin certificate", "Create a new cluster?")
 	f.answers("ssh first.last@m1 sudo -n clusterctl version", 1, "password is required")
-	f.must("m3", "sh", "-ec", busyApt)
 	f.answers(machineAdd+"--keep-firewall inner", 1, "m1 gets no answer from", "provider's firewall",
-		"waiting for dpkg (PID ")
+		"nothing is changed")
+	f.must("m3", "sh", "-ec", busyApt)
+	f.answers(machineAdd+"admin@m2 inner", 0, "open in firewalld", "waiting for dpkg (PID ")
 	f.must("m3", "test", "-x", "/usr/bin/restic", "-a", "-e", "/root/configured")
-	f.answers(machineAdd+"admin@m2 inner", 0, "open in firewalld")
 	f.answers("clusterctl list-machines | grep -c 'alive.*\\(leader\\|control\\)'", 0, "3")
 	f.must("m2", "firewall-cmd", "--query-service=clusterd-ingress")
 
@@ -117,7 +117,7 @@ func TestMachineAddOverTheYears(t *testing.T) {
 	f.answers(machineAdd+"--worker root@m4 && clusterctl list-machines | grep 'alive.*worker'", 0)
 	f.types("clusterctl machine remove --force m4")
 	f.answers(machineAdd+"root@m4", 0, "join the cluster")
-	f.answers("ssh root@m4 clusterctl list-units", 5, "MachinesRead")
+	f.answers("ssh root@m4 clusterctl list-units", 5, "certificate")
 }
 
 // addSudoUser gives a server sudo, and a user as whom ann may log in. With an empty password,

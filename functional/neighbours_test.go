@@ -138,7 +138,7 @@ func (n neighbourhood) outlivesRestarts() {
 	}
 }
 
-// deniesPublishedPort follows the manual.
+// deniesPublishedPort has a rule of the forward chain, which also holds for the cluster's machines.
 func (n neighbourhood) deniesPublishedPort() {
 	const rule = "deny in on eth0 to any port 80"
 	n.must("m1", "sh", "-c", "ufw route "+rule)

@@ -98,7 +98,7 @@ func TestMachineAddSaysWhatToDo(t *testing.T) {
 
 	f.must(clone, "sh", "-ec", `iptables -A INPUT -i lo -j ACCEPT; iptables -A INPUT -p tcp --dport 22 -j ACCEPT
 		iptables -A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT; iptables -P INPUT DROP`)
-	f.must(clone, "sh", "-c", advice(addBoth+" --dry-run", 0, `its rules in iptables .* there: (.*)`))
+	f.must(clone, "sh", "-c", advice(addBoth+" --dry-run", 1, `: on m3: (iptables .*)`))
 
 	f.must(clone, "sh", "-ec", hardened)
 	advice(addBoth, 1, `(root@copy: try a container)`)

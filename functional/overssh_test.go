@@ -128,7 +128,7 @@ func (f *fresh) mayNotRead(machine string) {
 		if code == 0 {
 			f.Fatalf("%s reads the cluster: %s", machine, out)
 		}
-		return out, code == 5 && strings.Contains(out, "MachinesRead=no")
+		return out, code == 5 && strings.Contains(out, "certificate")
 	})
 }
 
@@ -139,14 +139,11 @@ func TestClientFollowsTheControlMachines(t *testing.T) {
 	f := freshServers(t, lab.Options{Name: "follows", Machines: 4, Keep: *keep})
 	f.unpack(nativeArchive(t, presentVersion))
 	f.types("clusterctl machine add --yes root@m1")
-	f.types("ssh root@m1 'clusterd operator ann >&2 && tar -c ann*' | tar -x")
+	f.types("ssh root@m1 'clusterd operator ann --role admin >&2 && tar -c ann*' | tar -x")
 	f.write("by-ssh", "[Cluster]\nEndpoint=ssh://root@m1\n")
 	f.write("by-https", "[Cluster]\nEndpoint=https://m1:7421\nCert=ann.crt\nKey=ann.key\nCA=ann-ca.crt\n")
 	const otherLaptop = "export XDG_CONFIG_HOME=~/other XDG_STATE_HOME=~/other; "
 	f.types(otherLaptop + "clusterctl context add theirs --endpoint ssh://root@m1 && clusterctl machine add --yes root@m2 root@m3 && clusterctl machine add --yes --worker root@m4")
-	for _, m := range f.servers[1:] { // as if they had been joined by hand
-		f.must(m, "sh", "-c", "! grep -r ^MachinesRead /etc/clusterd")
-	}
 	clients := []string{"clusterctl", "clusterctl --config by-ssh", "clusterctl --config by-https"}
 	for _, client := range clients {
 		f.eventually(client+" to know m2 and m3", time.Minute, func() (string, bool) {

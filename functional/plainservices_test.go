@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"net/http"
 	"regexp"
 	"strings"
 	"syscall"
@@ -94,7 +95,7 @@ func (v visitor) onTheLink(text string, during func()) (clear, encrypted int) {
 }
 
 // sendsSecret has it in requests to some sites, and in their answers.
-func (v visitor) sendsSecret(wantEncrypted bool, hosts ...string) {
+func (v visitor) sendsSecret(hosts ...string) {
 	v.Helper()
 	const secret = "card-number-4711"
 	clear, encrypted := v.onTheLink(secret, func() {
@@ -107,7 +108,7 @@ func (v visitor) sendsSecret(wantEncrypted bool, hosts ...string) {
 			}
 		}
 	})
-	if (clear == 0 && encrypted > 0) != wantEncrypted {
+	if clear > 0 || encrypted == 0 {
 		v.Errorf("%v: %d packets have the secret, and %d are for port 7428", hosts, clear, encrypted)
 	}
 }
@@ -123,7 +124,7 @@ func (v visitor) isEncrypted() {
 	v.ctl("start", v.file("web.container", published))
 	v.gets(wikiURL, "wiki")
 	v.gets(webURL, "web")
-	v.sendsSecret(true, "wiki.example.org", "web.example.org")
+	v.sendsSecret("wiki.example.org", "web.example.org")
 	v.prints("ll is well", "status")
 
 	echo := v.webSocket("wiki.example.org")
@@ -142,19 +143,28 @@ func (v visitor) isEncrypted() {
 	echo("after the reloads")
 	v.must("m2", "systemctl", "stop", "clusterd")
 	v.must("m1", "systemctl", "restart", "clusterd-ingress.service") // it has no connection left
-	v.sendsSecret(true, "wiki.example.org")
+	v.sendsSecret("wiki.example.org")
 	v.must("m2", "systemctl", "start", "clusterd")
 
 	// The firewall of m3 admits the service's port, but not that for encrypted requests.
 	v.script("m3", "ufw allow 8080/tcp; ufw insert 1 deny 7428/tcp")
-	v.ctl("start", v.file("old.service", plainSite("old", 8080, "m3")))
-	v.gets("https://old.example.org/", "old")
-	v.sendsSecret(false, "old.example.org")
-	v.prints("requests to m3 are unencrypted: port 7428/tcp is closed", "status")
-	v.prints("get no answer at 7428/tcp", "doctor")
+	v.prints("7428/tcp", "status")
+	old := v.file("old.service", plainSite("old", 8080, "m3"))
+	const secret = "card-number-4711"
+	clear, _ := v.onTheLink(secret, func() {
+		v.refused(1, []string{"7428"}, "apply", "--yes", "--set", "old", old)
+		if v.statusOfGet(v.Context(), "https://old.example.org/echo?"+secret) == http.StatusOK {
+			v.Error("the site is served")
+		}
+	})
+	if clear > 0 {
+		v.Errorf("%d packets have the secret", clear)
+	}
+	v.prints("7428/tcp", "doctor")
 	v.script("m3", "ufw delete deny 7428/tcp")
 	v.prints("ll is well", "status")
-	v.sendsSecret(true, "old.example.org")
+	v.gets("https://old.example.org/", "old")
+	v.sendsSecret("old.example.org")
 }
 
 func (v visitor) wakesService() {
@@ -214,7 +224,7 @@ func TestPlainServicesThroughAnUpgrade(t *testing.T) {
 	v.gets(wikiURL, "wiki")
 	for _, machine := range c.running() {
 		v.losesNoRequest(wikiURL, func() { c.upgrade(machine) })
-		v.sendsSecret(true, "wiki.example.org")
+		v.sendsSecret("wiki.example.org")
 	}
 	v.prints("ll is well", "status")
 }

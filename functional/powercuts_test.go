@@ -215,8 +215,8 @@ func (p *powerCuts) deployment() operation {
 		}),
 		check: func(string) {
 			p.holds(name, "grep 42 /etc/key; grep root /etc/passwd")
-			p.ctl("destroy", name, name+"-init", name+"-volume")
-			p.ctl("volume", "rm", name, "--yes")
+			p.agreeing("destroy", name, name+"-init", name+"-volume")
+			p.agreeing("volume", "rm", name, "--yes")
 		},
 	}
 }

@@ -73,7 +73,7 @@ func TestPreviews(t *testing.T) {
 			t.Errorf("the search does not find %s:\n%s", trace, found)
 		}
 	}
-	said := c.ctl("destroy", "--set", "pr-a", "--purge", "--yes", "--timeout", "2m")
+	said := c.agreeing("destroy", "--set", "pr-a", "--purge", "--yes", "--timeout", "2m")
 	for _, want := range []string{"volume pr-a_data", "secret pr-a-", "image preview:1", "certificate pr-a.", "purged\n"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("the purge does not say %q:\n%s", want, said)
@@ -97,7 +97,7 @@ func TestPreviews(t *testing.T) {
 	if err := c.lab.Kill("m2"); err != nil {
 		t.Fatal(err)
 	}
-	if said := c.ctl("destroy", "--set", "pr-c", "--purge", "--yes", "--timeout", "3m"); !strings.Contains(said, "not purged yet: m2 is") {
+	if said := c.agreeing("destroy", "--set", "pr-c", "--purge", "--yes", "--timeout", "3m"); !strings.Contains(said, "not purged yet: m2 is") {
 		t.Errorf("while m2 is off, the purge says:\n%s", said)
 	}
 	c.refused(1, []string{"being purged"}, "apply", "--yes", "--as", "pr-c", units)
@@ -155,13 +155,13 @@ func (c *cluster) previewKeepsExternalData() {
 	if got := c.ctl("exec", "demo-web", "cat", "/data/seed", "/run/secrets/token"); got != "rows-token" {
 		c.Errorf("the second preview has %q", got)
 	}
-	said := c.ctl("destroy", "--set", "demo", "--purge", "--yes")
+	said := c.agreeing("destroy", "--set", "demo", "--purge", "--yes")
 	for _, want := range []string{"delete    volume demo_own", "demo-fixtures: it is external", "demo-token: it is external"} {
 		if !strings.Contains(said, want) {
 			c.Errorf("the purge does not say %q:\n%s", want, said)
 		}
 	}
-	c.ctl("volume", "rm", "--yes", "demo-fixtures")
+	c.agreeing("volume", "rm", "--yes", "demo-fixtures")
 }
 
 // TestPurgeRemovesFetchedImages runs previews on all of three machines, of which two keep each image. One
@@ -192,8 +192,8 @@ func TestPurgeRemovesFetchedImages(t *testing.T) {
 	deploy("pr-b", "shop")
 	haveImages("preview shop")
 	c.ctl("stop", "live-m1", "live-m2", "live-m3")
-	c.ctl("destroy", "--set", "pr-a", "--purge", "--yes")
-	c.ctl("destroy", "--set", "pr-b", "--purge", "--yes")
+	c.agreeing("destroy", "--set", "pr-a", "--purge", "--yes")
+	c.agreeing("destroy", "--set", "pr-b", "--purge", "--yes")
 	haveImages("shop")
 }
 

@@ -99,8 +99,9 @@ func (c *cluster) rebootAndWait(machine string) time.Duration {
 	c.Helper()
 	took := c.rebootOnly(machine)
 	c.eventually("clusterd answers on "+machine, time.Minute, func() (string, bool) {
+		const needsCertificate = 5 // on an ordinary machine
 		seen, code := c.on(machine, "clusterctl", "list-machines")
-		return seen, code == 0
+		return seen, code == 0 || code == needsCertificate
 	})
 	c.awaitAlive()
 	return took

@@ -145,7 +145,7 @@ Conflicts=site@*
 UpdateSettle=1
 `, 0o644)
 	d.write("site.env", "GREETING=hello\n", 0o600)
-	d.write("fail.sh", "#!/bin/sh\nexit 1\n", 0o700)
+	d.write("fail.sh", "#!/bin/sh\nexit 1\n", 0o755)
 	d.write("app/bin/run.sh", "#!/bin/sh\necho \"$GREETING $(cat current) $1 $(id -un)\"\nexec sleep infinity\n", 0o755)
 	d.write("app/pages/index", "world", 0o644)
 	d.write("app/example.service", "not a unit", 0o644)

@@ -20,6 +20,7 @@ services:
   bill:
     <<: *service
     profiles: [bill]
+    hostname: v${V:-1} # a new text; in the command, the value is a secret
     command: >-
       sh -c 'echo begin ${V:-1}$$KEY >>/d/log; sleep 2;
       while test -e /d/hold; do sleep 0.2; done; echo end ${V:-1}$$KEY >>/d/log'
@@ -92,7 +93,8 @@ func TestFinishedComposeServiceStaysFinished(t *testing.T) {
 		{"", "clusterctl list-units shop-seed.service", soon, 0, "finished"},
 		{"a second deployment leaves it", "clusterctl compose up -d && starts", atOnce, 0, "seed worker\n$"},
 		{"a new version runs", "S=2 clusterctl compose up -d && starts", soon, 0, "seed seed2 worker\n$"},
-		{"a rollback runs none", "clusterctl rollback --set shop && sleep 3; starts", atOnce, 0, "seed seed2 worker\n$"},
+		{"a rollback runs none", "clusterctl rollback --set shop --unprotect=shop-seed-arg.S && sleep 3 && starts",
+			atOnce, 0, "seed seed2 worker\n$"},
 		{"an operator can", "clusterctl start shop-seed.service; starts", atOnce, 0, "seed seed seed2 worker\n$"},
 		{"", "clusterctl list-units shop-seed.service", soon, 0, "finished"},
 	})

@@ -24,13 +24,13 @@ volumes:
     x-cluster: {Backup: daily}
 `
 
-// twoSites runs the sites shop and blog on m1, in a strict cluster.
+// twoSites runs the sites shop and blog on m1.
 func twoSites(t *testing.T, o lab.Options) *fresh {
 	o.Keep = *keep
 	f := freshServers(t, o)
 	f.unpack(nativeArchive(t, presentVersion))
 	f.write("backup.env", f.serveSFTP(f.laptop))
-	f.types(machineAdd + "root@m1 && clusterctl machine strict on --yes && clusterctl ingress enable")
+	f.types(machineAdd + "root@m1 && clusterctl ingress enable")
 	f.types("clusterctl secret set backup backup.env")
 	for _, site := range []string{"shop", "blog"} {
 		f.write(site+"/compose.yaml", fmt.Sprintf(backedUpSite, site))

@@ -74,8 +74,8 @@ func TestVolumeSnapshots(t *testing.T) {
 	c.ctl("volume", "snapshot", "rows", "--delete", first)
 	c.refused(4, []string{"no snapshot " + first}, "volume", "restore", "rows", "--at", first, "--stop")
 
-	c.ctl("destroy", "db")
-	c.ctl("volume", "rm", "rows", "wal", "--yes")
+	c.agreeing("destroy", "db")
+	c.agreeing("volume", "rm", "rows", "wal", "--yes")
 	for _, machine := range []string{"m1", "m2"} {
 		c.eventually("the pool of "+machine+" is empty", time.Minute, func() (string, bool) {
 			text := c.must(machine, "ls", "/var/lib/nsrun/pool")

@@ -19,7 +19,7 @@ func TestUnitOutlivesItsPoolAndAnUnfitStandby(t *testing.T) {
 	}
 	l.ctl("start", l.file("rows.volume", "[Volume]\nVolumeName=rows\n"), withCopies("3"))
 	l.everywhere("nft", "add table inet test; add chain inet test out { type filter hook output priority 0; }; add rule inet test out tcp dport 5000 reject with tcp reset")
-	l.ctl("start", "--replace", withCopies("2"))
+	l.ctl("start", "--replace", "--unprotect=rows,wal", withCopies("2"))
 	l.write("sent")
 	if log := l.ctl("exec", "ledger", "cat", "/wal/log"); strings.Count(log, "started") != 1 {
 		t.Errorf("another number of standbys has restarted the unit:\n%s", log)

@@ -105,7 +105,8 @@ type orderStore struct {
 }
 
 func (c *cluster) orderStore(name string) orderStore {
-	return orderStore{cluster: c, name: name, url: "https://" + name + ".example.test/", rootPEM: c.ctl("ingress", "ca")}
+	return orderStore{cluster: c, name: name, url: "https://" + name + ".example.test/",
+		rootPEM: c.ctl("ingress", "ca", "--domains=")}
 }
 
 // openStore starts a store of the kind postgres, sqlite, files, rename or keys, with an option for its route.

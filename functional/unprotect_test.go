@@ -24,13 +24,12 @@ COPIES=2
 VERSION=2
 `
 
-// TestStandbyOutlastsAccidentsAndDownMakesALastBackup: in a strict cluster, neither a missing env file nor
+// TestStandbyOutlastsAccidentsAndDownMakesALastBackup: neither a missing env file nor
 // a rollback deletes the standby. The backup of down -v has what the program wrote when it stopped.
 func TestStandbyOutlastsAccidentsAndDownMakesALastBackup(t *testing.T) {
 	takeTurn(t)
 	b := backedUp{ownCluster(t, lab.Options{Name: "unprotect", Machines: 2})}
 	b.useRepository(b.serveSFTP("m1"))
-	b.ctl("machine", "strict", "on", "--yes")
 	dir := b.unpack(ledgerProject) + "/ledger"
 	compose := func(args ...string) []string {
 		return append([]string{"compose", "-f", dir + "/compose.yaml"}, args...)
@@ -48,7 +47,7 @@ func TestStandbyOutlastsAccidentsAndDownMakesALastBackup(t *testing.T) {
 	b.ctl(compose("--env-file", dir+"/second.env", "up", "-d")...)
 	bothHave("2")
 
-	b.refused(5, []string{"ends a standby of ledger_data", "--unprotect"}, compose("up", "-d")...)
+	b.refused(5, []string{"ends a standby of ledger_data", "--unprotect=ledger_data"}, compose("up", "-d")...)
 	b.ctl("rollback", "--set", "ledger")
 	if got := strings.TrimSpace(b.ctl("exec", "ledger-db", "cat", "/data/state")); got != "1" {
 		t.Errorf("version %s runs after the rollback", got)
@@ -58,7 +57,7 @@ func TestStandbyOutlastsAccidentsAndDownMakesALastBackup(t *testing.T) {
 
 	b.refused(5, []string{"ends the backups of ledger_data", "with its standby"}, compose("down", "-v")...)
 	b.active("ledger-db.service")
-	b.ctl(compose("down", "-v", "--unprotect")...)
+	b.ctl(compose("down", "-v", "--unprotect=ledger_data")...)
 	if list := b.ctl("volume", "list"); strings.Contains(list, "ledger_data") {
 		t.Errorf("the volume is left:\n%s", list)
 	}

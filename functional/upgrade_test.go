@@ -120,7 +120,7 @@ func (c *cluster) upgradeAll(controlFirst bool) {
 // returns checks that the certificate works, until it is revoked.
 func (c *cluster) oldCertificate(machine string) (stillWorks func()) {
 	c.Helper()
-	c.must(machine, "sh", "-c", "mkdir /root/d14 && cd /root/d14 && clusterd operator ada >said")
+	c.must(machine, "sh", "-c", "mkdir /root/d14 && cd /root/d14 && clusterd operator ada --role admin >said")
 	restart := func() (string, int) {
 		return c.on(machine, "sh", "-c", `cd /root/d14 && clusterctl --endpoint "$(sed -n 's/^ *Endpoint=//p' said)" \
 			--cert ada.crt --key ada.key --ca ada-ca.crt restart d14-plain`)

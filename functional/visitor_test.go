@@ -35,7 +35,7 @@ type visitor struct {
 // visit returns a visitor that trusts the cluster's own authority, and speaks HTTP/1.1 or HTTP/2.
 func (c *cluster) visit(address string, http2 bool) visitor {
 	c.Helper()
-	return c.visitTrusting(c.ctl("ingress", "ca"), address, http2)
+	return c.visitTrusting(c.ctl("ingress", "ca", "--domains="), address, http2)
 }
 
 // visitTrusting returns a visitor that trusts one authority.

@@ -54,8 +54,8 @@ func TestVolumeComesBackFromItsBackup(t *testing.T) {
 
 	// What a crash during a backup leaves must not keep the volume from being removed.
 	c.must("m1", "btrfs", "subvolume", "snapshot", "-r", "/var/lib/nsrun/pool/ledger/live", "/var/lib/nsrun/pool/ledger/backup/snapshot")
-	c.ctl("destroy", "ledger")
-	c.ctl("volume", "rm", "ledger", "--yes")
+	c.agreeing("destroy", "ledger")
+	c.agreeing("volume", "rm", "ledger", "--yes")
 	c.eventually("the volume is gone", time.Minute, func() (string, bool) {
 		text := c.must("m1", "ls", "/var/lib/nsrun/pool") + c.ctl("volume", "list")
 		return text, !strings.Contains(text, "ledger")

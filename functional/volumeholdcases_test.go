@@ -41,13 +41,13 @@ func (h holdCases) secretIsSetLater() {
 	h.refused(1, []string{"volume late is new", "secret set backup"}, "start", h.container("late", "Backup=yearly\n", "late"))
 	h.refused(1, []string{"late is new, but has a backup"}, "secret", "set", "backup", h.file("secret", h.secret))
 	h.awaitAdvice("volume promote late", "clusterctl restore late")
-	h.ctl("destroy", "late")
+	h.agreeing("destroy", "late")
 	h.ctl("start", "--timeout", "2m", h.container("late", "Data=fresh\n", "late"))
-	h.ctl("destroy", "late")
-	h.ctl("volume", "rm", "late", "--yes")
+	h.agreeing("destroy", "late")
+	h.agreeing("volume", "rm", "late", "--yes")
 	h.ctl("start", h.container("late", "Backup=yearly\n", "late"))
-	h.ctl("destroy", "late")
-	h.ctl("volume", "rm", "late", "--yes")
+	h.agreeing("destroy", "late")
+	h.agreeing("volume", "rm", "late", "--yes")
 }
 
 func (h holdCases) repositoryIsDown() {
@@ -65,8 +65,8 @@ func (h holdCases) passwordIsWrong() {
 	h.adviceShows("is new, and may have backups", "clusterctl volume backups first", "wrong password")
 	h.setSecret("typo", h.secret)
 	h.becomeActive("first.service")
-	h.ctl("destroy", "first")
-	h.ctl("volume", "rm", "first", "--yes")
+	h.agreeing("destroy", "first")
+	h.agreeing("volume", "rm", "first", "--yes")
 }
 
 func (h holdCases) releaseIsRolledBack() {

@@ -59,9 +59,9 @@ func TestOperationsOutliveClientLeaderAndTarget(t *testing.T) {
 
 	t.Log("a rollback restores the volume of a unit that it brings back")
 	delete(files, "db.container")
-	c.ctl("apply", "--yes", "--set", "shop", c.dir(files))
+	c.ctl("apply", "--yes", "--unprotect=rows", "--set", "shop", c.dir(files))
 	c.must("m3", "sh", "-c", "echo migrated >/var/lib/nsrun/volumes/rows/f")
-	c.ctl("rollback", "--set", "shop", "--data", "--yes")
+	c.ctl("rollback", "--set", "shop", "--data", "--yes", "--leave-out", "plain")
 	runsWith("db", "two")
 
 	t.Log("a restore loses its client and its leader")

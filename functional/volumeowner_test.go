@@ -33,7 +33,7 @@ volumes:
   pages: {name: pages, external: true}
 -- functions --
 ssh() { clusterctl lab shell ${1#root@} -- sh -c "$2"; }
-hires() { tar -c blog | ssh m1 "cd /root; tar -x; sed -i '2a UserNS=auto' blog/*; clusterd operator $1 --role deployer --set $1"; }
+hires() { tar -c blog | ssh m1 "cd /root; tar -x; sed -i -e '2a UserNS=auto' -e '2a DropCapability=NET_RAW' blog/*; clusterd operator $1 --role deployer --set $1"; }
 ci() { s=$1; shift; ssh m1 "cd /root; clusterctl --endpoint https://10.77.0.11:7421 --cert $s.crt --key $s.key --ca $s-ca.crt $*"; }
 in_docker() { d=/var/lib/docker/volumes/pages/_data; ssh m1 "mkdir -p $d; echo kept >$d/file"; }
 `

@@ -22,6 +22,7 @@ Description=` + markup + `
 [Container]
 Image=busybox
 UserNS=auto
+DropCapability=NET_RAW
 StopSignal=KILL
 Environment=VERSION=1
 Exec=httpd -f

@@ -145,7 +145,7 @@ func (m teammate) refusesStrangers() {
 		m.posts("/do/stop/other.service", http.StatusForbidden)
 		m.sees("/", "not logged in")
 	}
-	if said, code := m.on("m4", "clusterctl", "web"); code != 5 || !strings.Contains(said, "no operator's certificate") {
+	if said, code := m.on("m4", "clusterctl", "web"); code != 5 || !strings.Contains(said, "needs an operator's certificate") {
 		m.Errorf("on an ordinary machine, web exits with %d: %s", code, said)
 	}
 }

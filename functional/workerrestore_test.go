@@ -36,9 +36,9 @@ func TestWorkerInARestore(t *testing.T) {
 
 	// The backup does not know the worker.
 	c.must("m1", "sh", "-ec", "cd /root; systemctl stop clusterd; rm -r /var/lib/clusterd; clusterd restore --yes --passphrase-file phrase saved; systemctl start clusterd")
-	c.isWorker("m2")
-	c.ctl("start", c.file("task.service", sleeper("[X-Cluster]\nMachineMetadata=hostname=m2\n")))
-	c.ctl("ingress", "enable", "--machines", "m1,m2")
+	c.isWorker("w2")
+	c.ctl("start", c.file("task.service", sleeper("[X-Cluster]\nMachineMetadata=hostname=w2\n")))
+	c.ctl("ingress", "enable", "--machines", "m1,w2")
 	c.eventually("the worker serves once it is named", soon, servesPrivateName)
 	if server.Accounts() > 0 {
 		t.Error("the ACME server was contacted")

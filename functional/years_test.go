@@ -203,7 +203,7 @@ func (y *years) preview() {
 		y.Fatalf("%s runs the image %q", name, got)
 	}
 	if y.previews%2 == 1 {
-		y.ctl("destroy", "--set", name, "--purge", "--yes")
+		y.agreeing("destroy", "--set", name, "--purge", "--yes")
 	}
 }
 
@@ -241,7 +241,7 @@ func (y *years) endCrashLoop() {
 		status, err := y.listedStatus()
 		return said.String(), err == nil && strings.Contains(fmt.Sprint(status.Problems), "crash.service")
 	})
-	y.ctl("destroy", "crash.service")
+	y.agreeing("destroy", "crash.service")
 	delete(y.expected, "crash")
 }
 

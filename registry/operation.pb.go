@@ -164,7 +164,7 @@ type Operation struct {
 	Replace        bool                   `protobuf:"varint,20,opt,name=replace,proto3" json:"replace,omitempty"`
 	Set            string                 `protobuf:"bytes,21,opt,name=set,proto3" json:"set,omitempty"`                                                                                // of a rollback
 	BackTo         uint64                 `protobuf:"varint,22,opt,name=back_to,json=backTo,proto3" json:"back_to,omitempty"`                                                           // 0: its units are as in that release already
-	Unprotect      bool                   `protobuf:"varint,793,opt,name=unprotect,proto3" json:"unprotect,omitempty"`                                                                  // the rollback also takes the present protections back
+	Unprotected    string                 `protobuf:"bytes,794,opt,name=unprotected,proto3" json:"unprotected,omitempty"`                                                               // the subjects whose present protections the rollback takes back, with commas
 	Locks          map[string]bool        `protobuf:"bytes,23,rep,name=locks,proto3" json:"locks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the machines that are to lock the volumes; true once one has
 	Checked        bool                   `protobuf:"varint,24,opt,name=checked,proto3" json:"checked,omitempty"`                                                                       // the target of a move can take the volumes
 	Switched       bool                   `protobuf:"varint,25,opt,name=switched,proto3" json:"switched,omitempty"`                                                                     // units use the target's copies; or the rollback's release has begun
@@ -370,11 +370,11 @@ func (x *Operation) GetBackTo() uint64 {
 	return 0
 }
 
-func (x *Operation) GetUnprotect() bool {
+func (x *Operation) GetUnprotected() string {
 	if x != nil {
-		return x.Unprotect
+		return x.Unprotected
 	}
-	return false
+	return ""
 }
 
 func (x *Operation) GetLocks() map[string]bool {
@@ -831,7 +831,7 @@ var File_registry_operation_proto protoreflect.FileDescriptor
 
 const file_registry_operation_proto_rawDesc = "" +
 	"\n" +
-	"\x18registry/operation.proto\x12\x11clusterd.registry\"\xb1\n" +
+	"\x18registry/operation.proto\x12\x11clusterd.registry\"\xbd\n" +
 	"\n" +
 	"\tOperation\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x0e\n" +
@@ -858,8 +858,8 @@ const file_registry_operation_proto_rawDesc = "" +
 	"\x0fdrop_attributes\x18\x13 \x01(\bR\x0edropAttributes\x12\x18\n" +
 	"\areplace\x18\x14 \x01(\bR\areplace\x12\x10\n" +
 	"\x03set\x18\x15 \x01(\tR\x03set\x12\x17\n" +
-	"\aback_to\x18\x16 \x01(\x04R\x06backTo\x12\x1d\n" +
-	"\tunprotect\x18\x99\x06 \x01(\bR\tunprotect\x12=\n" +
+	"\aback_to\x18\x16 \x01(\x04R\x06backTo\x12!\n" +
+	"\vunprotected\x18\x9a\x06 \x01(\tR\vunprotected\x12=\n" +
 	"\x05locks\x18\x17 \x03(\v2'.clusterd.registry.Operation.LocksEntryR\x05locks\x12\x18\n" +
 	"\achecked\x18\x18 \x01(\bR\achecked\x12\x1a\n" +
 	"\bswitched\x18\x19 \x01(\bR\bswitched\x124\n" +
@@ -883,7 +883,7 @@ const file_registry_operation_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\x1a:\n" +
 	"\fStartedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xb6\x04\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01J\x06\b\x99\x06\x10\x9a\x06\"\xb6\x04\n" +
 	"\rOperationPart\x12\x18\n" +
 	"\avolumes\x18\x01 \x03(\tR\avolumes\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x16\n" +

@@ -290,19 +290,68 @@ func (WatchState) EnumDescriptor() ([]byte, []int) {
 	return file_registry_record_proto_rawDescGZIP(), []int{4}
 }
 
+// Firewall says what a machine's firewall does with the incoming connections for which it has no rule.
+type Firewall int32
+
+const (
+	Firewall_FIREWALL_UNSPECIFIED Firewall = 0 // the machine has not looked yet
+	Firewall_FIREWALL_ADMITS      Firewall = 1 // also without a firewall
+	Firewall_FIREWALL_DENIES      Firewall = 2
+)
+
+// Enum value maps for Firewall.
+var (
+	Firewall_name = map[int32]string{
+		0: "FIREWALL_UNSPECIFIED",
+		1: "FIREWALL_ADMITS",
+		2: "FIREWALL_DENIES",
+	}
+	Firewall_value = map[string]int32{
+		"FIREWALL_UNSPECIFIED": 0,
+		"FIREWALL_ADMITS":      1,
+		"FIREWALL_DENIES":      2,
+	}
+)
+
+func (x Firewall) Enum() *Firewall {
+	p := new(Firewall)
+	*p = x
+	return p
+}
+
+func (x Firewall) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Firewall) Descriptor() protoreflect.EnumDescriptor {
+	return file_registry_record_proto_enumTypes[5].Descriptor()
+}
+
+func (Firewall) Type() protoreflect.EnumType {
+	return &file_registry_record_proto_enumTypes[5]
+}
+
+func (x Firewall) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Firewall.Descriptor instead.
+func (Firewall) EnumDescriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{5}
+}
+
 // Cluster is kept under cluster/id. Without it nobody acts.
 type Cluster struct {
-	state              protoimpl.MessageState `protogen:"open.v1"`
-	Version            uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Id                 string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	Epoch              uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`                                      // raised when the registry is restored from a backup
-	MembersWanted      uint32                 `protobuf:"varint,4,opt,name=members_wanted,json=membersWanted,proto3" json:"members_wanted,omitempty"` // 1, 3 or 5 etcd members
-	CreatedUnixMs      int64                  `protobuf:"varint,5,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
-	BackupRevision     int64                  `protobuf:"varint,6,opt,name=backup_revision,json=backupRevision,proto3" json:"backup_revision,omitempty"`                 // of the backup that this epoch began with; 0: none, or not known
-	SliceProofs        bool                   `protobuf:"varint,190,opt,name=slice_proofs,json=sliceProofs,proto3" json:"slice_proofs,omitempty"`                        // when this epoch began, all machines were of a release that keeps HeldNetwork.proof
-	MachinesReadDenied bool                   `protobuf:"varint,270,opt,name=machines_read_denied,json=machinesReadDenied,proto3" json:"machines_read_denied,omitempty"` // it was created with MachinesRead=no, which is then the default of its control machines
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Version        uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Id             string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Epoch          uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`                                      // raised when the registry is restored from a backup
+	MembersWanted  uint32                 `protobuf:"varint,4,opt,name=members_wanted,json=membersWanted,proto3" json:"members_wanted,omitempty"` // 1, 3 or 5 etcd members
+	CreatedUnixMs  int64                  `protobuf:"varint,5,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
+	BackupRevision int64                  `protobuf:"varint,6,opt,name=backup_revision,json=backupRevision,proto3" json:"backup_revision,omitempty"` // of the backup that this epoch began with; 0: none, or not known
+	SliceProofs    bool                   `protobuf:"varint,190,opt,name=slice_proofs,json=sliceProofs,proto3" json:"slice_proofs,omitempty"`        // when this epoch began, all machines were of a release that keeps HeldNetwork.proof
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Cluster) Reset() {
@@ -380,13 +429,6 @@ func (x *Cluster) GetBackupRevision() int64 {
 func (x *Cluster) GetSliceProofs() bool {
 	if x != nil {
 		return x.SliceProofs
-	}
-	return false
-}
-
-func (x *Cluster) GetMachinesReadDenied() bool {
-	if x != nil {
-		return x.MachinesReadDenied
 	}
 	return false
 }
@@ -666,11 +708,16 @@ type Unit struct {
 	WatchGeneration    uint64                 `protobuf:"varint,130,opt,name=watch_generation,json=watchGeneration,proto3" json:"watch_generation,omitempty"`                                   // that of a start which a client watches, until its checks have passed
 	// Its routes without confirm= wait for the standbys of its application. A new definition sets this, and
 	// nothing clears it. A migration must not: routes that begin to wait can restart units and pause writes.
-	ConfirmsByDefault bool   `protobuf:"varint,145,opt,name=confirms_by_default,json=confirmsByDefault,proto3" json:"confirms_by_default,omitempty"`
-	SpareGeneration   uint64 `protobuf:"varint,150,opt,name=spare_generation,json=spareGeneration,proto3" json:"spare_generation,omitempty"` // the last one that lets a run under way finish; see SpareRun
-	RunGeneration     uint64 `protobuf:"varint,151,opt,name=run_generation,json=runGeneration,proto3" json:"run_generation,omitempty"`       // with spare_generation: the earlier one whose run counts for it, too; 0: none
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	ConfirmsByDefault bool `protobuf:"varint,145,opt,name=confirms_by_default,json=confirmsByDefault,proto3" json:"confirms_by_default,omitempty"`
+	// Its ports obey firewalls, the ports behind its guards are closed, and its allow= admits the cluster's own
+	// callers only by name. A new definition sets this, and nothing clears it. A migration must not: it would
+	// close ports that serve.
+	ClosesByDefault bool   `protobuf:"varint,160,opt,name=closes_by_default,json=closesByDefault,proto3" json:"closes_by_default,omitempty"`
+	OpenFile        string `protobuf:"bytes,161,opt,name=open_file,json=openFile,proto3" json:"open_file,omitempty"`                       // the text that it had until then, which stays as open as it was; empty: none
+	SpareGeneration uint64 `protobuf:"varint,150,opt,name=spare_generation,json=spareGeneration,proto3" json:"spare_generation,omitempty"` // the last one that lets a run under way finish; see SpareRun
+	RunGeneration   uint64 `protobuf:"varint,151,opt,name=run_generation,json=runGeneration,proto3" json:"run_generation,omitempty"`       // with spare_generation: the earlier one whose run counts for it, too; 0: none
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Unit) Reset() {
@@ -904,6 +951,20 @@ func (x *Unit) GetConfirmsByDefault() bool {
 		return x.ConfirmsByDefault
 	}
 	return false
+}
+
+func (x *Unit) GetClosesByDefault() bool {
+	if x != nil {
+		return x.ClosesByDefault
+	}
+	return false
+}
+
+func (x *Unit) GetOpenFile() string {
+	if x != nil {
+		return x.OpenFile
+	}
+	return ""
 }
 
 func (x *Unit) GetSpareGeneration() uint64 {
@@ -1702,6 +1763,7 @@ type Machine struct {
 	KeySha256         string                 `protobuf:"bytes,23,opt,name=key_sha256,json=keySha256,proto3" json:"key_sha256,omitempty"`          // of its public key, which outlasts renewals; may be empty
 	Addresses         []string               `protobuf:"bytes,26,rep,name=addresses,proto3" json:"addresses,omitempty"`                           // its own, each with the prefix length of its network; without floating ones and those of containers
 	PathFaults        []*PathFault           `protobuf:"bytes,28,rep,name=path_faults,json=pathFaults,proto3" json:"path_faults,omitempty"`
+	Firewall          Firewall               `protobuf:"varint,160,opt,name=firewall,proto3,enum=clusterd.registry.Firewall" json:"firewall,omitempty"`
 	Learner           *LearnerReport         `protobuf:"bytes,310,opt,name=learner,proto3" json:"learner,omitempty"`                          // absent: its clusterd can't keep a copy of the registry
 	Routes            []string               `protobuf:"bytes,780,rep,name=routes,proto3" json:"routes,omitempty"`                            // the private IPv4 networks that it has routes to, apart from overlay networks
 	DiskInodes        bool                   `protobuf:"varint,791,opt,name=disk_inodes,json=diskInodes,proto3" json:"disk_inodes,omitempty"` // disk_percent is that of the inodes, which are scarcer than the bytes
@@ -1906,6 +1968,13 @@ func (x *Machine) GetPathFaults() []*PathFault {
 		return x.PathFaults
 	}
 	return nil
+}
+
+func (x *Machine) GetFirewall() Firewall {
+	if x != nil {
+		return x.Firewall
+	}
+	return Firewall_FIREWALL_UNSPECIFIED
 }
 
 func (x *Machine) GetLearner() *LearnerReport {
@@ -2477,6 +2546,8 @@ type Assignment struct {
 	WatchMs            int64                  `protobuf:"varint,130,opt,name=watch_ms,json=watchMs,proto3" json:"watch_ms,omitempty"`                                                           // how long each run is watched once it serves, see Observed.watch; 0: it is not
 	Carry              *Carry                 `protobuf:"bytes,775,opt,name=carry,proto3" json:"carry,omitempty"`                                                                               // absent: no directory follows the unit here
 	SparesRun          bool                   `protobuf:"varint,150,opt,name=spares_run,json=sparesRun,proto3" json:"spares_run,omitempty"`                                                     // a job's run that the change would end is to finish first
+	ClosesPorts        bool                   `protobuf:"varint,160,opt,name=closes_ports,json=closesPorts,proto3" json:"closes_ports,omitempty"`                                               // see Unit.closes_by_default; without it, the unit's ports are open to all
+	GuardedPorts       []uint32               `protobuf:"varint,161,rep,packed,name=guarded_ports,json=guardedPorts,proto3" json:"guarded_ports,omitempty"`                                     // with closes_ports: each port= of its routes with a guard; 0: the default port
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -2712,6 +2783,20 @@ func (x *Assignment) GetSparesRun() bool {
 		return x.SparesRun
 	}
 	return false
+}
+
+func (x *Assignment) GetClosesPorts() bool {
+	if x != nil {
+		return x.ClosesPorts
+	}
+	return false
+}
+
+func (x *Assignment) GetGuardedPorts() []uint32 {
+	if x != nil {
+		return x.GuardedPorts
+	}
+	return nil
 }
 
 // Carry names the local data that a unit waits for on its new machine. The unit's file is written only
@@ -3270,7 +3355,8 @@ type Backend struct {
 	File          string                 `protobuf:"bytes,191,opt,name=file,proto3" json:"file,omitempty"`                                                                               // sha256 of the file that this run was started with; empty: not known
 	InGrace       bool                   `protobuf:"varint,192,opt,name=in_grace,json=inGrace,proto3" json:"in_grace,omitempty"`                                                         // it has data, does not listen yet, and still has time to: it may be migrating
 	Wakes         bool                   `protobuf:"varint,780,opt,name=wakes,proto3" json:"wakes,omitempty"`                                                                            // its socket unit listens on the ports, so it takes requests also while it does not run
-	Relayed       bool                   `protobuf:"varint,781,opt,name=relayed,proto3" json:"relayed,omitempty"`                                                                        // its machine takes encrypted calls for the ports; see package agent/ingress/backends
+	Relayed       bool                   `protobuf:"varint,781,opt,name=relayed,proto3" json:"relayed,omitempty"`                                                                        // only 0.5 reads it: its machine takes encrypted calls for the ports
+	ByUnit        bool                   `protobuf:"varint,782,opt,name=by_unit,json=byUnit,proto3" json:"by_unit,omitempty"`                                                            // the machine lacks some of the ports, so a call must name the unit to the receiver
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3364,6 +3450,13 @@ func (x *Backend) GetWakes() bool {
 func (x *Backend) GetRelayed() bool {
 	if x != nil {
 		return x.Relayed
+	}
+	return false
+}
+
+func (x *Backend) GetByUnit() bool {
+	if x != nil {
+		return x.ByUnit
 	}
 	return false
 }
@@ -3633,13 +3726,14 @@ type Secret struct {
 	Revision      uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"` // the newest, counted from 1
 	ChangedUnixMs int64                  `protobuf:"varint,3,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"`
 	Who           string                 `protobuf:"bytes,4,opt,name=who,proto3" json:"who,omitempty"`
-	Kept          []uint64               `protobuf:"varint,5,rep,packed,name=kept,proto3" json:"kept,omitempty"`                    // the revisions that are there, newest first
-	Set           string                 `protobuf:"bytes,6,opt,name=set,proto3" json:"set,omitempty"`                              // that owns it; empty: none
-	Previous      uint64                 `protobuf:"varint,7,opt,name=previous,proto3" json:"previous,omitempty"`                   // the revision that was current before the newest; 0: none
-	TakenBack     string                 `protobuf:"bytes,8,opt,name=taken_back,json=takenBack,proto3" json:"taken_back,omitempty"` // why the newest revision is not the current one; empty: it is
-	Failure       *RolloutFailure        `protobuf:"bytes,9,opt,name=failure,proto3" json:"failure,omitempty"`                      // taken_back, in its parts
-	Reverting     bool                   `protobuf:"varint,10,opt,name=reverting,proto3" json:"reverting,omitempty"`                // units may still have the revision that was taken back, and the engine looks for them
-	Claimed       bool                   `protobuf:"varint,220,opt,name=claimed,proto3" json:"claimed,omitempty"`                   // a deployer has chosen its name
+	Kept          []uint64               `protobuf:"varint,5,rep,packed,name=kept,proto3" json:"kept,omitempty"`                                // the revisions that are there, newest first
+	Set           string                 `protobuf:"bytes,6,opt,name=set,proto3" json:"set,omitempty"`                                          // that owns it; empty: none
+	Previous      uint64                 `protobuf:"varint,7,opt,name=previous,proto3" json:"previous,omitempty"`                               // the revision that was current before the newest; 0: none
+	TakenBack     string                 `protobuf:"bytes,8,opt,name=taken_back,json=takenBack,proto3" json:"taken_back,omitempty"`             // why the newest revision is not the current one; empty: it is
+	Failure       *RolloutFailure        `protobuf:"bytes,9,opt,name=failure,proto3" json:"failure,omitempty"`                                  // taken_back, in its parts
+	Reverting     bool                   `protobuf:"varint,10,opt,name=reverting,proto3" json:"reverting,omitempty"`                            // units may still have the revision that was taken back, and the engine looks for them
+	Claimed       bool                   `protobuf:"varint,220,opt,name=claimed,proto3" json:"claimed,omitempty"`                               // a deployer has chosen its name
+	ReleasedFrom  uint64                 `protobuf:"varint,160,opt,name=released_from,json=releasedFrom,proto3" json:"released_from,omitempty"` // releases have brought this revision and all later ones; 0: not the newest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3749,6 +3843,13 @@ func (x *Secret) GetClaimed() bool {
 		return x.Claimed
 	}
 	return false
+}
+
+func (x *Secret) GetReleasedFrom() uint64 {
+	if x != nil {
+		return x.ReleasedFrom
+	}
+	return 0
 }
 
 // Sealed is what a secret says, encrypted with a key that only control machines have.
@@ -4695,11 +4796,65 @@ func (x *KeptHostName) GetName() string {
 	return ""
 }
 
+// EarlierAllows is kept under cluster/earlier-allows, and only a migration writes it. With this record,
+// allow= admits the cluster's own callers only by name in all units, except for the rules that it lists.
+type EarlierAllows struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Digests       []uint64               `protobuf:"fixed64,800,rep,packed,name=digests,proto3" json:"digests,omitempty"` // see inside.AllowDigest; sorted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EarlierAllows) Reset() {
+	*x = EarlierAllows{}
+	mi := &file_registry_record_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EarlierAllows) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EarlierAllows) ProtoMessage() {}
+
+func (x *EarlierAllows) ProtoReflect() protoreflect.Message {
+	mi := &file_registry_record_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EarlierAllows.ProtoReflect.Descriptor instead.
+func (*EarlierAllows) Descriptor() ([]byte, []int) {
+	return file_registry_record_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *EarlierAllows) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *EarlierAllows) GetDigests() []uint64 {
+	if x != nil {
+		return x.Digests
+	}
+	return nil
+}
+
 var File_registry_record_proto protoreflect.FileDescriptor
 
 const file_registry_record_proto_rawDesc = "" +
 	"\n" +
-	"\x15registry/record.proto\x12\x11clusterd.registry\"\x98\x02\n" +
+	"\x15registry/record.proto\x12\x11clusterd.registry\"\xed\x01\n" +
 	"\aCluster\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
@@ -4707,8 +4862,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0emembers_wanted\x18\x04 \x01(\rR\rmembersWanted\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x05 \x01(\x03R\rcreatedUnixMs\x12'\n" +
 	"\x0fbackup_revision\x18\x06 \x01(\x03R\x0ebackupRevision\x12\"\n" +
-	"\fslice_proofs\x18\xbe\x01 \x01(\bR\vsliceProofs\x121\n" +
-	"\x14machines_read_denied\x18\x8e\x02 \x01(\bR\x12machinesReadDenied\"\xd9\x01\n" +
+	"\fslice_proofs\x18\xbe\x01 \x01(\bR\vsliceProofsJ\x06\b\x8e\x02\x10\x8f\x02\"\xd9\x01\n" +
 	"\x06Member\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x17\n" +
 	"\aetcd_id\x18\x02 \x01(\x04R\x06etcdId\x12\x19\n" +
@@ -4727,8 +4881,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\rLearnerReport\x12\x16\n" +
 	"\x06synced\x18\x02 \x01(\x04R\x06synced\x12\x12\n" +
 	"\x04lost\x18\x03 \x01(\x04R\x04lost\x12\x14\n" +
-	"\x05fault\x18\x04 \x01(\tR\x05faultJ\x04\b\x01\x10\x02\"\xc9\n" +
-	"\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05faultJ\x04\b\x01\x10\x02\"\x94\v\n" +
 	"\x04Unit\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x121\n" +
@@ -4763,7 +4916,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"\fcheck_passed\x18] \x01(\bR\vcheckPassed\x12/\n" +
 	"\x13recreate_generation\x18n \x01(\x04R\x12recreateGeneration\x12*\n" +
 	"\x10watch_generation\x18\x82\x01 \x01(\x04R\x0fwatchGeneration\x12/\n" +
-	"\x13confirms_by_default\x18\x91\x01 \x01(\bR\x11confirmsByDefault\x12*\n" +
+	"\x13confirms_by_default\x18\x91\x01 \x01(\bR\x11confirmsByDefault\x12+\n" +
+	"\x11closes_by_default\x18\xa0\x01 \x01(\bR\x0fclosesByDefault\x12\x1c\n" +
+	"\topen_file\x18\xa1\x01 \x01(\tR\bopenFile\x12*\n" +
 	"\x10spare_generation\x18\x96\x01 \x01(\x04R\x0fspareGeneration\x12&\n" +
 	"\x0erun_generation\x18\x97\x01 \x01(\x04R\rrunGeneration\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
@@ -4858,7 +5013,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xee\b\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa8\t\n" +
 	"\aMachine\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\bhostname\x18\x02 \x01(\tR\bhostname\x12\x18\n" +
@@ -4890,7 +5045,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"key_sha256\x18\x17 \x01(\tR\tkeySha256\x12\x1c\n" +
 	"\taddresses\x18\x1a \x03(\tR\taddresses\x12=\n" +
 	"\vpath_faults\x18\x1c \x03(\v2\x1c.clusterd.registry.PathFaultR\n" +
-	"pathFaults\x12;\n" +
+	"pathFaults\x128\n" +
+	"\bfirewall\x18\xa0\x01 \x01(\x0e2\x1b.clusterd.registry.FirewallR\bfirewall\x12;\n" +
 	"\alearner\x18\xb6\x02 \x01(\v2 .clusterd.registry.LearnerReportR\alearner\x12\x17\n" +
 	"\x06routes\x18\x8c\x06 \x03(\tR\x06routes\x12 \n" +
 	"\vdisk_inodes\x18\x97\x06 \x01(\bR\n" +
@@ -4951,7 +5107,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x03who\x18\x02 \x01(\tR\x03who\x12&\n" +
 	"\x0fremoved_unix_ms\x18\x03 \x01(\x03R\rremovedUnixMs\x12(\n" +
 	"\x10fences_within_ms\x18\x04 \x01(\x03R\x0efencesWithinMs\x12\x1b\n" +
-	"\bhostname\x18\x9e\x06 \x01(\tR\bhostname\"\xcd\t\n" +
+	"\bhostname\x18\x9e\x06 \x01(\tR\bhostname\"\x97\n" +
+	"\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
@@ -4990,7 +5147,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bwatch_ms\x18\x82\x01 \x01(\x03R\awatchMs\x12/\n" +
 	"\x05carry\x18\x87\x06 \x01(\v2\x18.clusterd.registry.CarryR\x05carry\x12\x1e\n" +
 	"\n" +
-	"spares_run\x18\x96\x01 \x01(\bR\tsparesRun\x1a9\n" +
+	"spares_run\x18\x96\x01 \x01(\bR\tsparesRun\x12\"\n" +
+	"\fcloses_ports\x18\xa0\x01 \x01(\bR\vclosesPorts\x12$\n" +
+	"\rguarded_ports\x18\xa1\x01 \x03(\rR\fguardedPorts\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -5072,7 +5231,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
 	"\x0eAddressesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc8\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe2\x02\n" +
 	"\aBackend\x12\x12\n" +
 	"\x04port\x18\x01 \x01(\rR\x04port\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\x12\x18\n" +
@@ -5082,7 +5241,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x04file\x18\xbf\x01 \x01(\tR\x04file\x12\x1a\n" +
 	"\bin_grace\x18\xc0\x01 \x01(\bR\ainGrace\x12\x15\n" +
 	"\x05wakes\x18\x8c\x06 \x01(\bR\x05wakes\x12\x19\n" +
-	"\arelayed\x18\x8d\x06 \x01(\bR\arelayed\x1a8\n" +
+	"\arelayed\x18\x8d\x06 \x01(\bR\arelayed\x12\x18\n" +
+	"\aby_unit\x18\x8e\x06 \x01(\bR\x06byUnit\x1a8\n" +
 	"\n" +
 	"PortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
@@ -5114,7 +5274,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\bhostname\x18\x04 \x01(\tR\bhostname\x12&\n" +
 	"\x0fremoved_unix_ms\x18\x05 \x01(\x03R\rremovedUnixMs\x12 \n" +
 	"\fused_unix_ms\x18\x06 \x01(\x03R\n" +
-	"usedUnixMs\"\xcf\x02\n" +
+	"usedUnixMs\"\xf5\x02\n" +
 	"\x06Secret\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
@@ -5128,7 +5288,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\afailure\x18\t \x01(\v2!.clusterd.registry.RolloutFailureR\afailure\x12\x1c\n" +
 	"\treverting\x18\n" +
 	" \x01(\bR\treverting\x12\x19\n" +
-	"\aclaimed\x18\xdc\x01 \x01(\bR\aclaimed\"6\n" +
+	"\aclaimed\x18\xdc\x01 \x01(\bR\aclaimed\x12$\n" +
+	"\rreleased_from\x18\xa0\x01 \x01(\x04R\freleasedFrom\"6\n" +
 	"\x06Sealed\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\fR\x04text\"\xce\x01\n" +
@@ -5212,7 +5373,10 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x06number\x18\x02 \x01(\rR\x06number\"<\n" +
 	"\fKeptHostName\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name*R\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"P\n" +
+	"\rEarlierAllows\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x12\x19\n" +
+	"\adigests\x18\xa0\x06 \x03(\x06R\adigestsJ\x04\b\x02\x10\x03J\x04\b\x03\x10\x04*R\n" +
 	"\x06Target\x12\x16\n" +
 	"\x12TARGET_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bINACTIVE\x10\x01\x12\n" +
@@ -5241,7 +5405,11 @@ const file_registry_record_proto_rawDesc = "" +
 	"WATCH_OPEN\x10\x01\x12\x10\n" +
 	"\fWATCH_PASSED\x10\x02\x12\x11\n" +
 	"\rWATCH_DOUBTED\x10\x03\x12\x10\n" +
-	"\fWATCH_FAILED\x10\x04B'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	"\fWATCH_FAILED\x10\x04*N\n" +
+	"\bFirewall\x12\x18\n" +
+	"\x14FIREWALL_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fFIREWALL_ADMITS\x10\x01\x12\x13\n" +
+	"\x0fFIREWALL_DENIES\x10\x02B'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_record_proto_rawDescOnce sync.Once
@@ -5255,119 +5423,122 @@ func file_registry_record_proto_rawDescGZIP() []byte {
 	return file_registry_record_proto_rawDescData
 }
 
-var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_registry_record_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_registry_record_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_registry_record_proto_goTypes = []any{
 	(Target)(0),                 // 0: clusterd.registry.Target
 	(ReleaseStage)(0),           // 1: clusterd.registry.ReleaseStage
 	(Choice)(0),                 // 2: clusterd.registry.Choice
 	(RebootPhase)(0),            // 3: clusterd.registry.RebootPhase
 	(WatchState)(0),             // 4: clusterd.registry.WatchState
-	(*Cluster)(nil),             // 5: clusterd.registry.Cluster
-	(*Member)(nil),              // 6: clusterd.registry.Member
-	(*Learner)(nil),             // 7: clusterd.registry.Learner
-	(*LearnerReport)(nil),       // 8: clusterd.registry.LearnerReport
-	(*Unit)(nil),                // 9: clusterd.registry.Unit
-	(*ReleaseMark)(nil),         // 10: clusterd.registry.ReleaseMark
-	(*JobWork)(nil),             // 11: clusterd.registry.JobWork
-	(*JobDataset)(nil),          // 12: clusterd.registry.JobDataset
-	(*TimerState)(nil),          // 13: clusterd.registry.TimerState
-	(*Rollout)(nil),             // 14: clusterd.registry.Rollout
-	(*RolloutFailure)(nil),      // 15: clusterd.registry.RolloutFailure
-	(*Wish)(nil),                // 16: clusterd.registry.Wish
-	(*UnitVersion)(nil),         // 17: clusterd.registry.UnitVersion
-	(*Machine)(nil),             // 18: clusterd.registry.Machine
-	(*PathFault)(nil),           // 19: clusterd.registry.PathFault
-	(*Alive)(nil),               // 20: clusterd.registry.Alive
-	(*Settings)(nil),            // 21: clusterd.registry.Settings
-	(*Away)(nil),                // 22: clusterd.registry.Away
-	(*Reboot)(nil),              // 23: clusterd.registry.Reboot
-	(*Removed)(nil),             // 24: clusterd.registry.Removed
-	(*Assignment)(nil),          // 25: clusterd.registry.Assignment
-	(*Carry)(nil),               // 26: clusterd.registry.Carry
-	(*StartOrder)(nil),          // 27: clusterd.registry.StartOrder
-	(*Observed)(nil),            // 28: clusterd.registry.Observed
-	(*Backend)(nil),             // 29: clusterd.registry.Backend
-	(*Volume)(nil),              // 30: clusterd.registry.Volume
-	(*Loss)(nil),                // 31: clusterd.registry.Loss
-	(*LostVolume)(nil),          // 32: clusterd.registry.LostVolume
-	(*Secret)(nil),              // 33: clusterd.registry.Secret
-	(*Sealed)(nil),              // 34: clusterd.registry.Sealed
-	(*Pending)(nil),             // 35: clusterd.registry.Pending
-	(*Refusal)(nil),             // 36: clusterd.registry.Refusal
-	(*Leader)(nil),              // 37: clusterd.registry.Leader
-	(*Token)(nil),               // 38: clusterd.registry.Token
-	(*Operator)(nil),            // 39: clusterd.registry.Operator
-	(*OperatorCertificate)(nil), // 40: clusterd.registry.OperatorCertificate
-	(*Grant)(nil),               // 41: clusterd.registry.Grant
-	(*PortRange)(nil),           // 42: clusterd.registry.PortRange
-	(*Owner)(nil),               // 43: clusterd.registry.Owner
-	(*VolumeSeries)(nil),        // 44: clusterd.registry.VolumeSeries
-	(*KeptHostName)(nil),        // 45: clusterd.registry.KeptHostName
-	nil,                         // 46: clusterd.registry.Unit.ImagesEntry
-	nil,                         // 47: clusterd.registry.Unit.SecretsEntry
-	nil,                         // 48: clusterd.registry.Rollout.OnTrialEntry
-	nil,                         // 49: clusterd.registry.UnitVersion.ImagesEntry
-	nil,                         // 50: clusterd.registry.UnitVersion.SecretsEntry
-	nil,                         // 51: clusterd.registry.Machine.MetadataEntry
-	nil,                         // 52: clusterd.registry.Machine.FactsEntry
-	nil,                         // 53: clusterd.registry.Settings.MetadataEntry
-	nil,                         // 54: clusterd.registry.Settings.AcknowledgedEntry
-	nil,                         // 55: clusterd.registry.Assignment.ImagesEntry
-	nil,                         // 56: clusterd.registry.Assignment.SecretsEntry
-	nil,                         // 57: clusterd.registry.Carry.UsedEntry
-	nil,                         // 58: clusterd.registry.Observed.ImagesEntry
-	nil,                         // 59: clusterd.registry.Observed.AddressesEntry
-	nil,                         // 60: clusterd.registry.Backend.PortsEntry
+	(Firewall)(0),               // 5: clusterd.registry.Firewall
+	(*Cluster)(nil),             // 6: clusterd.registry.Cluster
+	(*Member)(nil),              // 7: clusterd.registry.Member
+	(*Learner)(nil),             // 8: clusterd.registry.Learner
+	(*LearnerReport)(nil),       // 9: clusterd.registry.LearnerReport
+	(*Unit)(nil),                // 10: clusterd.registry.Unit
+	(*ReleaseMark)(nil),         // 11: clusterd.registry.ReleaseMark
+	(*JobWork)(nil),             // 12: clusterd.registry.JobWork
+	(*JobDataset)(nil),          // 13: clusterd.registry.JobDataset
+	(*TimerState)(nil),          // 14: clusterd.registry.TimerState
+	(*Rollout)(nil),             // 15: clusterd.registry.Rollout
+	(*RolloutFailure)(nil),      // 16: clusterd.registry.RolloutFailure
+	(*Wish)(nil),                // 17: clusterd.registry.Wish
+	(*UnitVersion)(nil),         // 18: clusterd.registry.UnitVersion
+	(*Machine)(nil),             // 19: clusterd.registry.Machine
+	(*PathFault)(nil),           // 20: clusterd.registry.PathFault
+	(*Alive)(nil),               // 21: clusterd.registry.Alive
+	(*Settings)(nil),            // 22: clusterd.registry.Settings
+	(*Away)(nil),                // 23: clusterd.registry.Away
+	(*Reboot)(nil),              // 24: clusterd.registry.Reboot
+	(*Removed)(nil),             // 25: clusterd.registry.Removed
+	(*Assignment)(nil),          // 26: clusterd.registry.Assignment
+	(*Carry)(nil),               // 27: clusterd.registry.Carry
+	(*StartOrder)(nil),          // 28: clusterd.registry.StartOrder
+	(*Observed)(nil),            // 29: clusterd.registry.Observed
+	(*Backend)(nil),             // 30: clusterd.registry.Backend
+	(*Volume)(nil),              // 31: clusterd.registry.Volume
+	(*Loss)(nil),                // 32: clusterd.registry.Loss
+	(*LostVolume)(nil),          // 33: clusterd.registry.LostVolume
+	(*Secret)(nil),              // 34: clusterd.registry.Secret
+	(*Sealed)(nil),              // 35: clusterd.registry.Sealed
+	(*Pending)(nil),             // 36: clusterd.registry.Pending
+	(*Refusal)(nil),             // 37: clusterd.registry.Refusal
+	(*Leader)(nil),              // 38: clusterd.registry.Leader
+	(*Token)(nil),               // 39: clusterd.registry.Token
+	(*Operator)(nil),            // 40: clusterd.registry.Operator
+	(*OperatorCertificate)(nil), // 41: clusterd.registry.OperatorCertificate
+	(*Grant)(nil),               // 42: clusterd.registry.Grant
+	(*PortRange)(nil),           // 43: clusterd.registry.PortRange
+	(*Owner)(nil),               // 44: clusterd.registry.Owner
+	(*VolumeSeries)(nil),        // 45: clusterd.registry.VolumeSeries
+	(*KeptHostName)(nil),        // 46: clusterd.registry.KeptHostName
+	(*EarlierAllows)(nil),       // 47: clusterd.registry.EarlierAllows
+	nil,                         // 48: clusterd.registry.Unit.ImagesEntry
+	nil,                         // 49: clusterd.registry.Unit.SecretsEntry
+	nil,                         // 50: clusterd.registry.Rollout.OnTrialEntry
+	nil,                         // 51: clusterd.registry.UnitVersion.ImagesEntry
+	nil,                         // 52: clusterd.registry.UnitVersion.SecretsEntry
+	nil,                         // 53: clusterd.registry.Machine.MetadataEntry
+	nil,                         // 54: clusterd.registry.Machine.FactsEntry
+	nil,                         // 55: clusterd.registry.Settings.MetadataEntry
+	nil,                         // 56: clusterd.registry.Settings.AcknowledgedEntry
+	nil,                         // 57: clusterd.registry.Assignment.ImagesEntry
+	nil,                         // 58: clusterd.registry.Assignment.SecretsEntry
+	nil,                         // 59: clusterd.registry.Carry.UsedEntry
+	nil,                         // 60: clusterd.registry.Observed.ImagesEntry
+	nil,                         // 61: clusterd.registry.Observed.AddressesEntry
+	nil,                         // 62: clusterd.registry.Backend.PortsEntry
 }
 var file_registry_record_proto_depIdxs = []int32{
 	0,  // 0: clusterd.registry.Unit.target:type_name -> clusterd.registry.Target
-	17, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
-	16, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
-	46, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
-	47, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
-	14, // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
-	13, // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
-	10, // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
+	18, // 1: clusterd.registry.Unit.history:type_name -> clusterd.registry.UnitVersion
+	17, // 2: clusterd.registry.Unit.wish:type_name -> clusterd.registry.Wish
+	48, // 3: clusterd.registry.Unit.images:type_name -> clusterd.registry.Unit.ImagesEntry
+	49, // 4: clusterd.registry.Unit.secrets:type_name -> clusterd.registry.Unit.SecretsEntry
+	15, // 5: clusterd.registry.Unit.rollout:type_name -> clusterd.registry.Rollout
+	14, // 6: clusterd.registry.Unit.timer:type_name -> clusterd.registry.TimerState
+	11, // 7: clusterd.registry.Unit.release:type_name -> clusterd.registry.ReleaseMark
 	1,  // 8: clusterd.registry.ReleaseMark.stage:type_name -> clusterd.registry.ReleaseStage
-	11, // 9: clusterd.registry.ReleaseMark.work:type_name -> clusterd.registry.JobWork
-	12, // 10: clusterd.registry.JobWork.datasets:type_name -> clusterd.registry.JobDataset
-	17, // 11: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
-	15, // 12: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
-	48, // 13: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
-	49, // 14: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
-	50, // 15: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
-	51, // 16: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
-	52, // 17: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
-	19, // 18: clusterd.registry.Machine.path_faults:type_name -> clusterd.registry.PathFault
-	8,  // 19: clusterd.registry.Machine.learner:type_name -> clusterd.registry.LearnerReport
-	53, // 20: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
-	2,  // 21: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
-	54, // 22: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
-	3,  // 23: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
-	0,  // 24: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
-	55, // 25: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
-	56, // 26: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
-	13, // 27: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
-	27, // 28: clusterd.registry.Assignment.order:type_name -> clusterd.registry.StartOrder
-	26, // 29: clusterd.registry.Assignment.carry:type_name -> clusterd.registry.Carry
-	57, // 30: clusterd.registry.Carry.used:type_name -> clusterd.registry.Carry.UsedEntry
-	58, // 31: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
-	13, // 32: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
-	59, // 33: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
-	29, // 34: clusterd.registry.Observed.backend:type_name -> clusterd.registry.Backend
-	4,  // 35: clusterd.registry.Observed.watch:type_name -> clusterd.registry.WatchState
-	60, // 36: clusterd.registry.Backend.ports:type_name -> clusterd.registry.Backend.PortsEntry
-	32, // 37: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
-	15, // 38: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
-	36, // 39: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
-	40, // 40: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
-	42, // 41: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	12, // 9: clusterd.registry.ReleaseMark.work:type_name -> clusterd.registry.JobWork
+	13, // 10: clusterd.registry.JobWork.datasets:type_name -> clusterd.registry.JobDataset
+	18, // 11: clusterd.registry.Rollout.before:type_name -> clusterd.registry.UnitVersion
+	16, // 12: clusterd.registry.Rollout.failure:type_name -> clusterd.registry.RolloutFailure
+	50, // 13: clusterd.registry.Rollout.on_trial:type_name -> clusterd.registry.Rollout.OnTrialEntry
+	51, // 14: clusterd.registry.UnitVersion.images:type_name -> clusterd.registry.UnitVersion.ImagesEntry
+	52, // 15: clusterd.registry.UnitVersion.secrets:type_name -> clusterd.registry.UnitVersion.SecretsEntry
+	53, // 16: clusterd.registry.Machine.metadata:type_name -> clusterd.registry.Machine.MetadataEntry
+	54, // 17: clusterd.registry.Machine.facts:type_name -> clusterd.registry.Machine.FactsEntry
+	20, // 18: clusterd.registry.Machine.path_faults:type_name -> clusterd.registry.PathFault
+	5,  // 19: clusterd.registry.Machine.firewall:type_name -> clusterd.registry.Firewall
+	9,  // 20: clusterd.registry.Machine.learner:type_name -> clusterd.registry.LearnerReport
+	55, // 21: clusterd.registry.Settings.metadata:type_name -> clusterd.registry.Settings.MetadataEntry
+	2,  // 22: clusterd.registry.Settings.control:type_name -> clusterd.registry.Choice
+	56, // 23: clusterd.registry.Settings.acknowledged:type_name -> clusterd.registry.Settings.AcknowledgedEntry
+	3,  // 24: clusterd.registry.Reboot.phase:type_name -> clusterd.registry.RebootPhase
+	0,  // 25: clusterd.registry.Assignment.target:type_name -> clusterd.registry.Target
+	57, // 26: clusterd.registry.Assignment.images:type_name -> clusterd.registry.Assignment.ImagesEntry
+	58, // 27: clusterd.registry.Assignment.secrets:type_name -> clusterd.registry.Assignment.SecretsEntry
+	14, // 28: clusterd.registry.Assignment.timer:type_name -> clusterd.registry.TimerState
+	28, // 29: clusterd.registry.Assignment.order:type_name -> clusterd.registry.StartOrder
+	27, // 30: clusterd.registry.Assignment.carry:type_name -> clusterd.registry.Carry
+	59, // 31: clusterd.registry.Carry.used:type_name -> clusterd.registry.Carry.UsedEntry
+	60, // 32: clusterd.registry.Observed.images:type_name -> clusterd.registry.Observed.ImagesEntry
+	14, // 33: clusterd.registry.Observed.timer:type_name -> clusterd.registry.TimerState
+	61, // 34: clusterd.registry.Observed.addresses:type_name -> clusterd.registry.Observed.AddressesEntry
+	30, // 35: clusterd.registry.Observed.backend:type_name -> clusterd.registry.Backend
+	4,  // 36: clusterd.registry.Observed.watch:type_name -> clusterd.registry.WatchState
+	62, // 37: clusterd.registry.Backend.ports:type_name -> clusterd.registry.Backend.PortsEntry
+	33, // 38: clusterd.registry.Loss.volumes:type_name -> clusterd.registry.LostVolume
+	16, // 39: clusterd.registry.Secret.failure:type_name -> clusterd.registry.RolloutFailure
+	37, // 40: clusterd.registry.Pending.refusals:type_name -> clusterd.registry.Refusal
+	41, // 41: clusterd.registry.Operator.certificates:type_name -> clusterd.registry.OperatorCertificate
+	43, // 42: clusterd.registry.Grant.ports:type_name -> clusterd.registry.PortRange
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_registry_record_proto_init() }
@@ -5380,8 +5551,8 @@ func file_registry_record_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_registry_record_proto_rawDesc), len(file_registry_record_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   56,
+			NumEnums:      6,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

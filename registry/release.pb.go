@@ -98,7 +98,7 @@ type Set struct {
 	// The others were canceled or refused.
 	Queue        []*Release     `protobuf:"bytes,220,rep,name=queue,proto3" json:"queue,omitempty"`
 	FailedImages []*FailedImage `protobuf:"bytes,221,rep,name=failed_images,json=failedImages,proto3" json:"failed_images,omitempty"` // newest first, bounded
-	// closed_names says that no short name leads from this set to another: it was first applied with --as in a strict cluster.
+	// closed_names says that no short name leads from this set to another: it was first applied with --as.
 	ClosedNames   bool `protobuf:"varint,799,opt,name=closed_names,json=closedNames,proto3" json:"closed_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1199,6 +1199,7 @@ type UnitState struct {
 	Failure           string                 `protobuf:"bytes,5,opt,name=failure,proto3" json:"failure,omitempty"`                                                   // of that job's last run
 	Placed            bool                   `protobuf:"varint,6,opt,name=placed,proto3" json:"placed,omitempty"`                                                    // of a state before: machines had taken this version
 	ConfirmsByDefault bool                   `protobuf:"varint,145,opt,name=confirms_by_default,json=confirmsByDefault,proto3" json:"confirms_by_default,omitempty"` // as the unit's
+	ClosesByDefault   bool                   `protobuf:"varint,160,opt,name=closes_by_default,json=closesByDefault,proto3" json:"closes_by_default,omitempty"`       // its version's ports are closed; see Unit.closes_by_default
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1278,6 +1279,13 @@ func (x *UnitState) GetPlaced() bool {
 func (x *UnitState) GetConfirmsByDefault() bool {
 	if x != nil {
 		return x.ConfirmsByDefault
+	}
+	return false
+}
+
+func (x *UnitState) GetClosesByDefault() bool {
+	if x != nil {
+		return x.ClosesByDefault
 	}
 	return false
 }
@@ -1399,7 +1407,7 @@ const file_registry_release_proto_rawDesc = "" +
 	"\x06before\x18\x03 \x01(\v2\x1c.clusterd.registry.UnitStateR\x06before\x12\x18\n" +
 	"\atouched\x18\x04 \x01(\bR\atouched\x12\x14\n" +
 	"\x05again\x18\x05 \x01(\bR\x05again\x12\x1c\n" +
-	"\tinherited\x18\x06 \x01(\bR\tinherited\"\x89\x02\n" +
+	"\tinherited\x18\x06 \x01(\bR\tinherited\"\xb6\x02\n" +
 	"\tUnitState\x128\n" +
 	"\aversion\x18\x01 \x01(\v2\x1e.clusterd.registry.UnitVersionR\aversion\x121\n" +
 	"\x06target\x18\x02 \x01(\x0e2\x19.clusterd.registry.TargetR\x06target\x12\x10\n" +
@@ -1407,7 +1415,8 @@ const file_registry_release_proto_rawDesc = "" +
 	"\bfinished\x18\x04 \x01(\bR\bfinished\x12\x18\n" +
 	"\afailure\x18\x05 \x01(\tR\afailure\x12\x16\n" +
 	"\x06placed\x18\x06 \x01(\bR\x06placed\x12/\n" +
-	"\x13confirms_by_default\x18\x91\x01 \x01(\bR\x11confirmsByDefault*\xbb\x01\n" +
+	"\x13confirms_by_default\x18\x91\x01 \x01(\bR\x11confirmsByDefault\x12+\n" +
+	"\x11closes_by_default\x18\xa0\x01 \x01(\bR\x0fclosesByDefault*\xbb\x01\n" +
 	"\fReleasePhase\x12\x17\n" +
 	"\x13RELEASE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fRELEASE_FORWARD\x10\x01\x12\x14\n" +

@@ -19,10 +19,10 @@ type Backend struct {
 	// not known yet: see [BackendFacts].
 	Port uint16
 	// Network is the overlay network on which the unit has Port. If it is empty, the unit is
-	// called at its machine's address, on MachinePort.
+	// called through its machine's receiver.
 	Network Network
-	// MachinePort is zero for a published port that is chosen when the container starts, by the
-	// runtime or by a variable.
+	// MachinePort is the port at the machine's address that leads to Port. It is zero if there is none,
+	// or if the runtime or a variable chooses it when the container starts.
 	MachinePort uint16
 }
 
@@ -56,9 +56,8 @@ func (f *File) BackendAt(n Name, o *Options, option uint16, facts BackendFacts) 
 		return refuse("Route", what, fix)
 	}
 	overlay := slices.IndexFunc(l.networks, func(network Network) bool { return facts.IsOverlay == nil || facts.IsOverlay(network) })
-	if overlay < 0 && !l.onMachine && len(l.published) == 0 && !l.publishesMore {
-		what, fix := l.unreachable()
-		return refuse("Route", what, fix)
+	if !l.onMachine && o.Routing().IsOnLoopback(option) {
+		return refuse("Route", "port= names the machine's loopback, but the unit has a network of its own", "write only the port")
 	}
 	port := cmp.Or(option, o.Routing().Port)
 	if port == 0 {
@@ -215,19 +214,7 @@ func (l *listener) foreignNetwork() (what, fix string) {
 	return "", ""
 }
 
-const reachableFix = "put it on an overlay network with Network=NAME.network, or publish its port, as in PublishPort=8080:80"
-
-// unreachable explains a unit that has its own network, no overlay network and no published port.
-func (l *listener) unreachable() (what, fix string) {
-	if len(l.networks) == 0 {
-		return "the ingress can't reach the container: it is on no overlay network, and publishes no TCP port", reachableFix
-	}
-	fix = "write Driver=overlay in " + string(l.networks[0])
-	if l.container {
-		fix += ", or publish the container's port, as in PublishPort=8080:80"
-	}
-	return fmt.Sprintf("the ingress can't reach the unit: %s is a bridge of one machine", l.networks[0]), fix
-}
+const reachableFix = "take that line out"
 
 // onlyPort is the default of RoutePort=. It is zero if others is nil, and the port depends on it.
 func (l *listener) onlyPort(others func() []uint16) (port uint16, what, fix string) {
@@ -274,10 +261,9 @@ func likelyHTTP(ports []uint16) (uint16, bool) {
 	return 0, false
 }
 
-// machinePort finds where a port of the container is published. setting has named the port.
+// machinePort finds where a port of the container is published for other hosts. setting has named the port.
 func (l *listener) machinePort(port uint16, setting string) (outside uint16, what, fix string) {
-	what = fmt.Sprintf("the container's port %d is not published", port)
-	fix = fmt.Sprintf("add PublishPort=8080:%d, or put the container on an overlay network", port)
+	isOnLoopback := false
 	for _, p := range l.published {
 		address, _ := netip.ParseAddr(p.Address) // none is all of the machine's
 		switch inside := p.Inside <= port && port <= p.InsideLast; {
@@ -286,15 +272,14 @@ func (l *listener) machinePort(port uint16, setting string) (outside uint16, wha
 			fix = "write " + setting + strconv.Itoa(int(min(p.Inside+(port-p.First), p.InsideLast)))
 		case !inside:
 		case address.Unmap().IsLoopback():
-			what = fmt.Sprintf("the container's port %d is published only on %s, which other machines can't reach", port, p.Address)
-			fix = "take the address out of PublishPort=, or put the container on an overlay network"
+			isOnLoopback = true
 		case p.Fixed():
 			return p.First + (port - p.Inside), "", ""
 		default:
 			return 0, "", ""
 		}
 	}
-	if l.publishesMore {
+	if l.publishesMore || isOnLoopback || port == 0 {
 		return 0, "", ""
 	}
 	return 0, what, fix

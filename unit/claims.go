@@ -1,7 +1,6 @@
 package unit
 
 import (
-	"path"
 	"slices"
 	"strings"
 
@@ -51,7 +50,7 @@ func (f *File) Claims(n Name) []Claim {
 				claimsOf(key, v.Text, func(kind ClaimKind, names ...string) {
 					for _, name := range names {
 						if kind == ClaimRead || kind == ClaimWritten {
-							name = claimedPath(name)
+							name = claimedPath(f.hostPath(name))
 						}
 						if name != "" && !strings.Contains(name, "$") {
 							all = append(all, Claim{kind, name, v.Line})
@@ -80,14 +79,8 @@ func (f *File) Claims(n Name) []Claim {
 	return all
 }
 
-// claimedPath is the clean form of a path; empty: it is no path that a unit could own.
+// claimedPath returns a clean path; empty: it is no path that a unit could own.
 func claimedPath(p string) string {
-	for _, tree := range managedTrees {
-		if below, ok := strings.CutPrefix(p, tree.specifier); ok {
-			p = tree.path + below
-		}
-	}
-	p = path.Clean(p)
 	if top, _, _ := strings.Cut(strings.TrimPrefix(p, "/"), "/"); !IsDirectory(p) || slices.Contains([]string{"", "dev", "proc", "sys"}, top) {
 		return ""
 	}
@@ -117,6 +110,18 @@ func claimsOf(key, value string, add func(ClaimKind, ...string)) {
 	}
 }
 
+// devicePath returns a path that stands for the device of a volume. That of an NFS export has its server.
+func devicePath(device string, args []string) string {
+	server, export, isExport := strings.Cut(device, ":/")
+	if !isExport {
+		return device
+	}
+	if _, options, has := strings.Cut(strings.Join(args, ","), "addr="); has && server == "" {
+		server, _, _ = strings.Cut(options, ",")
+	}
+	return "//" + server + "/" + export // as an SMB share is written
+}
+
 func commandClaims(command string, add func(ClaimKind, ...string)) {
 	add(ClaimWritten, madeDirectories(command)...)
 	add(ClaimVolume, slices.Concat(mountedVolumes(command), createdVolume(command))...)
@@ -126,7 +131,7 @@ func commandClaims(command string, add func(ClaimKind, ...string)) {
 	} else if len(createdVolume(command)) > 0 {
 		for _, arg := range args {
 			if _, device, ok := strings.Cut(arg, "device="); ok {
-				add(ClaimWritten, device)
+				add(ClaimWritten, devicePath(device, args))
 			}
 		}
 	}

@@ -193,6 +193,15 @@ func (r *optionReader) failUnlessStored(line int, what, fix string) {
 	}
 }
 
+// failIfNew refuses a line in Check, and leaves a stored unit as it is.
+func (r *optionReader) failIfNew(line int, what, fix string) {
+	before := len(r.warnings)
+	r.warn(line, what, fix)
+	if len(r.warnings) > before {
+		r.warnings[before].Warning = false
+	}
+}
+
 func (r *optionReader) warn(line int, what, fix string) {
 	if len(r.warnings) >= errorsMax {
 		return

@@ -78,7 +78,7 @@ func (r *optionReader) route(words []string, a assignment) {
 			r.fail(a.Line, what, fix)
 		}
 		if n > 0 && route.IsOptionName(rule.Host) {
-			r.warn(a.Line, fmt.Sprintf("Route= takes %s for a host name", rule.Host), fmt.Sprintf("for the option, write %s=VALUE without blanks", rule.Host))
+			r.failIfNew(a.Line, fmt.Sprintf("Route= takes %s for a host name", rule.Host), fmt.Sprintf("for the option, write %s=VALUE without blanks", rule.Host))
 		}
 	}
 	if len(words) > len(rules) {

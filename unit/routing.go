@@ -46,6 +46,24 @@ func (r Routing) Ports() (ports []uint16) {
 	return slices.Compact(ports)
 }
 
+// GuardedPorts are those of [Routing.Ports] to which a route with a guard leads.
+func (r Routing) GuardedPorts() (ports []uint32) {
+	for _, rule := range r.Rules {
+		if rule.Forwards() && !rule.Guards.IsZero() {
+			ports = append(ports, uint32(rule.Port))
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
+}
+
+// IsOnLoopback reports whether all routes with a port= lead to the machine's loopback. A program
+// trusts the callers there, so one route can't decide that for another.
+func (r Routing) IsOnLoopback(port uint16) bool {
+	isOther := func(rule route.Rule) bool { return rule.Forwards() && rule.Port == port && !rule.Loopback }
+	return port != 0 && !slices.ContainsFunc(r.Rules, isOther)
+}
+
 // Routing returns Route=, RoutePort= and RouteCertificate=.
 func (o *Options) Routing() (r Routing) {
 	if len(o.features) > 0 {

@@ -20,7 +20,7 @@ type Secret struct {
 	Optional   bool   // the unit starts without it, too
 	// File is where a container has it; empty: there is none, or it has a variable.
 	File     string
-	Variable string
+	Variable string // or the placeholder of type=argument
 	Line     int
 	// ForBackup says that only the machine reads it, for Backup=. It has no Credential.
 	ForBackup bool
@@ -100,4 +100,14 @@ func (f *File) ReloadsSecrets(n Name) bool {
 	fixed := func(s Secret) bool { return s.Variable != "" || strings.ContainsAny(s.File, " \t\"'\\%$;") }
 	secrets := f.Secrets(n)
 	return len(secrets) > 0 && !slices.ContainsFunc(secrets, fixed)
+}
+
+// ArgumentSecrets are the names of its secrets of type=argument. Their values are a part of its commands.
+func (f *File) ArgumentSecrets(n Name) (names []string) {
+	for _, s := range f.Secrets(n) {
+		if docker.HasPlaceholder(s.Variable) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }

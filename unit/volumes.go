@@ -104,7 +104,8 @@ var transient = []string{"/dev", "/etc", "/lib/modules", "/proc", "/run", "/sys"
 // Directories are the absolute paths of its machine in which a unit may keep data, as far as
 // its file says: writable bind mounts of its containers, StateDirectory=, ReadWritePaths=,
 // BindPaths=, and the arguments of mkdir, unless they are in a volume, or Data=fresh names them. As
-// with [File.Volumes], specifiers are still in them.
+// with [File.Volumes], specifiers are still in them. So are the variables that only a machine knows;
+// see [IsUnresolved].
 func (f *File) Directories(n Name) []string { return f.withoutFresh(n, f.writtenDirectories(n)) }
 
 // writtenDirectories are [File.Directories], and the paths that Data=fresh names.
@@ -124,11 +125,11 @@ func (f *File) writtenDirectories(n Name) []string {
 	paths = slices.Concat(paths, f.pathList("ReadWritePaths"), f.pathList("BindPaths"))
 	var kept []string
 	for _, p := range paths {
-		if below, ok := strings.CutPrefix(p, "%S/"); ok {
-			p = "/var/lib/" + below
+		p = f.hostPath(p)
+		if strings.HasPrefix(p, "$") { // it may also be a volume, which holds its unit in the same way
+			p = "/" + p
 		}
-		p = path.Clean(p)
-		if full, err := n.Expand(p); err == nil && !strings.Contains(full, "$") && HoldsData(full) {
+		if full, err := n.Expand(p); err == nil && HoldsData(full) {
 			kept = append(kept, p)
 		}
 	}

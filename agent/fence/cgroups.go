@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/unitcgroup"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -24,39 +25,15 @@ type cgroups struct {
 	root string // of the unified hierarchy
 }
 
-func newCgroups() cgroups {
-	const hybrid = "/sys/fs/cgroup/unified"
-	if _, err := os.Stat(filepath.Join(hybrid, "cgroup.procs")); err == nil {
-		return cgroups{hybrid}
-	}
-	return cgroups{"/sys/fs/cgroup"}
-}
+func newCgroups() cgroups { return cgroups{unitcgroup.Root()} }
 
 func (c cgroups) Cgroup(u unit.Name) string {
-	dir := findCgroup(c.root, u)
+	dir := unitcgroup.Find(c.root, u)
 	events, _ := os.ReadFile(filepath.Join(dir, "cgroup.events")) // without it, the unit is killed
 	if dir == "" || !strings.Contains(string(events), "populated 1") {
 		return ""
 	}
 	return dir
-}
-
-// findCgroup searches the slices below dir.
-func findCgroup(dir string, u unit.Name) string {
-	entries, _ := os.ReadDir(dir) // a slice may have just ended
-	for _, e := range entries {
-		path := filepath.Join(dir, e.Name())
-		if strings.TrimPrefix(e.Name(), "_") == strings.TrimPrefix(string(u), "_") { // cpu.service is _cpu.service there
-			return path
-		}
-		if !strings.HasSuffix(e.Name(), ".slice") {
-			continue
-		}
-		if found := findCgroup(path, u); found != "" {
-			return found
-		}
-	}
-	return ""
 }
 
 func (cgroups) SetFrozen(cgroup string, frozen bool) error {

@@ -277,6 +277,13 @@ func (g *Gossip) Members() []string {
 	return slices.Collect(maps.Values(g.addresses))
 }
 
+// Addresses is [Gossip.Members] by machine.
+func (g *Gossip) Addresses() map[registry.MachineID]string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return maps.Clone(g.addresses)
+}
+
 // At is the machine that has an address.
 func (g *Gossip) At(address string) (registry.MachineID, bool) {
 	g.mu.Lock()

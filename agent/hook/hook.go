@@ -125,6 +125,12 @@ type Run struct {
 	Starting bool      // it is not active yet
 	Wakes    bool      // its socket unit listens; see [Waker]
 	Asleep   bool      // it does not run, and has a route only for that reason
+
+	// IsAssigned says that its assignment is known, and has the file that is on the machine.
+	// ClosesPorts and GuardedPorts are then as in that assignment.
+	IsAssigned   bool
+	ClosesPorts  bool
+	GuardedPorts Ports
 }
 
 // Route is how calls reach the present run of a unit.

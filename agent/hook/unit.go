@@ -25,6 +25,9 @@ type Unit struct {
 	Fenced bool
 	// Held says that its assignment has a [registry.StartOrder] that is not cleared for this boot.
 	Held bool
+	// ClosesPorts and GuardedPorts are as in its assignment. A unit that is only adopted lacks them.
+	ClosesPorts  bool
+	GuardedPorts Ports
 	// Carries says that its assignment has a [registry.Carry].
 	Carries bool
 	// KeptHostName is the name in its [registry.KeptHostName]; empty: the assignment has none.

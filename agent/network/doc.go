@@ -54,7 +54,7 @@
 //     sends packets for a container's own address to the machine.
 //   - A published port answers on the machine's addresses, or on the one
 //     that was named, also to the machine itself. Published on 127.0.0.1 it is
-//     the machine's alone.
+//     the machine's alone. Without an address it obeys the machine's firewall; see [Inbound].
 //   - For IPv4 the machine listens on none of these ports; packets are led past it.
 //     A program that starts to listen on a published port later gets no
 //     connections. A program that listens there first keeps its port: the

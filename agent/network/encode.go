@@ -25,14 +25,16 @@ func (r *Record) fields(c *kvfile.Codec) {
 	kvfile.Parsed(c, "address", &r.Address, ParseAddress)
 	kvfile.Text(c, "hardware", &r.Hardware)
 	kvfile.List(c, "aliases", &r.Aliases)
-	// A line ipv6 belongs to the port before it.
+	// The lines ipv6 and unaddressed belong to the port before it.
 	if c.Writing() {
 		for _, p := range r.Ports {
 			kvfile.Each(c, "port", &[]Forward{p}, encodeForward, decodeForward)
 			kvfile.Text(c, "ipv6", &p.IPv6)
+			kvfile.Flag(c, "unaddressed", &p.Unaddressed)
 		}
 	} else if kvfile.Each(c, "port", &r.Ports, encodeForward, decodeForward); len(r.Ports) > 0 {
 		kvfile.Text(c, "ipv6", &r.Ports[len(r.Ports)-1].IPv6)
+		kvfile.Flag(c, "unaddressed", &r.Ports[len(r.Ports)-1].Unaddressed)
 	}
 	kvfile.Flag(c, "pending", &r.Pending)
 	// So does a line overlay to the end before it.

@@ -28,7 +28,9 @@ func TestRecordsComeBack(t *testing.T) {
 	state := State{Subnet: subnet, MTU: 1500, Opened: true, Routers: []string{"eth0", "eth1"}, Forward: true, Six: true}
 	for _, v := range []reflect.Value{reflect.ValueOf(whole), reflect.ValueOf(state), reflect.ValueOf(named)} {
 		for i := range v.NumField() {
-			if name := v.Type().Field(i).Name; v.Field(i).IsZero() && name != "Nets" { // which have files of their own
+			name := v.Type().Field(i).Name
+			isStored := name != "Nets" && name != "Inbound" // networks have files of their own
+			if isStored && v.Field(i).IsZero() {
 				t.Errorf("%s is not tried", name)
 			}
 		}

@@ -203,7 +203,8 @@ func TestAssign(t *testing.T) {
 
 func TestSummaryAndLookup(t *testing.T) {
 	ports := []Forward{
-		{0, 8000, "tcp", 80, ""}, {0, 8001, "tcp", 81, ""}, {0, 8002, "tcp", 82, ""}, {127<<24 | 1, 9000, "udp", 90, ""},
+		{0, 8000, "tcp", 80, "", false}, {0, 8001, "tcp", 81, "", false}, {0, 8002, "tcp", 82, "", false},
+		{127<<24 | 1, 9000, "udp", 90, "", false},
 	}
 	var exposed []publish.Port
 	for _, text := range []string{"81/tcp", "443", "443", "90/tcp"} {
@@ -211,7 +212,8 @@ func TestSummaryAndLookup(t *testing.T) {
 		must(t, err)
 		exposed = append(exposed, p)
 	}
-	six := []Forward{{0, 8000, "tcp", 80, AllIPv6}, {0, 8001, "tcp", 81, AllIPv6}, {0, 8090, "tcp", 90, "::1"}}
+	six := []Forward{{0, 8000, "tcp", 80, AllIPv6, false}, {0, 8001, "tcp", 81, AllIPv6, false},
+		{0, 8090, "tcp", 90, "::1", false}}
 	if got, want := Summary(six, nil, true), "0.0.0.0:8000-8001->80-81/tcp, [::]:8000-8001->80-81/tcp, [::1]:8090->90/tcp"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -229,9 +231,10 @@ func TestSummaryAndLookup(t *testing.T) {
 // TestRulesGoByWhoLives: the order of records doesn't count, nor do dead containers.
 func TestRulesGoByWhoLives(t *testing.T) {
 	all := []Record{
-		{ID: "a", PID: 1, Address: 10<<24 | 2, Ports: []Forward{{0, 80, "tcp", 8080, ""}}},
-		{ID: "b", PID: 2, Address: 10<<24 | 3, Ports: []Forward{{127<<24 | 1, 53, "udp", 5353, ""}, {0, 81, "tcp", 81, ""}}},
-		{ID: "c", PID: 3, Address: 10<<24 | 4, Ports: []Forward{{0, 9090, "tcp", 90, ""}}, Pending: true},
+		{ID: "a", PID: 1, Address: 10<<24 | 2, Ports: []Forward{{0, 80, "tcp", 8080, "", false}}},
+		{ID: "b", PID: 2, Address: 10<<24 | 3,
+			Ports: []Forward{{127<<24 | 1, 53, "udp", 5353, "", false}, {0, 81, "tcp", 81, "", false}}},
+		{ID: "c", PID: 3, Address: 10<<24 | 4, Ports: []Forward{{0, 9090, "tcp", 90, "", false}}, Pending: true},
 		{ID: "d"},
 	}
 	live, dead := Split(all, func(pid int, _ uint64) bool { return pid != 1 })
@@ -270,7 +273,8 @@ func TestRecordsOutliveTheirWriter(t *testing.T) {
 	}
 	unlock, err := d.Lock()
 	must(t, err)
-	want := Record{ID: "a1", Name: "web", PID: 7, Start: 9, Address: 10<<24 | 2, Hardware: "02:6e:0a:00:00:02", Aliases: []string{"www"}, Ports: []Forward{{0, 80, "tcp", 80, ""}}}
+	want := Record{ID: "a1", Name: "web", PID: 7, Start: 9, Address: 10<<24 | 2, Hardware: "02:6e:0a:00:00:02",
+		Aliases: []string{"www"}, Ports: []Forward{{0, 80, "tcp", 80, "", false}}}
 	state := State{Subnet: Subnets()[0], MTU: 1500, Opened: true, Routers: []string{"eth7"}}
 	must(t, errors.Join(d.PutState(state), d.Put(want)))
 	if got, there, err := d.State(); fmt.Sprint(got) != fmt.Sprint(state) || !there || err != nil {

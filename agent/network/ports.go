@@ -20,6 +20,8 @@ type Forward struct {
 	// IPv6 is the machine's address for IPv6 callers. Empty: there is none for
 	// them; AllIPv6: all its addresses. With any other the port is for those callers only.
 	IPv6 string
+	// Unaddressed says that it was published without an address, and so obeys the firewall.
+	Unaddressed bool
 }
 
 // AllIPv6 stands for all the machine's IPv6 addresses.
@@ -72,6 +74,7 @@ func (f Forward) Outsides(six bool) []string {
 func (f Forward) sameTarget(g Forward) bool {
 	if f.Port = g.Port; f.ByIPv4() && g.ByIPv4() {
 		f.IPv6 = g.IPv6 // 8080:80 and 0.0.0.0:8080:80
+		f.Unaddressed = g.Unaddressed
 	}
 	return f == g
 }
@@ -124,6 +127,7 @@ func Assign(name string, wanted []publish.Port, first, last uint16, free func(Fo
 		}
 		for inside := int(p.Inside); inside <= int(p.InsideLast); inside++ {
 			f := Forward{Address: address, Protocol: p.Protocol, Inside: uint16(inside), IPv6: byIPv6}
+			f.Unaddressed = p.Address == ""
 			from, to := p.First, p.Last
 			switch {
 			case from == 0:
@@ -173,7 +177,7 @@ func Summary(ports []Forward, exposed []publish.Port, six bool) string {
 	var parts []string
 	for i := 0; i < len(ports); {
 		f, n := ports[i], 1
-		for i+n < len(ports) && ports[i+n] == (Forward{f.Address, f.Port + uint16(n), f.Protocol, f.Inside + uint16(n), f.IPv6}) {
+		for i+n < len(ports) && ports[i+n] == f.plus(n) {
 			n++
 		}
 		for _, outside := range f.Outsides(six) {
@@ -194,6 +198,13 @@ func Summary(ports []Forward, exposed []publish.Port, six bool) string {
 		}
 	}
 	return strings.Join(parts, ", ")
+}
+
+// plus returns the port that comes n later in a range.
+func (f Forward) plus(n int) Forward {
+	f.Port += uint16(n)
+	f.Inside += uint16(n)
+	return f
 }
 
 // Lookup returns where a container's port is published; ask is PORT or

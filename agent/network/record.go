@@ -63,6 +63,16 @@ func (r Record) All() []Endpoint {
 	return []Endpoint{{Address: r.Address, Hardware: r.Hardware, Aliases: r.Aliases}}
 }
 
+// SharedHardware returns its hardware address on the machine's own bridge; empty: it is not on that one.
+func (r Record) SharedHardware() string {
+	for _, e := range r.All() {
+		if e.Network == "" {
+			return e.Hardware
+		}
+	}
+	return ""
+}
+
 // State is what was done to the machine for the bridge.
 type State struct {
 	Subnet Prefix
@@ -80,6 +90,8 @@ type State struct {
 	// Nets are the named networks whose bridges are there, as they were defined
 	// when those were made.
 	Nets []Named
+	// Inbound is not stored. It is found out whenever the rules are made.
+	Inbound Inbound
 }
 
 // Own is the machine's own bridge.

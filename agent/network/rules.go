@@ -65,6 +65,7 @@ type Ruleset struct {
 	Targets []Target
 	Open    []OpenPort
 	Nets    []Named // the named networks that containers are on, and the overlay networks
+	Inbound Inbound
 }
 
 // Others says what becomes of packets that are neither from nor to the bridge.
@@ -90,12 +91,13 @@ type Target struct {
 	Port     uint16
 	To       Address
 	ToPort   uint16
+	Obeys    bool // the firewall
 }
 
 // Rules returns the ruleset for the live containers. It depends on their
 // records only, and not on their order.
 func Rules(s State, others Others, live []Record) Ruleset {
-	r := Ruleset{Subnet: s.Subnet, Others: others, Routers: s.Routers, Open: openPorts(live)}
+	r := Ruleset{Subnet: s.Subnet, Others: others, Routers: s.Routers, Open: openPorts(live), Inbound: s.Inbound}
 	for _, n := range s.Nets {
 		if n.Needed(live) {
 			r.Nets = append(r.Nets, n)
@@ -108,7 +110,8 @@ func Rules(s State, others Others, live []Record) Ruleset {
 		}
 		for _, f := range c.Ports {
 			if f.ByIPv4() {
-				r.Targets = append(r.Targets, Target{f.Address, f.Protocol, f.Port, c.Address, f.Inside})
+				target := Target{f.Address, f.Protocol, f.Port, c.Address, f.Inside, s.Inbound.Obeys(c, f)}
+				r.Targets = append(r.Targets, target)
 			}
 		}
 	}
@@ -266,12 +269,11 @@ func (r Ruleset) Chains() []Chain {
 		{"early", "filter", "prerouting", -300, r.guards()},
 		// A packet for 127.0.0.1 that comes by a cable is invalid; if translated, it
 		// would reach what is published on 127.0.0.1.
-		{"from-outside", "nat", "prerouting", -100, append(notPublished,
+		{"from-outside", "nat", "prerouting", -100, slices.Concat(notPublished, []Rule{
 			rule(Return, ToLoopback),
 			rule(Return, ToNamesFar),
 			rule(ToTargetAt),
-			rule(ToTarget, ToMachine),
-		)},
+		}, r.sparingFirewalled(), []Rule{rule(ToTarget, ToMachine)})},
 		{"from-machine", "nat", "output", -100, slices.Concat([]Rule{
 			rule(Return, ToNamesNear),
 			rule(Return, ToNamesOfSets),
@@ -280,7 +282,7 @@ func (r Ruleset) Chains() []Chain {
 		}, r.sparingResolved(), []Rule{rule(ToTarget, ToMachine)})},
 		{"leaving", "nat", "postrouting", 100, r.leaving()},
 		{"passing", "filter", "forward", 0, forward},
-	}, asking, r.marking(), r.tunnelChains())
+	}, asking, r.admitting(), r.marking(), r.tunnelChains())
 }
 
 // String is the ruleset as nft(8) reads it. Package bridge makes the same of it by
@@ -294,6 +296,7 @@ func (r Ruleset) String() string {
 		b.WriteString("\tset router {\n\t\ttype ether_type\n\t\tsize 1\n\t\tflags dynamic\n\t}\n")
 	}
 	r.writeOpen(&b)
+	r.writeFirewalled(&b)
 	writeChains(&b, r.Chains())
 	b.WriteString("}\n")
 	return b.String()
@@ -314,7 +317,6 @@ func writeChains(b *strings.Builder, chains []Chain) {
 }
 
 func (r Ruleset) writeMap(b *strings.Builder, name, key string, in func(Target) bool) {
-	fmt.Fprintf(b, "\tmap %s {\n\t\ttype %s : ipv4_addr . inet_service\n", name, key)
 	var elements []string
 	for _, t := range r.Targets {
 		if !in(t) {
@@ -326,8 +328,5 @@ func (r Ruleset) writeMap(b *strings.Builder, name, key string, in func(Target) 
 		}
 		elements = append(elements, text)
 	}
-	if len(elements) > 0 {
-		fmt.Fprintf(b, "\t\telements = { %s }\n", strings.Join(elements, ",\n\t\t\t"))
-	}
-	b.WriteString("\t}\n")
+	writeSet(b, "map "+name, key+" : ipv4_addr . inet_service", elements)
 }

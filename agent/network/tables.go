@@ -9,11 +9,19 @@ const (
 	DivertFile  = "/run/clusterd/ingress/divert.json"
 )
 
+// ClosedTable closes the ports behind guards, while ClosedDir has files; see package agent/ingress/closed.
+const (
+	ClosedTable = "clusterd-ingress-closed"
+	ClosedDir   = "/run/clusterd/ingress/closed"
+)
+
 // IsOurTable says whether one of our programs makes an nftables table of this name. An
 // administrator may well call another one "clusterd-ports".
 func IsOurTable(name string) bool {
 	switch strings.TrimSuffix(name, " ") { // see package owned
-	case DivertTable, Table, Table + "-guard", NamesTable, OverlayTable, OverlayTable + "-timeouts", "clusterd-guard":
+	case DivertTable, ClosedTable:
+		return true
+	case Table, Table + "-guard", NamesTable, OverlayTable, OverlayTable + "-timeouts", "clusterd-guard":
 		return true
 	}
 	return strings.HasPrefix(name, Table+"-leaving-")

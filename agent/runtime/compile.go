@@ -23,6 +23,7 @@ type childStep interface {
 type inputs struct {
 	files   map[string]string // of store.EtcFiles
 	env     []string          // the program's
+	secrets SecretValues      // for the placeholders in the program's arguments
 	notify  int               // socket connected to systemd, or -1
 	filter  *seccomp.Filter   // in place of the built-in one
 	gate    int               // the child's end of the gate

@@ -33,14 +33,14 @@ var ErrFrozen = errors.New("is frozen; see journalctl -u cluster-lease-volumes.s
 // of this process. [Dir.Hold] finds it out.
 type Joined struct {
 	Record
-	Root       bool       // we may choose among the container's ids
-	Namespaces []string   // the container's namespaces that aren't ours, as in /proc/PID/ns
-	Cgroup     string     // the container's cgroup directory, to be cloned into; empty: our own will do
-	MoveTo     []string   // or else directories to move to, one per hierarchy
-	Limits     []ownLimit // those of the container's first process
-	OOMScore   string     // likewise
-	Outlets    Outlets    // what our standard output and error need to be opened by name in there
-	SecretEnv  []string   // NAME=value of its secret variables
+	Root       bool         // we may choose among the container's ids
+	Namespaces []string     // the container's namespaces that aren't ours, as in /proc/PID/ns
+	Cgroup     string       // the container's cgroup directory, to be cloned into; empty: our own will do
+	MoveTo     []string     // or else directories to move to, one per hierarchy
+	Limits     []ownLimit   // those of the container's first process
+	OOMScore   string       // likewise
+	Outlets    Outlets      // what our standard output and error need to be opened by name in there
+	SecretEnv  SecretValues // of its secret variables and arguments
 }
 
 // ownLimit is one of a process's limits.
@@ -77,8 +77,11 @@ func MakeExec(spec ExecSpec, j Joined) (*ExecPlan, error) {
 	if !j.Root && spec.User != j.Details.User && !(isRoot(spec.User) && isRoot(j.Details.User)) {
 		return nil, fmt.Errorf("--user=%s: without root the container has one id, %s's; leave --user out", spec.User, cmp.Or(j.Details.User, "root"))
 	}
+	if err := j.checkSecretArguments(slices.Concat(spec.Argv, spec.Env)); err != nil {
+		return nil, err
+	}
 	p := &ExecPlan{Spec: spec, Joined: j, Caps: capSet(j.Details.Caps)}
-	for _, entry := range slices.Concat(j.Details.Env, j.SecretEnv) {
+	for _, entry := range slices.Concat(j.Details.Env, j.SecretEnv.variables()) {
 		if name, value, _ := strings.Cut(entry, "="); !firstOnly(name) {
 			p.Env = SetEnv(p.Env, name, value)
 		}
@@ -87,7 +90,7 @@ func MakeExec(spec ExecSpec, j Joined) (*ExecPlan, error) {
 		p.Env = SetEnv(p.Env, "TERM", "xterm") // which every image knows, as in docker
 	}
 	for _, entry := range spec.Env {
-		name, value, _ := strings.Cut(entry, "=")
+		name, value, _ := strings.Cut(j.SecretEnv.Fill(entry), "=")
 		p.Env = SetEnv(p.Env, name, value)
 	}
 	for _, ns := range j.Namespaces {

@@ -257,7 +257,10 @@ func (t *Target) cloneCarrier(p *ExecPlan, cgroup string, joined *process, m *ga
 		return fmt.Errorf("read the signal mask: %w", errno)
 	}
 	unix.Umask(0o022) // the program's
-	carrier := p.compile(&inputs{env: p.Env, filter: t.filter, target: t.pidfd, gate: gateFD, far: gate[1], message: m}, mask)
+	carrier := p.compile(&inputs{
+		env: p.Env, secrets: p.Joined.SecretEnv,
+		filter: t.filter, target: t.pidfd, gate: gateFD, far: gate[1], message: m,
+	}, mask)
 	children := threadChildren()
 	joiner, err := t.spawn(p, carrier, gate[1], cgroup, joined)
 	if cgroup != "" && (errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINVAL)) { // no clone3, or one from before Linux 5.7

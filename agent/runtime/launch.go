@@ -384,7 +384,7 @@ func (l *launch) cloneChild(step cloneChild) error {
 		return err
 	}
 	b := l.plan.compile(&inputs{
-		given: given,
+		given: given, secrets: l.plan.Spec.SecretEnv,
 		files: etcContents(l.plan.Spec), env: l.plan.Spec.environment(), notify: l.notify,
 		gate: gate[1], far: gate[0], message: l.message, filter: l.filter,
 		base: l.dir.Base(), own: l.dir.Container(l.plan.Spec.Name), outlets: l.channels.ends(),

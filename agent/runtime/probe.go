@@ -67,7 +67,10 @@ func (t *Target) Probe(argv []string, limit time.Duration, keep int) (code int, 
 	_ = printed.SetReadDeadline(time.Now())
 	<-read
 	text.drain(pipe[0]) // what it printed last; a process it has left behind may hold the pipe open
-	return code, string(text.kept) + t.LineEndHint(plan, code), err
+
+	// Viewers read why a check fails.
+	output = t.SecretEnv.hide(string(text.kept), len(text.kept) == keep)
+	return code, output + t.LineEndHint(plan, code), err
 }
 
 // within waits for the program's end, by force if need be.

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/runtime/rawcall"
+	"github.com/clusterd/clusterd/unit/run"
 )
 
 // atExecveCheck asks execveat whether it would run a program, since Linux 6.14.
@@ -17,29 +18,39 @@ const atExecveCheck = 0x10000
 // fail: once READY=1 is sent, systemd takes the unit for started. faccessat asks
 // for the real ids, which are the effective ones by then.
 func (s program) compile(b *builder, in *inputs) {
-	argv, envp := b.Vector(s.Argv), b.environment(in)
+	words := in.secrets.fillAll(s.Argv)
+	argv := b.Vector(words)
+	envp := b.environment(in)
 	if s.Hold {
 		s.run(b, in, "", argv, envp)
 		return
 	}
-	list := candidates(s.Argv[0], s.Path)
-	if strings.Contains(s.Argv[0], "/") {
-		found := b.Call("run "+s.Argv[0], unix.SYS_FACCESSAT, unix.AT_FDCWD, s.Argv[0], unix.X_OK)
+	list := candidates(words[0], s.Path)
+	if strings.Contains(words[0], "/") {
+		found := b.Call("run "+s.Argv[0], unix.SYS_FACCESSAT, unix.AT_FDCWD, words[0], unix.X_OK)
 		found.Exit, found.Missing = ExitNotExecutable, ExitNotFound
-		s.run(b, in, s.Argv[0], argv, envp)
+		s.run(b, in, words[0], argv, envp)
 		return
 	}
 	for _, c := range list {
 		b.WhenDone(func() { s.run(b, in, c, argv, envp) },
-			"find "+c, unix.SYS_FACCESSAT, unix.AT_FDCWD, c, unix.X_OK)
+			"find "+s.shown(c), unix.SYS_FACCESSAT, unix.AT_FDCWD, c, unix.X_OK)
 	}
 	for _, c := range list {
 		b.WhenDone(func() {
-			b.Call("run "+c, unix.SYS_FACCESSAT, unix.AT_FDCWD, c, unix.X_OK).Exit = ExitNotExecutable
-		}, "find "+c, unix.SYS_FACCESSAT, unix.AT_FDCWD, c, unix.F_OK)
+			b.Call("run "+s.shown(c), unix.SYS_FACCESSAT, unix.AT_FDCWD, c, unix.X_OK).Exit = ExitNotExecutable
+		}, "find "+s.shown(c), unix.SYS_FACCESSAT, unix.AT_FDCWD, c, unix.F_OK)
 	}
 	nothing := b.Call("find "+s.Argv[0]+" in "+s.Path, unix.SYS_OPENAT, unix.AT_FDCWD, "", unix.O_PATH, 0) // always ENOENT
 	nothing.Missing = ExitNotFound
+}
+
+// shown is what errors call the program's file. Its name may have come from a secret.
+func (s program) shown(file string) string {
+	if !s.Hold && run.HasPlaceholder(s.Argv[0]) {
+		return s.Argv[0]
+	}
+	return file
 }
 
 // environment lays out the program's environment. HOME is known only after the
@@ -76,7 +87,7 @@ func candidates(name, list string) []string {
 func (s program) run(b *builder, in *inputs, file string, argv, envp uint64) {
 	// A kernel that can't be asked answers EINVAL; the real call will tell.
 	if !s.Hold {
-		ask := b.Call("run "+file, unix.SYS_EXECVEAT, unix.AT_FDCWD, file, argv, envp, atExecveCheck)
+		ask := b.Call("run "+s.shown(file), unix.SYS_EXECVEAT, unix.AT_FDCWD, file, argv, envp, atExecveCheck)
 		ask.Flags, ask.Exit, ask.Missing = rawcall.Unknown, ExitNotExecutable, ExitNotFound
 	}
 	if s.Asked != 0 { // as late as possible; after the filter it might be refused
@@ -98,10 +109,10 @@ func (s program) run(b *builder, in *inputs, file string, argv, envp uint64) {
 	}
 	b.TakeSignals()
 	if s.Init != "" {
-		argv := b.Vector(append([]string{s.Init, file}, s.Argv...))
+		argv := b.Vector(append([]string{s.Init, file}, in.secrets.fillAll(s.Argv)...))
 		b.Call("run init", unix.SYS_EXECVEAT, b.Cell("init"), "", argv, envp, unix.AT_EMPTY_PATH)
 		return
 	}
-	exec := b.Call("run "+file, unix.SYS_EXECVE, file, argv, envp)
+	exec := b.Call("run "+s.shown(file), unix.SYS_EXECVE, file, argv, envp)
 	exec.Exit, exec.Missing = ExitNotExecutable, ExitNotFound
 }

@@ -1,12 +1,15 @@
 package runtime
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/unit/run"
 )
 
 // Secret is a file that exists only in the container's memory. No record holds its content.
@@ -52,10 +55,87 @@ func (s makeSecrets) compile(b *builder, in *inputs) {
 	}
 }
 
+// SecretValues has NAME=value for each secret of type=env or type=argument. For the latter, NAME is
+// its [run.Placeholder]. Records, plans and messages keep the placeholders, and never get the values.
+type SecretValues []string
+
+// variables returns the entries that belong into a program's environment.
+func (v SecretValues) variables() []string {
+	return slices.DeleteFunc(slices.Clone(v), func(entry string) bool {
+		_, isArgument := run.PlaceholderTarget(entry)
+		return isArgument
+	})
+}
+
+// Fill replaces the placeholders in a text by their values. A value is not searched for placeholders.
+func (v SecretValues) Fill(text string) string {
+	if !run.HasPlaceholder(text) {
+		return text
+	}
+	var pairs []string
+	for _, entry := range v {
+		name, value, _ := strings.Cut(entry, "=")
+		if _, isArgument := run.PlaceholderTarget(name); isArgument {
+			pairs = append(pairs, name, value)
+		}
+	}
+	return strings.NewReplacer(pairs...).Replace(text)
+}
+
+func (v SecretValues) fillAll(words []string) []string {
+	filled := make([]string, len(words))
+	for i, word := range words {
+		filled[i] = v.Fill(word)
+	}
+	return filled
+}
+
+// hiddenBytesMin is the length from which a value can be told from other words of a text.
+const hiddenBytesMin = 4
+
+// hide replaces the values in a program's output by placeholders. isCut says that the output has
+// lost its end, which may be inside a value.
+func (v SecretValues) hide(output string, isCut bool) string {
+	longestFirst := slices.SortedFunc(slices.Values(v), func(a, b string) int {
+		return cmp.Compare(len(b)-strings.Index(b, "="), len(a)-strings.Index(a, "="))
+	})
+	var pairs []string
+	for _, entry := range longestFirst {
+		name, value, _ := strings.Cut(entry, "=")
+		if len(value) < hiddenBytesMin {
+			continue
+		}
+		if _, isArgument := run.PlaceholderTarget(name); !isArgument {
+			name = run.Placeholder(name)
+		}
+		pairs = append(pairs, value, name)
+		for n := min(len(value), len(output)); isCut && n >= hiddenBytesMin; n-- {
+			if start, endsInValue := strings.CutSuffix(output, value[:n]); endsInValue {
+				output = start + value
+				isCut = false
+			}
+		}
+	}
+	return strings.NewReplacer(pairs...).Replace(output)
+}
+
+// checkSecretArguments refuses words that have the placeholder of a secret that could not be read.
+func (j Joined) checkSecretArguments(words []string) error {
+	for _, entry := range j.Details.SecretFiles {
+		name, file, _ := strings.Cut(entry, "=")
+		_, isArgument := run.PlaceholderTarget(name)
+		isUsed := slices.ContainsFunc(words, func(word string) bool { return strings.Contains(word, name) })
+		if isArgument && isUsed && !HasEnv(j.SecretEnv, name) {
+			return fmt.Errorf("fill in %s: %s can't be read any more; restart the container", name, file)
+		}
+	}
+	return nil
+}
+
 // environment is the program's.
 func (s Spec) environment() []string {
 	env := slices.Clone(s.Env)
-	for _, entry := range s.SecretEnv {
+	for _, entry := range s.SecretEnv.variables() {
 		name, value, _ := strings.Cut(entry, "=")
 		env = SetEnv(env, name, value)
 	}
@@ -79,9 +159,10 @@ func (t *Target) lookUpSecrets(proc string) {
 			first := strings.Split(string(environ), "\x00")
 			value, found = env(first, name), HasEnv(first, name)
 		}
+		_, isArgument := run.PlaceholderTarget(name)
 		if found {
 			t.SecretEnv = append(t.SecretEnv, name+"="+value)
-		} else {
+		} else if !isArgument { // see checkSecretArguments
 			t.Warnings = append(t.Warnings, fmt.Sprintf("the secret variable %s is not set: %s can't be read any more", name, file))
 		}
 	}

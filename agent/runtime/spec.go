@@ -54,10 +54,10 @@ type Spec struct {
 	Devices     []Device
 	Hooks       []Hook
 	Secrets     []Secret
-	SecretEnv   []string // like Env, but kept nowhere
-	SecretFiles []string // VARIABLE=FILE for each of SecretEnv, for the processes that join later
-	ShmBytes    uint64   // room in /dev/shm; zero means 64 MiB
-	Sysctls     []Sysctl // of the container's own namespaces
+	SecretEnv   SecretValues // kept nowhere
+	SecretFiles []string     // VARIABLE=FILE for each of SecretEnv, for the processes that join later
+	ShmBytes    uint64       // room in /dev/shm; zero means 64 MiB
+	Sysctls     []Sysctl     // of the container's own namespaces
 	Names       Names
 	Zone        string // contents of /etc/localtime; empty leaves the image's
 

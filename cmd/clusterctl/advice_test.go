@@ -20,6 +20,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/txtar"
 
+	"github.com/spf13/cobra"
+
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/volume/replica/hostsim"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
@@ -209,7 +211,9 @@ func (o *operator) clusterctl(args ...string) (said string, code int) {
 	ctx, cancel := context.WithTimeout(o.Context(), patience)
 	defer cancel()
 	var out lockedText
-	root := newRoot(cli.NewWithClient(o.admin, args, &out))
+	p := cli.NewWithClient(o.admin, args, &out)
+	root := newRoot(p)
+	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) { p.BeginConsent(cmd) }
 	root.SetArgs(args)
 	root.SetOut(&out)
 	root.SetErr(&out)

@@ -11,7 +11,8 @@ import (
 )
 
 func TestDeployerIsNotToldToSetTheBackupSecret(t *testing.T) {
-	const web = "[Container]\nImage=busybox\nUserNS=auto\nVolume=wiki-data:/data\n[X-Cluster]\nBackup=daily\n"
+	const web = "[Container]\nImage=busybox\nUserNS=auto\nDropCapability=NET_RAW\n" +
+		"Volume=wiki-data:/data\n[X-Cluster]\nBackup=daily\n"
 	dir := t.TempDir()
 	t.Chdir(dir)
 	must(0, os.Mkdir("wiki", 0o755))
@@ -21,7 +22,7 @@ func TestDeployerIsNotToldToSetTheBackupSecret(t *testing.T) {
 		o := &operator{simCluster: newSimCluster(t, dir)}
 		time.Sleep(typingTime)
 		o.do("stdin", os.DevNull)
-		o.do("clusterctl", "grant --set wiki --backup backup")
+		o.do("clusterctl", "grant --set wiki --backup backup --run-image docker.io/library/busybox")
 		o.do("!", "clusterctl apply --dry-run ./wiki")
 		o.do("says", "secret backup, which is not set")
 		o.do("clusterctl", "secret set backup repository")

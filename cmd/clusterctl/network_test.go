@@ -34,8 +34,6 @@ func overlayRecord(ts *testscript.TestScript, _ bool, args []string) {
 		put(registry.IngressKey, &registry.Ingress{})
 	case "schedule":
 		put(registry.BackupScheduleKey, &registry.BackupSchedule{})
-	case "strict":
-		put(registry.StrictKey, &registry.Strict{})
 	case "dataset":
 		put(registry.DatasetKey(args[1]), &registry.Dataset{})
 	case "machine":

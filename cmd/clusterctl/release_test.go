@@ -81,6 +81,8 @@ func (v storeView) Alike(a, b string) bool { return bundle.SameOnMachine(v.text(
 
 func (storeView) MayMove(unit.Name, string, string) bool { return false }
 
+func (storeView) Arguments(unit.Name, string) []string { return nil }
+
 func (storeView) Remains(unit.Name, string) bool { return false }
 
 func (storeView) IsJob(unit.Name, string) bool { return false }

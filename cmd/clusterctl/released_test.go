@@ -36,11 +36,19 @@ var departures = []struct {
 	{"named", []int{2, 4, 6, 8, 10, 12, 17}, "a file on the command line that no unit reads is refused"},
 	{"older-machines", nil, "it needs machines of 0.3"},
 	{"rollout", []int{46}, "every command exits with 9 after a rollback"},
+	{"programs", []int{19, 25}, "private files are refused"},
 	{"route-tcp", []int{6}, "every ingress machine has TCP routes"},
 	{"set-origin", nil, "every change from another origin is refused, also outside git"},
+	{"set-renamed", nil, "it compares strict clusters with others"},
 	{"snapshot", []int{41}, "--dry-run replaces the command plan"},
 	{"stdin", []int{28}, "--dry-run replaces the command plan"},
+	{"strict", nil, "there is one mode"},
+	{"strict-labels", nil, "there is one mode"},
+	{"strict-rollback", nil, "a rollback reopens no port without consent"},
+	{"strict-unread", nil, "there is one mode"},
 	{"travelling", []int{23}, "a line that systemd ignores in an environment file needs --allow-unknown"},
+	{"unprotect", []int{27}, "a script gets no further than a terminal"},
+	{"unprotect-schedule", []int{6}, "a script gets no further than a terminal"},
 	{"update-json", []int{41, 53}, "every command exits with 9 after a rollback"},
 	{"verify", []int{36, 87}, "a misspelt key in [X-Fleet] is refused"},
 }
@@ -49,7 +57,23 @@ var departures = []struct {
 var upgradeSteps = []struct{ script, old, next string }{
 	{"compose-down", "\nexec clusterctl compose --profile", "\ncopy shop_outside m1 1\nexec clusterctl compose --profile"},
 	{"dataplan", "Volume=media:/posts", "Volume=posts:/posts"},
-	{"strict-rollback", " new/shop\n", " --set shop new/shop\n"},
+	{"dataplan", "--yes --no-block ./shop", "--yes --no-block --unprotect=media ./shop"},
+	{"dataplan", "rollback --set shop", "rollback --unprotect=uploads --set shop"},
+	{"declarations-file", `"laterField": 1}`, `"laterField": 1}, {"kind": "publish", "meaning": "always"}`},
+	{"ingress-declare", "come from a file.", "come from a file.\nexec clusterctl ingress declare publish always"},
+	{"json", "ingress ca ", "ingress ca --domains= "},
+	{"programs", "exits 8 clusterctl apply --dry-run ./good.service\noverlay", "overlay"},
+	{"route-plans", "start --no-block --replace", "start --unprotect=shop.test/admin --no-block --replace"},
+	{"route-tcp", "start --no-block ./git.service", "start --unprotect=git.test/admin --no-block ./git.service"},
+	{"route-tcp", "--replace ./slip", "--replace --unprotect=git.test/admin ./slip"},
+	{"secretsteps", "rollback --no-block", "rollback --unprotect=cert,key --no-block"},
+	{"sets", "rollback --set shop", "rollback --unprotect=pw --set shop"},
+	{"unprotect", " --unprotect", " --unprotect=db,shop.test,store-2,token"},
+	{"unprotect", "exec clusterctl apply --yes --set shop ./protected/web.container\n\n", "exec clusterctl start --replace --unprotect=db,shop.test ./shop/web.container\nexec clusterctl apply --yes --set shop ./protected/web.container\n\n"},
+	{"unprotect-compose", " --unprotect", " --unprotect=shop_data,wiki.test"},
+	{"unprotect-run", " --unprotect", " --unprotect=rows"},
+	{"unprotect-schedule", " --unprotect", " --unprotect=cluster"},
+	{"unprotect-unloaded", " --unprotect", " --unprotect=rows"},
 	{"unprotect", "\nCopies=2\n", "\nCopies=2\nMaxLoss=1min\n"},
 	{"unprotect", "s/confirm=replicated//", "s/confirm=replicated/confirm=no/"},
 	{"unprotect-compose", "x-cluster: {Copies:", "x-cluster: {MaxLoss: 1min, Copies:"},
@@ -167,8 +191,9 @@ var (
 	tableHeader   = regexp.MustCompile(`(?m)^[A-Z][A-Z0-9%/_ -]*$`)
 )
 
-// releaseMarks are the fields by which the last release's scripts say that a machine is up to date.
-var releaseMarks = regexp.MustCompile(` (ingress_software:"\w+"|facts\{key:"release" value:"\d+"\})`)
+// releaseMarks are the fields by which the last release's scripts say that a machine is up to date, or
+// that the cluster is strict.
+var releaseMarks = regexp.MustCompile(` (ingress_software:"\w+"|facts\{key:"release" value:"\d+"\})|overlay strict ''`)
 
 // withPresentMachines gives a script's machines the present release, since a half-upgraded cluster takes no new units.
 func withPresentMachines(script []byte) []byte { return releaseMarks.ReplaceAll(script, nil) }

@@ -250,7 +250,7 @@ func TestConfigAsSystemdReadsIt(t *testing.T) {
 		{"an empty assignment in the other section", "[Clusterd]\nRebootWhen=needed\n[Reboot]\nWhen=\n", "", "RebootWhen="},
 		{"an empty OperatorCert= is no file", "[Clusterd]\nOperatorCert=\n", "", "OperatorCert="},
 		{"an empty OperatorKey= is no file", "[Clusterd]\nOperatorKey=/k\n", "[Clusterd]\nOperatorKey=\n", "OperatorKey="},
-		{"lines that end in CR", "# ours\r[Clusterd]\rMachinesRead=no\r", "", "MachinesRead=no"},
+		{"lines that end in CR", "# ours\r[Clusterd]\rMachinesRead=yes\rPeers=no\r", "", "Peers=no"},
 		{"a byte order mark before comments", "\ufeff# nothing yet\n", "\ufeff", "SocketPublic=no"},
 		{"minutes", "[Clusterd]\nAwayLimit=15 min\n", "", "AwayLimit=15m0s"},
 		{"two units of time", "[Clusterd]\nAwayLimit=1h 30min\n", "", "AwayLimit=1h30m0s"},

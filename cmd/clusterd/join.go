@@ -36,7 +36,7 @@ directory. Start clusterd afterwards.`,
 			fmt.Fprintf(stdout, `cluster %s made; this machine is %s at %s
   start it:             systemctl enable --now clusterd
   let a machine in:     clusterctl token create
-  give somebody access: clusterd operator NAME
+  give somebody access: clusterd operator NAME --role ROLE
 `, id.Cluster, id.Machine.Short(), id.Address)
 			noteMissingUnits(stdout, unitPath)
 			return nil

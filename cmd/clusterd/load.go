@@ -58,6 +58,7 @@ func (c *sourced) readFile(path string, src []byte) (errs []error) {
 		switch i := slices.IndexFunc(known, func(s setting) bool { return s.key == full }); {
 		case section != "Clusterd" && section != "Reboot":
 			err = fmt.Errorf("%s: section [%s] is unknown; settings go in [Clusterd], and those for reboots may also go in [Reboot]", where, section)
+		case key == settingOfPrevious:
 		case i < 0:
 			err = fmt.Errorf("%s: %s= is unknown; clusterd --help lists the settings", where, key)
 		case v.Text == "":

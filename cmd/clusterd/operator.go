@@ -30,8 +30,7 @@ you give others. Files of a certificate that ends soon, has ended or was revoked
 
   viewer    reads everything but secrets, and changes nothing
   operator  also changes units, with secrets and volumes, and cordons and drains machines
-  admin     also decides which machines and people belong to the cluster, and takes backups;
-            this is the default for a new name, but a strict cluster has none
+  admin     also decides which machines and people belong to the cluster, and takes backups
   deployer  runs confined containers in the sets that --set names, and sees no other units;
             for CI, see clusterctl help ci
 
@@ -41,7 +40,7 @@ A unit may run any program as any user. So an operator has root access to the ma
   clusterd operator ci --role deployer --set shop --set shop-staging`,
 		Args: usage(cobra.ExactArgs(1)),
 	}
-	cmd.Flags().StringVar(&role, "role", "", "what NAME may do: viewer, operator, admin or deployer (default: its present role, or else admin)")
+	cmd.Flags().StringVar(&role, "role", "", "what NAME may do: viewer, operator, admin or deployer (default: its present role; a new name has none)")
 	cmd.Flags().StringSliceVar(&want.Sets, "set", nil, "a set in which a deployer has rights; may be repeated")
 	cmd.Flags().IntVar(&days, "days", int(pki.Validity/(24*time.Hour)), "how many days the certificate is valid")
 	cmd.RunE = o.configured(func(cmd *cobra.Command, c *sourced, args []string) error {
@@ -75,14 +74,12 @@ func makeOperator(ctx context.Context, c *sourced, want identity.Operator, stdou
 	if id.IsNewCluster(c.EtcdDir()) {
 		history.Err = nil
 	}
-	hasRole := want.Role != ""
 	want, isKept := history.Complete(want)
+	if want.Role == "" {
+		return usageError{fmt.Errorf("operator %s: no role is known for this name; add --role viewer, operator, admin or deployer", want.Name)}
+	}
 	if err := want.Check(); err != nil {
 		return usageError{fmt.Errorf("operator: %w", err)}
-	}
-	isDefault := !hasRole && !isKept
-	if isDefault && identity.IsStrict(ctx, c.Socket()) {
-		return usageError{fmt.Errorf("operator %s: a strict cluster has no default role; add --role viewer, operator, admin or deployer", want.Name)}
 	}
 	now := history.NotBefore(time.Now())
 	want.Replaces = history.MayReplace(authority, now)
@@ -95,16 +92,6 @@ func makeOperator(ctx context.Context, c *sourced, want identity.Operator, stdou
 	}
 	for _, note := range append(history.Notes(want, isKept, now), identity.DescribeSets(ctx, c.Socket(), want.Sets)...) {
 		fmt.Fprintf(stderr, "clusterd: note: %s\n", note)
-	}
-	if isDefault && history.Err != nil {
-		fmt.Fprintf(stderr, "clusterd: warning: whether %s has had another role is not known: %v\n", want.Name, history.Err)
-	}
-	if isDefault && want.Role != pki.Admin {
-		fmt.Fprintf(stderr, "clusterd: note: %s was revoked, and so is only a viewer; for more rights, give --role\n", want.Name)
-	}
-	if isDefault && want.Role == pki.Admin {
-		fmt.Fprintf(stderr, "clusterd: note: %[1]s is an admin, the default: %[1]s may do everything, also take backups with all keys and secrets. "+
-			"For fewer rights: clusterctl operator revoke %[1]s, and make another certificate with --role viewer or --role operator\n", want.Name)
 	}
 	_, err = io.WriteString(stdout, want.Instructions(id, c.APIPort))
 	return err

@@ -60,7 +60,6 @@ func settings() []setting {
 		text("RunDir", "directory for the socket and for state that lasts until the next boot", func(c *config.Config) *string { return &c.RunDir }, absolute),
 		text("SocketGroup", "group whose members may use clusterctl on this machine, and so have root access to all machines (default: root's)", func(c *config.Config) *string { return &c.SocketGroup }, group),
 		yesNo("Peers", "whether this machine takes images of image registries from other machines, and gives them to others", func(c *config.Config) *bool { return &c.SharesImages }),
-		yesNoOrUnset("MachinesRead", "on control machines: whether root on every machine has read-only access with clusterctl (default: yes, unless the cluster is strict or was created with no)", func(c *config.Config) *string { return &c.MachinesRead }),
 		yesNo("SocketPublic", "whether all users of this machine have read-only access with clusterctl", func(c *config.Config) *bool { return &c.SocketPublic }),
 		{
 			key: "Metadata", help: "key=value pairs that units can require, such as region=eu disk=ssd",
@@ -200,20 +199,6 @@ func controlSetting() setting {
 			return is.get(c)
 		},
 	}
-}
-
-func yesNoOrUnset(key, help string, field func(*config.Config) *string) setting {
-	set := func(c *config.Config, v string) (err error) {
-		if v != "" {
-			var value bool
-			plain := yesNo(key, help, func(*config.Config) *bool { return &value })
-			err = plain.set(c, v)
-			v = plain.get(c)
-		}
-		*field(c) = v
-		return err
-	}
-	return setting{key, help, set, func(c *config.Config) string { return *field(c) }}
 }
 
 func yesNo(key, help string, field func(*config.Config) *bool) setting {

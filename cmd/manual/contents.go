@@ -30,7 +30,7 @@ var (
 			"compose-files", "labels", "containers", "quadlet-keys", "nsrun-flags", "images",
 			"networks", "naming", "ports", "floating", "routing", "proxy", "https",
 			"storage", "replication", "confirm", "snapshots", "fencing", "tested-apps",
-			"security", "grants", "strict", "dashboard",
+			"security", "grants", "dashboard",
 			"settings", "membership", "cluster-store", "failures", "systems", "versions", "changelog",
 			"metrics", "logging", "notifications", "scripts", "api", "limits",
 		}},

@@ -10,8 +10,8 @@ import (
 
 func (t *tool) forDaemon(ctx context.Context, args []string) (err error) {
 	v := daemonverbs.Verbs{Stdin: t.stdin, Stdout: t.stdout, Room: t.room("")}
-	if len(args) == 2 && args[0] == "volumes" {
-		return t.printVolumes(ctx, v, args[1])
+	if len(args) == 2 && (args[0] == "volumes" || args[0] == "access") {
+		return t.askRegistry(ctx, v, args[0], args[1])
 	}
 	if len(args) == 3 && args[0] == "try-login" {
 		return v.TryLogin(ctx, t.registries, args[1], args[2])
@@ -26,14 +26,14 @@ func (t *tool) forDaemon(ctx context.Context, args []string) (err error) {
 	return v.Run(ctx, args)
 }
 
-func (t *tool) printVolumes(ctx context.Context, v daemonverbs.Verbs, name string) error {
+func (t *tool) askRegistry(ctx context.Context, v daemonverbs.Verbs, verb, name string) error {
 	cfg, err := t.pullConfig(name, pullOptions{})
 	if err != nil {
 		return err
 	}
 	ctx, cancel := withAskLimit(ctx)
 	defer cancel()
-	return v.Inspect(ctx, cfg, name)
+	return v.AskRegistry(ctx, cfg, verb, name)
 }
 
 // room returns whom to ask for an image's room. clusterd looks after the machine's own store only.

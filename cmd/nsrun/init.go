@@ -16,7 +16,11 @@ var inits = []string{"/sbin/init", "/usr/sbin/init", "/usr/local/sbin/init", "/l
 // signal by which systemd powers off.
 func (o *runOptions) prepareInit() {
 	s := &o.spec
-	isInit := len(s.Argv) > 0 && (slices.Contains(inits, s.Argv[0]) || s.Argv[0] == "systemd")
+	program := ""
+	if len(s.Argv) > 0 {
+		program = s.SecretEnv.Fill(s.Argv[0])
+	}
+	isInit := slices.Contains(inits, program) || program == "systemd"
 	if o.systemd == "false" || !isInit && o.systemd != "always" {
 		return
 	}

@@ -270,11 +270,11 @@ func (c *connector) Connect(s runtime.Spec, pid int, start uint64, netns int) (f
 		if held := os.Getenv(network.HolderVariable); s.Hold && held != "" {
 			s.Unit = held
 		}
-		add("--unit", s.Unit)
 		add("--host", s.Hostname)
 		add("--hosts", s.Bridge.Hosts)
 		add("--gateway", s.Bridge.Gateway...)
 	}
+	add("--unit", s.Unit)
 	add("--publish", s.Bridge.Publish...)
 	var stdout, stderr bytes.Buffer
 	cmd := exec.Command(program, args...)

@@ -193,10 +193,14 @@ func (o *runOptions) complete(dir *runtime.Dir, img *image.Image, command []stri
 	if s.Env, err = o.environment(config.Env); err != nil {
 		return err
 	}
+	if err := o.readSecrets(); err != nil {
+		return err
+	}
+	dir.UseSecrets(s.SecretEnv.Fill)
 	if err := o.mounts(dir); err != nil { // devices may add variables
 		return err
 	}
-	if err := errors.Join(o.parseHostFlags(), o.readSecrets()); err != nil {
+	if err := o.parseHostFlags(); err != nil {
 		return err
 	}
 	if err := o.ports(config); err != nil {

@@ -37,7 +37,7 @@ func (o *runOptions) readSecrets() error {
 			continue
 		}
 		if strings.IndexByte(data, 0) >= 0 {
-			return fmt.Errorf("--secret=%s: it has a zero byte, which no variable can have; leave type=env out", arg)
+			return fmt.Errorf("--secret=%s: it has a zero byte, which no variable or argument can have; leave type= out", arg)
 		}
 		o.spec.SecretEnv = runtime.SetEnv(o.spec.SecretEnv, s.Variable, data)
 		o.spec.SecretFiles = runtime.SetEnv(o.spec.SecretFiles, s.Variable, file)

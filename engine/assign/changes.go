@@ -119,6 +119,10 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 		StopSnapshot: stopSnapshotOf(u.Record),
 	}
 	want.RecreateGeneration = u.Record.RecreateGeneration
+	want.ClosesPorts = registry.IsClosed(u.Record, u.Record.File)
+	if want.ClosesPorts { // the machine may keep a text from before a guard was added
+		want.GuardedPorts = as.guardedPorts(u)
+	}
 	want.SparesRun = registry.SparesRun(u.Record)
 	want.VolumeSeries = uint32(registry.VolumeSeriesOf(as.Records, u.Name))
 	want.WatchMs = as.Watches.MillisOn(u, id)

@@ -73,6 +73,8 @@ func whyHandler(user unit.Name) string { return string(user) + " names it as a h
 // copyTemplate gives an instance its template's text as a new version.
 func copyTemplate(instance, template *registry.Unit, handler bool) {
 	instance.ConfirmsByDefault = instance.ConfirmsByDefault || template.ConfirmsByDefault
+	instance.ClosesByDefault = template.ClosesByDefault
+	instance.OpenFile = template.OpenFile
 	registry.AddVersion(instance, &registry.UnitVersion{
 		File: template.File, Secrets: template.Secrets, Images: registry.Pinned(template), AllowUnknown: template.AllowUnknown, VerifiedBy: template.VerifiedBy,
 		NeedsSystemd: template.NeedsSystemd, SubmittedUnixMs: instance.ChangedUnixMs, Who: instance.Who, Why: instance.Why, Handler: handler,

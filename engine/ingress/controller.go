@@ -38,6 +38,7 @@ func New(s *state.State, overlays Overlays) *Controller {
 func (in *Controller) Attach(h *controller.Hooks) {
 	h.Watch(registry.IngressKey, in.apply)
 	h.Watch(registry.NetworksPrefix, in.applyNetwork)
+	h.Watch(registry.KeptGuardsKey, in.applyKeptGuards)
 	h.UnitLoaded.Add(in.note)
 	h.UnitSynced.Add(in.note)
 	h.DescribeMachine.Add(in.describe)
@@ -63,6 +64,9 @@ func (in *Controller) apply(rest string, e registry.Event) {
 	}
 	in.rec = rec
 }
+
+// applyKeptGuards has all units decided again, since a dropped guard no longer closes its port. That is rare.
+func (in *Controller) applyKeptGuards(string, registry.Event) { in.Queue.Sweep = registry.UnitsPrefix }
 
 // describe tells placement whether a machine is an ingress machine.
 func (in *Controller) describe(m *state.Machine, to *placement.Machine) {

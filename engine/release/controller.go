@@ -270,7 +270,7 @@ func (rs *Controller) enter(r *releaseState, d steps.Decision, now time.Time) st
 		rs.locate(d.Failure)
 	}
 	if d.Phase == registry.ReleasePhase_RELEASE_BACK {
-		next.JobsRun = r.jobsRun(next.Failure)
+		next.JobsRun = r.jobsRun(releaseFiles{rs.State}, next.Failure)
 		if failed := r.members[unit.Name(next.Failure.GetUnit())]; failed != nil && !next.Failure.Unplaceable {
 			sets.NoteFailedImages(record, failed.ReleaseUnits)
 		}
@@ -309,11 +309,12 @@ func (rs *Controller) locate(f *registry.ReleaseFailure) {
 }
 
 // jobsRun are the jobs that have succeeded in this release, or that may finish after its failure, sorted.
-func (r *releaseState) jobsRun(failure *registry.ReleaseFailure) (names []string) {
+func (r *releaseState) jobsRun(files steps.Files, failure *registry.ReleaseFailure) (names []string) {
 	for _, name := range state.SortedKeys(r.members) {
 		m := r.members[name]
 		ran := m.Record.GetRelease().GetId() == r.Id && registry.IsFinished(m.Record) && m.Record.Failure == "" && m.Record.Rollout.GetFailed() == ""
-		isNewRun := m.Again || !m.Before.GetFinished() || m.Before.Version.File != m.Record.GetFile()
+		isNewRun := m.Again || !m.Before.GetFinished() || m.Before.Version.File != m.Record.GetFile() ||
+			steps.HasNewArguments(files, name, m.Record, m.Before.Version.Secrets)
 		hasSucceeded := ran && !m.Want.GetFinished() && isNewRun
 		if (hasSucceeded || r.LetsFinish(m, failure)) && len(names) < namedMax {
 			names = append(names, string(name))
@@ -338,6 +339,14 @@ func (fs releaseFiles) Remains(name unit.Name, file string) bool {
 	}
 	f, err := unit.Parse(string(name), text) // as it was written: a .volume file is rendered to such a unit
 	return err == nil && f.IsOneshot() && !f.IsJob()
+}
+
+func (fs releaseFiles) Arguments(name unit.Name, file string) []string {
+	loaded, err := container.Load(name, fs.Records.Text(unit.Hash(file)))
+	if err != nil {
+		return nil // such a unit doesn't run
+	}
+	return loaded.File.ArgumentSecrets(name)
 }
 
 func (fs releaseFiles) MayMove(name unit.Name, a, b string) bool {

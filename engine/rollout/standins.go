@@ -305,7 +305,7 @@ func (ss *standIns) HoldBack(u *state.Unit, id registry.MachineID, want *registr
 	c.Put(registry.AssignmentKey(id, name), &registry.Assignment{
 		Version: registry.RecordVersion, File: string(file), Target: registry.Target_LAUNCHED, Generation: want.Generation,
 		AllowUnknown: want.AllowUnknown, VerifiedBy: want.VerifiedBy, Secrets: want.Secrets, Images: want.Images,
-		WatchMs: want.WatchMs,
+		WatchMs: want.WatchMs, ClosesPorts: want.ClosesPorts, GuardedPorts: want.GuardedPorts,
 	}, 0)
 	return true
 }

@@ -76,6 +76,16 @@ func (fs *Files) DemandsOf(u *Unit, h unit.Hash, before placement.Unit) (Demands
 	return a, err
 }
 
+// Routing returns the routes of a unit's file.
+func (fs *Files) Routing(u *Unit) unit.Routing {
+	h := unit.Hash(u.Record.File)
+	if f := fs.ByHash[h]; f == nil || !f.Routes {
+		return unit.Routing{}
+	}
+	demands, _ := fs.DemandsOf(u, h, placement.Unit{}) // a unit whose file can't be read is not placed
+	return demands.Options.Routing()
+}
+
 // missing has a unit decided again once its file is written, and returns why it waits.
 func (fs *Files) missing(h unit.Hash, name unit.Name) error {
 	SetInner(fs.Lacking, h, name, true)

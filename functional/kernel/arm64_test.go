@@ -35,7 +35,7 @@ func TestPackageOnARM64(t *testing.T) {
 	run(t, server, "mkdir /run/site; cat >/run/site/compose.yaml <<'EOF'\n"+site+"EOF")
 	step("clusterctl apply --yes /run/site")
 	const page = "written by the job"
-	await(t, server, "clusterctl ingress ca >/run/ca.crt; "+visit, page)
+	await(t, server, "clusterctl ingress ca --domains= >/run/ca.crt; "+visit, page)
 	await(t, server, "clusterctl exec site-client timeout 10 wget -qO- http://web:8080/", page)
 	await(t, server, "clusterctl exec site-web stat -f -c %t /data", "9123683e") // btrfs
 	t.Log(await(t, server, "clusterctl status", "all is well"))

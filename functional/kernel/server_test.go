@@ -106,7 +106,7 @@ func checkSite(t *testing.T) {
 	t.Helper()
 	run(t, server, "ufw status verbose | grep 'deny (incoming)'; "+visitor)
 	const page = "written by the job"
-	if got := await(t, server, "clusterctl ingress ca >/run/ca.crt 2>/dev/null; "+visit, page); got != page {
+	if got := await(t, server, "clusterctl ingress ca --domains= >/run/ca.crt 2>/dev/null; "+visit, page); got != page {
 		t.Errorf("a visitor gets %q, want %q", got, page)
 	}
 	await(t, server, "clusterctl exec site-client timeout 10 wget -qO- http://web:8080/", page)

@@ -93,17 +93,16 @@ func (l *Lab) form(ctx context.Context, records []record) error {
 	if err := l.startClusterd(ctx, &first); err != nil {
 		return err
 	}
-	return l.join(ctx, first, records[1:])
+	return l.join(ctx, records[1:])
 }
 
-// join brings machines into the cluster that the machine by belongs to, and
-// waits until the cluster shows them.
-func (l *Lab) join(ctx context.Context, by record, records []record) error {
+// join brings machines into the cluster, and waits until the cluster shows them.
+func (l *Lab) join(ctx context.Context, records []record) error {
 	ctx, cancel := context.WithTimeout(ctx, formLimit)
 	defer cancel()
 	err := each(records, func(i int) error {
 		r := records[i]
-		token, err := l.token(ctx)
+		token, err := l.askControl(ctx, "token", "create")
 		if err != nil {
 			return err
 		}
@@ -115,21 +114,21 @@ func (l *Lab) join(ctx context.Context, by record, records []record) error {
 	if err != nil {
 		return err
 	}
-	return l.awaitCluster(ctx, by)
+	return l.awaitCluster(ctx)
 }
 
-// token asks the machines of the cluster for a token, until there is an answer: only
+// askControl runs clusterctl on the machines of the cluster, until there is an answer: only
 // control machines give one, and a cluster that has just begun elects first.
-func (l *Lab) token(ctx context.Context) (string, error) {
+func (l *Lab) askControl(ctx context.Context, args ...string) (string, error) {
 	for {
 		records, err := l.readRecords()
 		for _, r := range records {
 			if !r.Joined || !r.running() || r.Paused {
 				continue
 			}
-			var token string
-			if token, err = l.do(ctx, r, "clusterctl", "token", "create"); err == nil {
-				return strings.TrimSpace(token), nil
+			var answer string
+			if answer, err = l.do(ctx, r, append([]string{"clusterctl"}, args...)...); err == nil {
+				return strings.TrimSpace(answer), nil
 			}
 		}
 		select {
@@ -172,18 +171,18 @@ type listedMachine struct {
 
 // awaitCluster waits until every machine that runs and has joined is alive in
 // the cluster's eyes, and the right number are etcd members.
-func (l *Lab) awaitCluster(ctx context.Context, by record) error {
+func (l *Lab) awaitCluster(ctx context.Context) error {
 	l.report("waiting for the machines to find each other")
 	var last string
 	for {
-		text, err := l.do(ctx, by, "clusterctl", "list-machines", "--output=json")
+		text, err := l.askControl(ctx, "list-machines", "--output=json")
 		if err == nil {
 			done, missing, jsonErr := l.complete(text)
 			if done || jsonErr != nil {
 				return jsonErr
 			}
 			last = missing
-		} else if ctx.Err() == nil {
+		} else if last == "" {
 			last = err.Error()
 		}
 		select {

@@ -510,7 +510,7 @@ func (l *Lab) Add(ctx context.Context, kind Kind) (string, error) {
 	}
 	for _, r := range records {
 		if r.Joined && r.running() {
-			return fresh[0].Name, l.join(ctx, r, fresh)
+			return fresh[0].Name, l.join(ctx, fresh)
 		}
 	}
 	return fresh[0].Name, nil

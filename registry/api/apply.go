@@ -66,6 +66,7 @@ func (c *Client) Apply(ctx context.Context, a Apply) (Applied, error) {
 		for _, u := range applied.Units {
 			units[u.Name] = u
 		}
+		all.Tightens = all.Tightens || applied.Tightens
 		all.Revision, all.Notes = max(all.Revision, applied.Revision), append(all.Notes, applied.Notes...)
 	}
 	for _, change := range a.Changes {
@@ -87,7 +88,7 @@ func (c *Client) DryRunApply(ctx context.Context, a Apply) (DryRun, error) {
 		all.Ports = append(all.Ports, result.Ports...)
 		all.Kept = append(all.Kept, result.Kept...)
 		if found := result.Unprotects; found != nil {
-			all.Unprotects = cmp.Or(all.Unprotects, &Unprotection{Strict: found.Strict})
+			all.Unprotects = cmp.Or(all.Unprotects, &Unprotection{})
 			all.Unprotects.Losses = append(all.Unprotects.Losses, found.Losses...)
 		}
 	}

@@ -84,7 +84,7 @@ const (
 	// ForOperators is for changing units, their secrets and volumes, and settings of machines.
 	ForOperators = operatorRole | ForAdmins
 	// ForViewers is for reading everything except secrets. Their names do appear in unit files,
-	// events and snapshots. With MachinesRead=yes, machines read what viewers read.
+	// events and snapshots.
 	ForViewers   = viewerRole | ForOperators
 	ForControl   = controlRole
 	ForMachines  = machineRole | ForControl

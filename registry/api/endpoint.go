@@ -82,25 +82,13 @@ func newEndpoint(name string, o Options) (endpoint, error) {
 		}
 		return endpoint{name: name, base: "http://clusterd", http: &http.Client{Transport: transport}, answered: new(atomic.Bool), wait: probeWait}, nil
 	case scheme == "ssh":
-		args, err := sshArgs(name)
-		if err != nil {
-			return endpoint{}, err
-		}
-		command := append(SSHCommand{"ssh"}, args...)
-		transport.DialContext = func(context.Context, string, string) (net.Conn, error) { return command.Dial() }
-		transport.ResponseHeaderTimeout = sshWait // the login is a part of it
-		e := endpoint{name: name, base: "http://clusterd", http: &http.Client{Transport: transport}, answered: new(atomic.Bool), wait: sshWait}
-		if o.Tunnel != nil {
-			e.tunnel, e.wait = o.Tunnel(name, command), tunnelWait
-			transport.DialContext = e.dialTunnel
-		}
-		return e, nil
+		return newSSHEndpoint(name, o, transport)
 	case scheme == "https":
 		if _, _, err := net.SplitHostPort(rest); err != nil {
 			return endpoint{}, BadRequest("endpoint %s: no host and port; write it as https://host:7421", name)
 		}
 		if o.TLS == nil {
-			return endpoint{}, Refused("endpoint %s: no client certificate; give one with its key and the cluster's CA (clusterctl: --cert, --key and --ca), or use the unix socket of a machine", name)
+			return endpoint{}, noCertificate(name)
 		}
 		transport.TLSClientConfig = o.TLS.Clone()
 		return endpoint{name: name, base: "https://" + rest, http: &http.Client{Transport: transport}, answered: new(atomic.Bool), wait: probeWait}, nil
@@ -108,6 +96,39 @@ func newEndpoint(name string, o Options) (endpoint, error) {
 		return endpoint{}, BadRequest("endpoint %s: clusterd never listens in plain text; write it as https://host:7421", name)
 	}
 	return endpoint{}, BadRequest("endpoint %s: want unix:///path/of/socket, https://host:port or ssh://user@host", name)
+}
+
+func noCertificate(endpoint string) error {
+	return Refused("endpoint %s: no client certificate; give one with its key and the cluster's CA (clusterctl: --cert, --key and --ca), or use the unix socket of a machine", endpoint)
+}
+
+func newSSHEndpoint(name string, o Options, transport *http.Transport) (endpoint, error) {
+	args, err := sshArgs(name)
+	if err != nil {
+		return endpoint{}, err
+	}
+	e := endpoint{name: name, base: "http://clusterd", answered: new(atomic.Bool), wait: sshWait}
+	e.http = &http.Client{Transport: transport}
+	if IsTLSOverSSH(name) {
+		if o.TLS == nil {
+			return endpoint{}, noCertificate(name)
+		}
+		if o.Tunnel == nil { // a plain login can't tell a shell's greeting from the handshake
+			return endpoint{}, BadRequest("endpoint %s: only clusterctl can use ?tls; use https://host:7421", name)
+		}
+		e.base = "https://clusterd"
+		transport.TLSClientConfig = o.TLS.Clone()
+		transport.TLSHandshakeTimeout = sshWait // an upload may be ahead of it
+	}
+	command := append(SSHCommand{"ssh"}, args...)
+	transport.DialContext = func(context.Context, string, string) (net.Conn, error) { return command.Dial() }
+	transport.ResponseHeaderTimeout = sshWait // the login is a part of it
+	if o.Tunnel != nil {
+		e.tunnel = o.Tunnel(name, command)
+		e.wait = tunnelWait
+		transport.DialContext = e.dialTunnel
+	}
+	return e, nil
 }
 
 func (e endpoint) dialTunnel(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -405,7 +426,9 @@ func (e endpoint) explain(err error) error {
 	case errors.As(err, &unverified):
 		out = &Problem{Status: http.StatusForbidden, Exit: ExitRefused,
 			Message: fmt.Sprintf("connect to %s: %v", e.name, unverified.Err)}
-		if errors.Is(err, pki.ErrReplaced) {
+		if errors.Is(err, pki.ErrReplaced) && IsTLSOverSSH(e.name) {
+			out.Message += "; get a new certificate: " + CertificateCommand(e.name)
+		} else if errors.Is(err, pki.ErrReplaced) {
 			out.Message += "; have a new certificate made on a control machine: clusterd operator NAME"
 		} else if errors.Is(err, pki.ErrForeign) {
 			out.Message += "; use the CA of the cluster that is meant"

@@ -11,7 +11,7 @@ import (
 
 // Options are the settings of [DialWith].
 type Options struct {
-	// TLS serves https endpoints; nil: there are none.
+	// TLS serves https endpoints, and ssh endpoints with ?tls; nil: there are none.
 	TLS *tls.Config
 	// Cluster is the ID of the cluster that is meant. Endpoints of other clusters are skipped.
 	// Empty: any.

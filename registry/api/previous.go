@@ -33,3 +33,13 @@ func (e endpoint) predatesPrevious(ctx context.Context) (bool, error) {
 	defer res.Body.Close()
 	return IDOf(readProblem(e.name, res)) == OlderClusterd, nil
 }
+
+// PreviousStrict tells clusterctl 0.5 to refuse what this release refuses. It would otherwise only warn of
+// losses, and agree.
+type PreviousStrict struct {
+	Strict bool `json:"strict"`
+}
+
+// PreviousStrictCall comes before most deployments of clusterctl 0.5, which would fail without it.
+var PreviousStrictCall = Call[None, PreviousStrict]{Method: "GET", Path: "/strict", Allow: ForViewers | ForDeployers,
+	Summary: "For clusterctl 0.5"}

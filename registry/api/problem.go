@@ -26,7 +26,7 @@ const (
 )
 
 // ExitUnconfirmed says that a change is made, but that an ingress machine may still serve routes without
-// their guards or confirm=. Only a strict cluster gives it; others warn.
+// their guards or confirm=. It follows only a change that has tightened these.
 const ExitUnconfirmed = 10
 
 // Problem is an error that carries clusterctl's exit code and, if it travels
@@ -160,7 +160,7 @@ func Kinds() []Kind {
 		{NoSuchMachine, ExitUnknown, "the cluster has no machine of that id or host name", "see the list: clusterctl list-machines", http.StatusNotFound},
 		{"not-active", ExitInactive, "the unit is not active, or on no machine", "see where it is, and why: clusterctl status UNIT", http.StatusConflict},
 		{"refused", ExitRefused, "you may not do this, or a rule of the cluster forbids it", "use a certificate of the role that the message names", http.StatusForbidden},
-		{Unprotects, ExitRefused, "the change would end a protection, and the cluster is strict", "keep the protection, or add --unprotect", http.StatusForbidden},
+		{Unprotects, ExitRefused, "the change would end a protection", "keep the protection, or name it in --unprotect=", http.StatusForbidden},
 		{"no-machine-fits", ExitUnplaced, "no machine can take the unit", "see the reasons: clusterctl explain UNIT", http.StatusConflict},
 		{"no-answer", ExitNoAnswer, "the registry or a machine did not answer", "try again, which is safe; most control machines must be up: clusterctl status", http.StatusServiceUnavailable},
 		{NotReached, ExitNoAnswer, "the endpoint does not answer", "check that machine: systemctl status clusterd; or name another endpoint with --endpoint", http.StatusServiceUnavailable},

@@ -263,10 +263,11 @@ type ReleaseUnits struct {
 
 // Released is the answer to a ReleaseRequest.
 type Released struct {
-	Release Release     `json:"release"`
-	Changes []unit.Name `json:"changes"`           // the units that it adds, changes or starts
-	Removes []unit.Name `json:"removes,omitempty"` // the units that it removes
-	Notes   []string    `json:"notes,omitempty"`   // as in Applied
+	Release  Release     `json:"release"`
+	Changes  []unit.Name `json:"changes"`            // the units that it adds, changes or starts
+	Removes  []unit.Name `json:"removes,omitempty"`  // the units that it removes
+	Notes    []string    `json:"notes,omitempty"`    // as in Applied
+	Tightens bool        `json:"tightens,omitempty"` // as in Applied
 }
 
 // StoredFiles are files by their hashes. They are deleted after a while if nothing names them.

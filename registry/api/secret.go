@@ -95,6 +95,8 @@ type SecretResult struct {
 	Name     string `json:"name"`
 	Revision uint64 `json:"revision"`
 	Changed  bool   `json:"changed"` // false if it already had this value
+	// Tightens says that the value lacks a line that it had. As a route's password=, it then refuses a user.
+	Tightens bool `json:"tightens,omitempty"`
 	// OldUnits name the secret and lack this revision. Only StoreSecretsCall and its dry run list them.
 	OldUnits []unit.Name `json:"oldUnits,omitempty"`
 }

@@ -19,6 +19,27 @@ import (
 // connects its standard input and output with the socket there.
 const StdioCommand = "dial-stdio"
 
+// An endpoint ssh://user@host?tls needs no rights on its machine. ssh only carries the connection, and
+// the client shows its certificate, as to an https endpoint.
+const (
+	// StdioTLS is the argument of [StdioCommand] for such an endpoint.
+	StdioTLS = "tls"
+	// TLSSocket lies beside clusterd's socket, and serves the same as the API's port. Unlike the
+	// machine's address, it can be found by any user.
+	TLSSocket = "tls.sock"
+)
+
+// IsTLSOverSSH reports whether an endpoint has the form ssh://user@host?tls.
+func IsTLSOverSSH(endpoint string) bool {
+	return strings.HasPrefix(endpoint, "ssh://") && strings.HasSuffix(endpoint, "?"+StdioTLS)
+}
+
+// CertificateCommand is the command that gets a certificate through the login of an ssh endpoint.
+func CertificateCommand(endpoint string) string {
+	target, _, _ := strings.Cut(strings.TrimPrefix(endpoint, "ssh://"), "?")
+	return "clusterctl machine add " + target
+}
+
 // sshWait is how long a login may take, with a person who types a password.
 const sshWait = 2 * time.Minute
 
@@ -28,7 +49,15 @@ const sshDrainWait = time.Second
 // sshArgs are the arguments for the user's own ssh, whose configuration, keys and known
 // hosts count.
 func sshArgs(name string) ([]string, error) {
-	target, sudo := strings.CutSuffix(name, "?sudo")
+	target := name
+	command := "clusterctl " + StdioCommand
+	if plain, sudo := strings.CutSuffix(name, "?sudo"); sudo {
+		target = plain
+		command = "sudo -n " + command
+	} else if IsTLSOverSSH(name) {
+		target = strings.TrimSuffix(name, "?"+StdioTLS)
+		command += " " + StdioTLS
+	}
 	u, err := url.Parse(target)
 	if err != nil || u.Hostname() == "" || u.Path != "" || u.RawQuery != "" || u.Fragment != "" {
 		return nil, BadRequest("endpoint %s: write it as ssh://user@host, with :port where ssh's own configuration doesn't say it", name)
@@ -42,10 +71,6 @@ func sshArgs(name string) ([]string, error) {
 	}
 	if port := u.Port(); port != "" {
 		args = append(args, "-p", port)
-	}
-	command := "clusterctl " + StdioCommand
-	if sudo {
-		command = "sudo -n " + command
 	}
 	return append(args, "--", u.Hostname(), command), nil
 }
@@ -190,7 +215,7 @@ func explainSSH(name string, said *sshError) *Problem {
 		p.Exit = ExitRefused
 	case strings.HasPrefix(last, "sudo") && strings.Contains(last, "is required"):
 		p.Exit = ExitRefused
-		p.Message += "; allow \"clusterctl " + StdioCommand + "\" there with NOPASSWD, see clusterctl help security"
+		p.Message += "; get a certificate instead: " + CertificateCommand(name)
 	case strings.Contains(last, "Host key verification failed"):
 		p.Message += "; log in there with ssh, and check the key"
 	case said.exit == 127:

@@ -36,6 +36,8 @@ type Unit struct {
 	Release     *UnitRelease `json:"release,omitempty"`   // nil: no release has changed it, or its turn is still to come
 	// OldSecrets are the secrets of which it has another revision than the current one.
 	OldSecrets []string `json:"oldSecrets,omitempty"`
+	// OpenAccess is what a new definition of the unit would close.
+	OpenAccess []OpenAccess `json:"openAccess,omitempty"`
 	// OldImages are its images whose latest push it doesn't have.
 	OldImages []string `json:"oldImages,omitempty"`
 	// Revision is that of the unit's record in the registry; 0: there is none.
@@ -320,6 +322,8 @@ type Applied struct {
 	Units    []Unit            `json:"units"`
 	Revision registry.Revision `json:"revision"`
 	Notes    []string          `json:"notes,omitempty"` // things worth knowing, e.g. an inert [Install]
+	// Tightens says that some route now refuses callers, or waits for a standby, where it did not.
+	Tightens bool `json:"tightens,omitempty"`
 }
 
 // VerifyRequest asks a machine's systemd to check unit files, which are not

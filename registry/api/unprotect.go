@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
@@ -13,15 +14,15 @@ import (
 
 // Loss is a protection that a change ends.
 type Loss struct {
-	Kind    string `json:"kind"`    // guard, standby, backups, confirm, data or secret; later releases may add others
-	Subject string `json:"subject"` // a route, a volume or a secret
+	Kind    string `json:"kind"`    // guard, standby, backups, confirm, data, secret or port; more may come
+	Subject string `json:"subject"` // a route, a volume, a secret or a unit; consent names it
 	Text    string `json:"text"`    // for people, such as "ends the backups of pgdata"
 }
 
 // Unprotection is all that one change would end.
 type Unprotection struct {
 	Losses []Loss `json:"losses"`
-	Strict bool   `json:"strict,omitempty"` // the cluster refuses the change without consent
+	PreviousStrict
 }
 
 // Digest identifies the losses, so that an agreement covers no others.
@@ -33,11 +34,41 @@ func (u Unprotection) Digest() string {
 	return fmt.Sprintf("%x", sum.Sum(nil))
 }
 
-// PublicPort is a published port that a change opens to all networks of a machine.
+// Subjects returns the names that consent to all losses must have.
+func (u Unprotection) Subjects() (subjects Subjects) {
+	for _, loss := range u.Losses {
+		subjects = subjects.With(loss.Subject)
+	}
+	return subjects
+}
+
+// Subjects are the subjects of losses, with commas between them, as in --unprotect.
+type Subjects string
+
+// Has reports whether a subject is among them. The path of a route may have commas of its own.
+func (s Subjects) Has(subject string) bool {
+	return subject != "" && strings.Contains(","+string(s)+",", ","+subject+",")
+}
+
+// With returns them with a further subject.
+func (s Subjects) With(subject string) Subjects {
+	if s.Has(subject) {
+		return s
+	}
+	return Subjects(strings.Trim(string(s)+","+subject, ","))
+}
+
+// PublicPort is a published port that a change opens to other hosts.
 type PublicPort struct {
 	Unit unit.Name `json:"unit"`
 	Port string    `json:"port"` // such as "5432/tcp"
 	Text string    `json:"text"` // for people
+}
+
+// OpenAccess is a way to a unit that is open only because its text is from before the way was closed by default.
+type OpenAccess struct {
+	What string `json:"what"` // for people, such as "port 8080/tcp is open past the firewall"
+	Keep string `json:"keep"` // the change of the file that keeps it open; empty: there is none
 }
 
 // KeptProtection is a unit that keeps some of its present protections in a rollback.
@@ -45,6 +76,10 @@ type KeptProtection struct {
 	Unit  unit.Name `json:"unit"`
 	Keeps []string  `json:"keeps"` // for people, such as "Copies=2"
 	File  []byte    `json:"file"`  // the text that it gets in place of the earlier one
+	// Secrets are the revisions that it gets in place of earlier ones.
+	Secrets map[string]uint64 `json:"secrets,omitempty"`
+	// Subjects are what consent must name for the unit to get all of its earlier version.
+	Subjects Subjects `json:"subjects,omitempty"`
 }
 
 // DroppedGuard is a guard that a route would have inherited, had its own line not replaced it.
@@ -53,20 +88,33 @@ type DroppedGuard struct {
 	Guard string `json:"guard"` // for people
 }
 
-// HeaderUnprotect has a request's consent to losses, in words with commas between them.
+// HeaderUnprotect has the [Subjects] whose losses a request agrees to, or the [Unprotection.Digest] of all
+// its losses.
 const HeaderUnprotect = "Clusterd-Unprotect"
 
-// The words of [HeaderUnprotect]. Any other word is the [Unprotection.Digest] of agreed losses.
-const (
-	UnprotectYes = "yes" // see Consent.Given
-	UnprotectAsk = "ask" // any cluster refuses the losses that are not agreed, whatever else the header says
-)
+// unprotectAsk, in [HeaderUnprotect], says that the client reviews all losses, also those of its subjects.
+const unprotectAsk = "ask"
 
-// Consent says what a client does about changes that end protections. Without one, a strict cluster
-// refuses them with the error [Unprotects], and other clusters carry them out.
+func unprotectWords(header http.Header) []string {
+	return strings.Split(strings.ReplaceAll(header.Get(HeaderUnprotect), " ", ""), ",")
+}
+
+// SubjectsIn reads [HeaderUnprotect]. The "yes" of 0.5 is no consent for a volume of that name.
+func SubjectsIn(header http.Header) Subjects {
+	isReserved := func(word string) bool { return word == unprotectAsk || word == "yes" }
+	return Subjects(strings.Join(slices.DeleteFunc(unprotectWords(header), isReserved), ","))
+}
+
+// ReviewsLosses reports whether only a digest lets a request's losses pass.
+func ReviewsLosses(header http.Header) bool {
+	return slices.Contains(unprotectWords(header), unprotectAsk)
+}
+
+// Consent says what a client does about changes that end protections. Without one, the cluster refuses
+// them with the error [Unprotects].
 type Consent struct {
-	// Given allows all losses. A rollback then also takes the present protections back.
-	Given bool
+	// Subjects may lose their protections. A rollback then also takes their present protections back.
+	Subjects Subjects
 	// Review sees the losses of a call before anything changes. It returns nil to go on, or the call's
 	// error. It may be nil.
 	Review func(context.Context, Unprotection) error
@@ -89,18 +137,12 @@ func ConsentOf(ctx context.Context) Consent {
 
 func setConsent(ctx context.Context, header http.Header) {
 	c := ConsentOf(ctx)
-	var words []string
-	if c.Given {
-		words = append(words, UnprotectYes)
-	}
+	words := c.Subjects.With(c.agreed)
 	if c.Review != nil {
-		words = append(words, UnprotectAsk)
+		words = words.With(unprotectAsk)
 	}
-	if c.agreed != "" {
-		words = append(words, c.agreed)
-	}
-	if len(words) > 0 {
-		header.Set(HeaderUnprotect, strings.Join(words, ","))
+	if words != "" {
+		header.Set(HeaderUnprotect, string(words))
 	}
 }
 

@@ -13,6 +13,16 @@ type LocalImageQuery struct {
 	Login   string `json:"login,omitempty"` // as in api.ImageSources
 }
 
+// LocalImageAccessCall asks an image registry for an image, without any login.
+var LocalImageAccessCall = api.Call[api.ImageName, ImageAccess]{Method: "POST", Path: "/local/images/access",
+	Allow: api.ForControl, Scope: api.EachMachine,
+	Summary: "Whether this machine can pull an image without a login"}
+
+// ImageAccess is an image registry's answer to a client without a login.
+type ImageAccess struct {
+	Public bool `json:"public"`
+}
+
 // LocalDiscardImagesCall is a part of the purge of a set.
 var LocalDiscardImagesCall = api.Call[ImageNames, api.None]{Method: "POST", Path: "/local/images/discard",
 	Allow: api.ForControl, Scope: api.EachMachine,

@@ -24,7 +24,14 @@ func Of(p *status.Snapshot, name unit.Name, v version) iter.Seq2[string, run.Ima
 		if v.GetFile() == "" {
 			return
 		}
-		for _, written := range p.Files.About(p.View, unit.Hash(v.GetFile()), name).Images {
+		about := p.Files.About(p.View, unit.Hash(v.GetFile()), name)
+		named := about.Images
+		for _, written := range about.CommandImages {
+			if v.GetImages()[written] != "" && !slices.Contains(named, written) {
+				named = append(slices.Clip(named), written)
+			}
+		}
+		for _, written := range named {
 			ref, err := run.ParseImage(written)
 			if ref.Digest == "" {
 				ref.Digest = v.GetImages()[written]

@@ -38,8 +38,6 @@ type Status struct {
 
 	Failing []RouteFailure `json:"failing,omitempty"` // sorted by route
 
-	Unencrypted []registry.MachineID `json:"unencrypted,omitempty"` // see [FactUnencrypted]
-
 	TCP TCPPorts `json:"tcp,omitzero"`
 }
 

@@ -93,10 +93,11 @@ type InstanceState struct {
 
 // Problem is something about a route, a routed unit or a certificate that needs attention.
 type Problem struct {
-	About    string `json:"about"`
-	Text     string `json:"text"`
-	Fix      string `json:"fix,omitempty"`
-	Unusable bool   `json:"unusable,omitempty"` // visitors are not served
+	Unit     unit.Name `json:"unit,omitempty"` // set if an instance of it runs, and gets no requests
+	About    string    `json:"about"`
+	Text     string    `json:"text"`
+	Fix      string    `json:"fix,omitempty"`
+	Unusable bool      `json:"unusable,omitempty"` // visitors are not served
 }
 
 // Problems is the answer of [ProblemsCall].

@@ -37,7 +37,7 @@ type Table struct {
 	// TCP are the ports of TCP routes, each with one route. They need no certificate.
 	TCP []Host `json:"tcp,omitempty"`
 
-	// Machines are the addresses of all machines, for Route.NamedOnly. Only a strict cluster sends them.
+	// Machines are the addresses of all machines, for Route.NamedOnly.
 	Machines []netip.Addr `json:"machines,omitempty"`
 
 	DNS01         *DNS01 `json:"dns01,omitempty"`         // nil: that challenge is not used
@@ -148,6 +148,8 @@ type Instance struct {
 	ProxyProtocol route.ProxyProtocol `json:"proxyProtocol,omitempty"`
 	// Relayed says that its machine takes encrypted calls for it.
 	Relayed bool `json:"relayed,omitempty"`
+	// ByUnit says that only its machine's receiver knows where the port of Address is.
+	ByUnit bool `json:"byUnit,omitempty"`
 
 	// These are set only while two versions serve the route.
 	Version  string `json:"version,omitempty"`

@@ -119,7 +119,9 @@ func (p *plan) commit(ctx context.Context, store registry.Records) (written int,
 		return written, conflict
 	}
 	schema := registry.Op{Key: SchemaKey, Value: []byte(strconv.Itoa(len(steps)))}
-	if _, err := store.Commit(ctx, append(sameCluster, p.unchanged(SchemaKey)), []registry.Op{schema}); err != nil {
+	obsolete := registry.Op{Delete: registry.Single(strictKey)}
+	guards := append(sameCluster, p.unchanged(SchemaKey))
+	if _, err := store.Commit(ctx, guards, []registry.Op{schema, obsolete}); err != nil {
 		return written, fmt.Errorf("store the number of the schema: %w", err)
 	}
 	return written, nil

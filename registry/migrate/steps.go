@@ -32,6 +32,7 @@ var steps = []step{
 	{registry.OperationsPrefix, edit(markCancellation)},   // 8
 	{registry.OperationsPrefix, readNotesOfOperation},     // 9
 	{registry.SettingsPrefix, copyRemoval},                // 10
+	{strictKey, copyEarlierAllows},                        // 11
 }
 
 // background has the records that a step may read besides its own, by key.

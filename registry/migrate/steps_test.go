@@ -202,3 +202,17 @@ func TestKeepSliceProofs(t *testing.T) {
 		}
 	}
 }
+
+func TestStrictClusterKeepsItsEarlierAllows(t *testing.T) {
+	strict := recordOf(strictKey, &registry.EarlierAllows{})
+	strict.Value = protowire.AppendString(protowire.AppendTag(strict.Value, 9999, protowire.BytesType), "rules")
+	copied := strict
+	copied.Key = registry.EarlierAllowsKey
+	want := sorted(strict, copied)
+	if got := Records(sorted(strict)); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if got := Records(want); !reflect.DeepEqual(got, want) {
+		t.Errorf("a second run gives %v", got)
+	}
+}

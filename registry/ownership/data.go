@@ -42,16 +42,6 @@ func judgeByGrant(set string, g *registry.Grant, need confine.Need) (what, fix s
 	return "", ""
 }
 
-// LacksDataGrant says whether a unit has copies or backups that only an operator could give it.
-func LacksDataGrant(g *registry.Grant, name unit.Name, text []byte) bool {
-	u := readStored(name, text)
-	return u != nil && slices.ContainsFunc(u.data, func(need confine.Need) bool {
-		what, _ := judgeByGrant("", g, need)
-		isGrantable := need.Kind == confine.Copies && need.Name != "1" || need.Kind == confine.Backup
-		return isGrantable && what != ""
-	})
-}
-
 // hasAlready says whether the unit, its template or another user of its volumes asks the same.
 func (l *Ledger) hasAlready(m Member, asked confine.Claim) bool {
 	own := volumeClaims(m.Name, m.Text)

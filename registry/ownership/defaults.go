@@ -8,13 +8,12 @@ import (
 	"github.com/clusterd/clusterd/registry/quota"
 )
 
-// In a strict cluster, a set gets safe settings together with its first deployer's certificate. They
-// are written into its grant, so an admin sees and changes them like any other, and a set that had
-// deployers before the switch keeps what it has.
+// A set gets safe settings together with its first deployer's certificate. They
+// are written into its grant, so an admin sees and changes them like any other.
 
 // AwaitsDefaults says whether a set gets the settings of [Defaults] with its next deployer.
 func AwaitsDefaults(view registry.View, set string) bool {
-	if !registry.IsStrict(view) || IsDeployed(view, set) {
+	if IsDeployed(view, set) {
 		return false
 	}
 	namesSet := func(c *registry.OperatorCertificate) bool { return slices.Contains(c.Sets, set) }

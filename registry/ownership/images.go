@@ -27,10 +27,36 @@ type usedImage struct {
 	ref        run.Image
 	digest     string // empty: whichever the name has
 	mayBeBuilt bool
+	isPulled   bool // false: it is whatever a machine has under that name
+}
+
+// OpenImage is an image that a unit may run only if it is public.
+type OpenImage struct {
+	Set string
+	Ref run.Image // see ExactImage
+
+	unit unit.Name
+	used usedImage
+}
+
+// ExactImage returns an image as its registry is asked for it: by its digest if it has one.
+func ExactImage(ref run.Image) run.Image {
+	if ref.Digest != "" {
+		ref.Tag = ""
+	}
+	return ref
+}
+
+// ImageAccess is what an image registry has told a client without a login.
+type ImageAccess struct {
+	Public  bool
+	Failure error // why there is no answer; nil if there is one
+	WasUsed bool  // the set has had the image, which counts only without an answer
 }
 
 // JudgeImages returns the images of a unit that its deployer may not run. All sets share the caches
-// and logins of machines, so an isolated set runs only what is pushed for it or granted.
+// and logins of machines, so an isolated set runs only what is public, pushed for it or granted.
+// The caller must also pass each of [Ledger.OpenImages] to [Ledger.JudgeAccess].
 func (l *Ledger) JudgeImages(m Member, use ImageUse) (refused []unit.SyntaxError) {
 	loaded, err := container.Load(m.Name, m.Text)
 	if err != nil {
@@ -43,7 +69,7 @@ func (l *Ledger) JudgeImages(m Member, use ImageUse) (refused []unit.SyntaxError
 			pin = use.Pins[written]
 		}
 		for _, digest := range slices.Compact([]string{cmp.Or(inText, pin), cmp.Or(pin, inText)}) {
-			image := usedImage{written, ref, digest, use.Dry && pinnable && digest == ""}
+			image := usedImage{written, ref, digest, use.Dry && pinnable && digest == "", pinnable}
 			refused = append(refused, l.judgeImage(m, image, use.Sets)...)
 		}
 	}
@@ -69,14 +95,47 @@ func (l *Ledger) judgeImage(m Member, image usedImage, sets []string) []unit.Syn
 		return problem("has a digest that does not belong to the set "+m.Set, "push the image for this set")
 	case slices.ContainsFunc(g.GetImages(), isGranted):
 		return nil
+	case image.isPulled:
+		ref := image.ref
+		ref.Digest = image.digest
+		l.open = append(l.open, OpenImage{Set: m.Set, Ref: ExactImage(ref), unit: m.Name, used: image})
+		return nil
 	}
-	what := "is neither pushed nor granted to the set " + m.Set
-	fix := fmt.Sprintf("push it, or ask an admin to run: clusterctl grant --set %s --run-image %s/%s", m.Set, image.ref.Registry, image.ref.Repository)
-	if !image.mayBeBuilt {
-		return l.restrict(m.Set, "images", problem(what, fix))
+	what := "is taken from the machine, and is not granted to the set " + m.Set
+	return l.restrict(m.Set, "images", problem(what, "remove Pull=never, or "+askForGrant(m.Set, image.ref)))
+}
+
+func askForGrant(set string, ref run.Image) string {
+	const format = "ask an admin to run: clusterctl grant --set %s --run-image %s/%s"
+	return fmt.Sprintf(format, set, ref.Registry, ref.Repository)
+}
+
+// OpenImages returns the images for which [Ledger.JudgeImages] needs an answer from an image registry.
+func (l *Ledger) OpenImages() []OpenImage { return l.open }
+
+// JudgeAccess refuses an image that is not known to be public. An image registry that fails does
+// not take from a set the images that it has had.
+func (l *Ledger) JudgeAccess(image OpenImage, access ImageAccess) []unit.SyntaxError {
+	if access.Public || access.Failure != nil && access.WasUsed {
+		return nil
 	}
-	if g.GetIsolated() {
-		l.warn("builds", problem(what+", so it is refused unless this apply builds it", fix)[0].Error())
+	line := unit.SyntaxError{File: string(image.unit), What: "the image " + image.used.written}
+	if image.used.digest != image.used.ref.Digest {
+		line.What += " with the digest " + image.used.digest
+	}
+	if access.Failure != nil {
+		line.What += fmt.Sprintf(" is not known to be public (%v)", access.Failure)
+		line.Fix = "try again, or " + askForGrant(image.Set, image.Ref)
+	} else {
+		line.What += " can't be pulled without a login, and is neither pushed nor granted to the set " + image.Set
+		line.Fix = "check its name, push it, or " + askForGrant(image.Set, image.Ref)
+	}
+	if !image.used.mayBeBuilt {
+		return l.restrict(image.Set, "images", []unit.SyntaxError{line})
+	}
+	if registry.GrantOf(l.view, image.Set).GetIsolated() {
+		line.What += ", so it is refused unless this apply builds it"
+		l.warn("builds", line.Error())
 	}
 	return nil
 }

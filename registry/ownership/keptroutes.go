@@ -10,13 +10,11 @@ import (
 )
 
 // A route that a deployer has removed can come back without its guard or its confirm=, since nothing
-// remembers them. In an isolated set of a strict cluster, the removal itself is therefore refused.
-
-// BindsToRoutes says whether a strict cluster refuses such removals in a set with this grant.
-func BindsToRoutes(g *registry.Grant) bool { return g.GetIsolated() && !g.GetMayUnprotect() }
+// remembers them. In an isolated set, the removal itself is therefore refused.
 
 func (l *Ledger) keepsRoutes(set string) bool {
-	return registry.IsStrict(l.view) && BindsToRoutes(registry.GrantOf(l.view, set))
+	g := registry.GrantOf(l.view, set)
+	return g.GetIsolated() && !g.GetMayUnprotect()
 }
 
 // protectionOf returns the guards or the confirm= that would end with a rule; empty if none would.
@@ -36,24 +34,9 @@ func (s *setRoutes) protectionOf(request route.Route, old unitRule, next []unitR
 func (s *setRoutes) keepsRoute(set string, request route.Route) []unit.SyntaxError {
 	for _, old := range s.confirmingBefore(request) {
 		if lost := s.protectionOf(request, old, s.after.match(request)); lost != "" {
-			what := fmt.Sprintf("in a strict cluster, a deployer may not remove %s, which has %s", old.Route, lost)
+			what := fmt.Sprintf("a deployer may not remove %s, which has %s", old.Route, lost)
 			return []unit.SyntaxError{{File: string(old.unit), What: what, Fix: UnprotectFix("keep that route", set)}}
 		}
 	}
 	return nil
-}
-
-// ProtectedRoutes returns the routes of a set that a strict cluster lets no deployer remove, if
-// [BindsToRoutes] holds.
-func ProtectedRoutes(view registry.View, set string) (routes []string) {
-	s := New(view, nil).routesOf(set)
-	for _, request := range s.requests() {
-		for _, old := range s.confirmingBefore(request) {
-			if s.protectionOf(request, old, nil) != "" {
-				routes = append(routes, old.Route.String())
-			}
-		}
-	}
-	slices.Sort(routes)
-	return slices.Compact(routes)
 }

@@ -40,6 +40,7 @@ type Ledger struct {
 	confirmed map[string]bool              // the units for which a dataset confirms; nil until it is needed
 	running   bool                         // see JudgeRunning
 	images    map[string][]*registry.Image // by digest; nil until it is needed
+	open      []OpenImage                  // see OpenImages
 }
 
 // New returns the ledger for a change of these units.

@@ -4,26 +4,26 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress/inside"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// judgeNamed refuses a deployer's allow= that begins to name containers or machines. In a strict cluster
-// that weakens the guard, although the networks are within those that the route has, or must have.
+// judgeNamed refuses a deployer's allow= that begins to name containers or machines. That
+// weakens the guard, although the networks are within those that the route has, or must have.
 func (l *Ledger) judgeNamed(set string) (refused []unit.SyntaxError) {
-	naming := inside.NamingOf(l.view)
 	s := l.routesOf(set)
-	if !naming.IsStrict || len(s.after.guarded()) == 0 {
+	if len(s.after.guarded()) == 0 {
 		return nil
 	}
 	machines := inside.MachineAddresses(l.view)
 	for _, request := range s.requests() {
 		for _, r := range s.after.match(request) {
-			for _, bound := range s.boundsOf(request, r, naming) {
+			for _, bound := range s.boundsOf(l.view, request, r) {
 				if named, found := inside.NewlyNamed(bound.Allow, r.Allow, machines); found {
 					refused = append(refused, unit.SyntaxError{File: string(r.unit), Line: r.line,
-						What: fmt.Sprintf("allow=%s lets the cluster's containers call %s, which a strict cluster refuses them now", named, request),
+						What: fmt.Sprintf("allow=%s lets the cluster's containers call %s, which refuses them now", named, request),
 						Fix:  "leave that network out, or ask an operator to make this change"})
 				}
 			}
@@ -33,12 +33,13 @@ func (l *Ledger) judgeNamed(set string) (refused []unit.SyntaxError) {
 }
 
 // boundsOf returns the guards that a rule may not weaken for a request; none if its allow= stays as it is.
-func (s *setRoutes) boundsOf(request route.Route, next unitRule, naming inside.Naming) (bounds []route.Guards) {
+func (s *setRoutes) boundsOf(view registry.View, request route.Route, next unitRule) (bounds []route.Guards) {
 	for _, old := range s.before.match(request) {
 		if old.unit == next.unit && slices.Equal(old.Allow, next.Allow) {
 			return nil
 		}
-		if naming.Binds(old.Rule) && !s.grant.GetMayUnprotect() {
+		u := registry.Lookup[registry.Unit](view, registry.UnitKey(old.unit))
+		if inside.NamingOf(view).Binds(old.Rule, registry.IsClosed(u, u.GetFile())) && !s.grant.GetMayUnprotect() {
 			bounds = append(bounds, s.notRuledByGrant(request, old.Guards))
 		}
 	}

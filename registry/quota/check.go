@@ -109,7 +109,7 @@ func (u *Upload) Read(to []byte) (int, error) {
 	return n, err
 }
 
-// The limits that a warning suggests, and that a strict cluster gives to a new set with deployers.
+// The limits that a warning suggests, and that a set gets with its first deployer.
 const (
 	DefaultRecordBytes = 64 << 20
 	DefaultImageBytes  = 20 << 30

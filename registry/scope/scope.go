@@ -173,7 +173,7 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 		return rec, true
 	case registry.ClusterPrefix:
 		// The settings of the ingress are for operators.
-		return rec, rec.Key == registry.ClusterKey || rec.Key == registry.StrictKey
+		return rec, rec.Key == registry.ClusterKey || rec.Key == registry.EarlierAllowsKey
 	case registry.CertificatesPrefix:
 		return rec, false // the list of routes describes those of the own hosts
 	case registry.FilesPrefix:

@@ -104,45 +104,19 @@ func TestAuthorisationOfEveryRoleAtEveryEndpoint(t *testing.T) {
 	}
 }
 
-// A machine's certificate reads the cluster only where control machines let it, and only
-// while it belongs to the cluster.
-func TestMachinesMayRead(t *testing.T) {
+func TestMachinesReadNothing(t *testing.T) {
 	r := newRig(t)
-	r.machinesRead(true)
-	onB := r.as(pki.Machine, string(machineB))
-	if _, err := onB.Units(r.ctx); err != nil {
-		t.Errorf("it may: %v", err)
+	machine := r.as(pki.Machine, string(machineB))
+	if _, err := machine.Units(r.ctx); api.ExitCode(err) != api.ExitRefused {
+		t.Errorf("units: %v", err)
 	}
-	r.mustSubmit(web, "", "web.service")
-	begun, ended := make(chan bool, 8), make(chan error, 1)
-	go func() {
-		for _, err := range onB.Watch(r.ctx, "web.service") {
-			if err != nil {
-				ended <- err
-				return
-			}
-			begun <- true
-		}
-	}()
-	within(t, "a watch", begun)
-	r.put(registry.RemovedKey(machineB), &registry.Removed{})
-	if err := within(t, "the end of the watch", ended); api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "was-removed-from-cluster") {
-		t.Errorf("a watch of a machine that was removed: %v", err)
+	res, err := api.NamesCall.Open(r.ctx, machine, api.NamesRequest{})
+	if err == nil {
+		res.Body.Close()
 	}
-	must(t, r.copy.Fresh(r.ctx))
-	if _, err := onB.Units(r.ctx); api.ExitCode(err) != api.ExitRefused {
-		t.Errorf("once it was removed: %v", err)
+	if api.ExitCode(err) != api.ExitRefused {
+		t.Errorf("names: %v", err)
 	}
-	r.machinesRead(false)
-	if _, err := r.as(pki.Machine, string(machineC)).Units(r.ctx); api.ExitCode(err) != api.ExitRefused {
-		t.Errorf("where it may not: %v", err)
-	}
-}
-
-func (r *rig) machinesRead(may bool) {
-	r.t.Helper()
-	r.control.MachinesRead = may
-	r.reconfigure()
 }
 
 func TestWrongPathsAndMethods(t *testing.T) {

@@ -94,7 +94,10 @@ func tlsCaller(credentials *pki.Credentials, conn net.Conn) handler.Caller {
 	if len(certs) == 0 {
 		return handler.Caller{Err: errors.New("no client certificate was presented")}
 	}
-	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String()) // TCP's always has a port
+	from, _, err := net.SplitHostPort(conn.RemoteAddr().String())
+	if err != nil { // ssh has carried the connection to api.TLSSocket
+		from = "local"
+	}
 	id, err := credentials.Verify(certs[0])
 	switch {
 	case errors.Is(err, pki.ErrForeign):

@@ -90,7 +90,7 @@ func TestClusterBackupProblems(t *testing.T) {
 	must(t, clusterbackup.RunCall.Send(r.ctx, admin, clusterbackup.Run{TakeOver: true}))
 	finds("")
 
-	must(t, clusterbackup.EndCall.Send(r.ctx, admin, api.None{}))
+	must(t, clusterbackup.EndCall.Send(api.WithConsent(r.ctx, api.Consent{Subjects: "cluster"}), admin, api.None{}))
 	finds("")
 }
 

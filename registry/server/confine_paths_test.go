@@ -98,10 +98,12 @@ func TestDeployerGetsNoRevisionOfAnothersSecret(t *testing.T) {
 	r.setValues(ci, "shop", "key=second")
 	r.answers("0", errOf(api.DryRunReleaseCall.At("shop").Do(r.ctx, ci, api.ReleaseRequest{BackTo: 2})))
 	const refused = "5 web.service: it would get another value of the secret key"
-	r.put(registry.SecretKey("key"), &registry.Secret{Revision: 2, Kept: []uint64{2, 1}, Set: "bank"})
-	r.answers(refused, r.beginRelease(ci, api.ReleaseRequest{BackTo: 2}))
-	r.answers(refused, r.changeAs(ci, api.Change{Name: "web.service", Version: 1}))
 	r.put(registry.SecretKey("key"), &registry.Secret{Revision: 3, Kept: []uint64{3, 2, 1}, Set: "bank"})
+	for _, named := range []api.Subjects{"key", ""} { // it goes back to the first value, or takes the latest
+		r.ctx = api.WithConsent(r.ctx, api.Consent{Subjects: named})
+		r.answers(refused, r.beginRelease(ci, api.ReleaseRequest{BackTo: 2}))
+		r.answers(refused, r.changeAs(ci, api.Change{Name: "web.service", Version: 1}))
+	}
 	r.answers(refused, r.changeAs(ci, api.Change{Name: "web.service", NewSecrets: true}))
 	r.answers("0", r.changeAs(ci, api.Change{Name: "web.service", Target: api.TargetGone}))
 }

@@ -32,6 +32,7 @@ func verdictOn(words string, notes []string, err error) string {
 func TestWhichImagesADeployerMayRun(t *testing.T) {
 	const private = "r.example/bank/app:1"
 	r := newRig(t)
+	r.servesToAll()
 	r.hasPush("shop", "docker.io/library/own:1", "1")
 	r.hasPush("shop", "r.example/bank/decoy:1", "2")
 	r.hasPush("shop", "docker.io/library/db:latest", "3")
@@ -85,6 +86,7 @@ func TestWhichImagesADeployerMayRun(t *testing.T) {
 
 func TestADryRunDoesNotRefuseAnImageThatIsStillToBeBuilt(t *testing.T) {
 	r := newRig(t)
+	r.servesToAll()
 	r.put(registry.GrantKey("shop"), &registry.Grant{Isolated: true})
 	applied, err := r.deployer("shop").DryRunApply(r.ctx, intoSet("shop", "shop-web.service", confinedBase+"Network=none\n"))
 	if got := verdictOn("unless this apply builds it", applied.Notes, err); got != "warns" {
@@ -140,49 +142,9 @@ func TestADeployerTakesNothingHandMade(t *testing.T) {
 	}
 }
 
-func TestACommandDoesNotTakeDockerHubsImageForAPushedOne(t *testing.T) {
-	const run = "[Service]\nExecStart=/usr/bin/docker run --rm "
-	one := func(c api.Change) api.Apply { return api.Apply{Changes: []api.Change{c}} }
-	r := newRig(t)
-	r.mustApplyAll(intoSet("", "placed.service", run+"myapp:1\n", "submitted.service", run+"myapp:1\n"), one(api.Change{Name: "placed.service", Target: api.TargetLaunched}))
-	r.applyTo("", "w@1.service", run+"myapp:1\n")
-	r.hasPush("", "docker.io/library/myapp:1", "1")
-	r.hasPush("", "docker.io/library/myapp:2", "4")
-	r.hasPush("shop", "docker.io/acme/cart:latest", "2")
-	r.hasPush("", "r.example/app:1", "3")
-	for _, tt := range []struct {
-		about   string
-		request api.Apply
-		want    string
-	}{
-		{"the name alone", intoSet("", "a.service", run+"myapp:1\n"), "exit 2"},
-		{"before the start", intoSet("", "a.service", run+"busybox\nExecStartPre=/usr/bin/nsrun run myapp:1\n"), "exit 2"},
-		{"pulled by a command", intoSet("", "a.service", run+"--pull=never myapp:1\nExecStartPre=/usr/bin/docker pull myapp:1\n"), "exit 2"},
-		{"by an instance's name", intoSet("", "a@1.service", run+"myapp:%i\n"), "exit 2"},
-		{"a push of its set", intoSet("shop", "a.service", run+"acme/cart\n"), "exit 2"},
-		{"submitted before the push", one(api.Change{Name: "submitted.service", Target: api.TargetLaunched}), "exit 2"},
-		{"a push of another set", intoSet("blog", "b.service", run+"acme/cart\n"), "ok"},
-		{"with the digest", intoSet("", "a.service", run+"myapp:1@"+digestOfDigit("1")+"\n"), "ok"},
-		{"in a section", intoSet("", "a.service", "[Container]\nImage=myapp:1\n"), "ok"},
-		{"Docker Hub's on purpose", intoSet("", "a.service", run+"docker.io/library/myapp:1\n"), "warns"},
-		{"an image registry of one's own", intoSet("", "a.service", run+"r.example/app:1\n"), "warns"},
-		{"never pulled", intoSet("", "a.service", "[Container]\nImage=myapp:1\nPull=never\n"), "warns"},
-		{"a unit that ran before the push restarts", one(api.Change{Name: "placed.service", Restart: true}), "warns"},
-		{"stops", one(api.Change{Name: "placed.service", Target: api.TargetLoaded}), "ok"},
-		{"keeps its image in a new text", intoSet("", "placed.service", run+"myapp:1 serve\n"), "warns"},
-		{"but takes no other", intoSet("", "placed.service", run+"myapp:2\n"), "exit 2"},
-		{"a further instance runs what the first does", intoSet("", "w@2.service", run+"myapp:1\n"), "warns"},
-		{"and is destroyed", one(api.Change{Name: "placed.service", Target: api.TargetGone}), "ok"},
-	} {
-		applied, err := r.client.Apply(r.ctx, tt.request)
-		if got := verdictOn("the pushed", applied.Notes, err); got != tt.want {
-			t.Errorf("%s: got %q, want %q", tt.about, got, tt.want)
-		}
-	}
-}
-
 func TestImagesAreGrantedByPattern(t *testing.T) {
 	r := newPolicyRig(t)
+	r.servesToAll()
 	runs := func(image string) string {
 		return r.applies(r.ci, intoSet("shop", "shop-web.service", "[Container]\nUserNS=auto\nNetwork=none\nImage="+image+"\n"))
 	}

@@ -35,6 +35,11 @@ func (r *rig) mustApplyAll(requests ...api.Apply) {
 	}
 }
 
+// agreesTo gives all further calls the consent to some losses.
+func (r *rig) agreesTo(subjects api.Subjects) {
+	r.ctx = api.WithConsent(r.ctx, api.Consent{Subjects: subjects})
+}
+
 func (r *rig) volumeOwner(volume string) string {
 	found, err := r.store.Range(r.ctx, registry.Single(registry.VolumeOwnerKey(volume)))
 	if must(r.t, err); len(found.Records) == 0 {

@@ -68,11 +68,6 @@ type Control struct {
 	// silent; nil: that is not known.
 	Silence time.Duration
 	Unheard func(registry.MachineID) time.Time
-	// MachinesRead says that the cluster's machines may read what viewers may: root on
-	// them then sees the cluster without a personal certificate.
-	MachinesRead bool
-	// MachinesReadUnset says that the cluster's record decides that instead.
-	MachinesReadUnset bool
 	// AwayLimit is how long the units of a machine that is away are held; 0
 	// means 15 min.
 	AwayLimit time.Duration
@@ -152,16 +147,6 @@ func (c *Control) prepare(now func() time.Time) error {
 	})
 	c.absences = map[registry.MachineID]absence{}
 	return nil
-}
-
-// machinesRead is the setting in force. Until the cluster's record is known, the default is no.
-func (c *Control) machinesRead() bool {
-	if !c.MachinesReadUnset {
-		return c.MachinesRead
-	}
-	view := c.Copy.View()
-	cluster := registry.Lookup[registry.Cluster](view, registry.ClusterKey)
-	return cluster != nil && !cluster.GetMachinesReadDenied() && !registry.IsStrict(view)
 }
 
 // watchMissing notes when machines lose their lease, until ctx ends: nothing in

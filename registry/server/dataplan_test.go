@@ -121,6 +121,7 @@ func (r *rig) withFullPool() *atomic.Int32 {
 
 func TestReleaseNeedsItsSnapshot(t *testing.T) {
 	r := newRig(t)
+	r.agreesTo("pgdata,wal")
 	snapshots := r.withFullPool()
 	r.heldBy(machineB, "pgdata")
 	r.heldBy(machineB, "wal")
@@ -154,6 +155,7 @@ func TestOnlyNewCodeNeedsASnapshot(t *testing.T) {
 		{"a job starts", job, job, true},
 	} {
 		r := newRig(t)
+		r.agreesTo("wal")
 		r.withFullPool()
 		r.heldBy(machineB, "wal")
 		r.applyTo("shop", "db.service", tt.before)

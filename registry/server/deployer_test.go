@@ -112,7 +112,7 @@ func TestDeployerDoesNotReachAMachinesOwnUnitByItsName(t *testing.T) {
 // Root on an ordinary machine has exactly the rights of the certificate that is installed there.
 func TestDeployersCertificateOnAnOrdinaryMachine(t *testing.T) {
 	r := twoSets(t)
-	r.machinesRead(true)
+	r.withoutDefaults([]string{"shop"})
 	cert, key, err := r.authority.NewDeployerCertificate(testCluster, "ci", []string{"shop"}, time.Now(), time.Now().Add(time.Hour))
 	must(t, err)
 	dir := pki.Dir{Path: t.TempDir()}

@@ -80,8 +80,7 @@ func (s *Server) dispatch(routes []int, path string, w http.ResponseWriter, r *h
 // admit checks the caller of route i and the size of the body, and answers.
 func (s *Server) admit(i int, r *handler.Request) {
 	call, who, w := &s.table[i].Spec, r.Caller, r.Writer
-	asViewer := s.mayRead(call, who)
-	tracked, done, err := s.trackCall(r.Request, who, asViewer)
+	tracked, done, err := s.trackCall(r.Request, who)
 	if err != nil {
 		s.fail(w, r.Request, fmt.Errorf("%s %s: %w", call.Method, call.Path, err))
 		return
@@ -92,7 +91,7 @@ func (s *Server) admit(i int, r *handler.Request) {
 		r.Queue = s.operators
 	}
 	// After trackCall, so that a removal in between still ends the call.
-	if err = s.refuseRemoved(r.Context(), who); err == nil && !asViewer {
+	if err = s.refuseRemoved(r.Context(), who); err == nil {
 		err = authorise(call, who)
 	}
 	limit := int64(api.BodyMax)
@@ -139,25 +138,12 @@ func (s *Server) serveRoute(i int, r *handler.Request) error {
 		return s.audited(s.routeFor(c, i, who), r)
 	case s.Credentials != nil && s.Credentials.Identity().Role == pki.Control && !s.ordinary.Load():
 		return misdirected(api.ExitNoAnswer, "this control machine has no registry yet; is it still starting? systemctl status clusterd")
-	case fault != "" && (!who.Local || !call.Allow.Has(pki.Viewer) && !s.Forward.hasOperator()):
+	case fault != "" && (!who.Local || !s.Forward.hasOperator()):
 		return misdirected(api.ExitNoAnswer, "the etcd member of control machine %s is down: %s; ask another one, or see clusterctl help cluster-store", s.Machine.Short(), fault)
 	case who.Local && call.Scope == api.Forwarded:
-		return s.forward(r, call.Allow.Has(pki.Viewer))
+		return s.forward(r, call.Allow.Has(pki.Machine) || call.Allow.Has(pki.Viewer))
 	}
 	return misdirected(api.ExitRefused, "this is not a control machine; %s", s.useControl())
-}
-
-// mayRead says whether a machine may make a call as a viewer. Its certificate gives it no
-// right to change anything: units run as root, so one bad machine would soon have all.
-func (s *Server) mayRead(call *api.Spec, who handler.Caller) bool {
-	c := s.control.Load()
-	if !who.IsMachine() || call.Scope == api.EachMachine || !call.Allow.Has(pki.Viewer) {
-		return false
-	}
-	if c == nil { // it is only told to ask elsewhere; a refusal would end its search
-		return !who.Local
-	}
-	return c.machinesRead()
 }
 
 // authorise is nil when the caller may make the call.

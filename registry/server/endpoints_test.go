@@ -80,33 +80,3 @@ func TestCallForAnotherClusterIsRefused(t *testing.T) {
 		}
 	}
 }
-
-func TestMachinesReadAsTheClusterWasCreated(t *testing.T) {
-	for _, c := range []struct {
-		name, setting string
-		denied        bool
-		exit          int
-	}{
-		{"created without the setting", "", false, 0},
-		{"created with no", "", true, api.ExitRefused},
-		{"created with no, and opened", "yes", true, 0},
-		{"closed later", "no", false, api.ExitRefused},
-	} {
-		r := newRig(t)
-		r.control.MachinesReadUnset = c.setting == ""
-		r.machinesRead(c.setting == "yes")
-		r.put(registry.ClusterKey, &registry.Cluster{Id: testCluster, MachinesReadDenied: c.denied})
-		must(t, r.copy.Fresh(r.ctx))
-		machine := r.as(pki.Machine, string(machineB))
-		if _, err := machine.Units(r.ctx); api.ExitCode(err) != c.exit {
-			t.Errorf("%s: units: %v, want exit %d", c.name, err, c.exit)
-		}
-		res, err := api.NamesCall.Open(r.ctx, machine, api.NamesRequest{})
-		if err == nil {
-			res.Body.Close()
-		}
-		if api.ExitCode(err) != c.exit {
-			t.Errorf("%s: names: %v, want exit %d", c.name, err, c.exit)
-		}
-	}
-}

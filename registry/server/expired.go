@@ -25,7 +25,7 @@ func (s *Server) whyNoReadAccess() error {
 	if own.IsExpired(s.Now()) {
 		return misdirected(api.ExitRefused, "%s", own.OwnMessage(s.Now()))
 	}
-	return s.wantsOperator("control machines allow no read access from here without an operator's certificate (MachinesRead=no)")
+	return s.wantsOperator("this is not a control machine, so clusterctl needs an operator's certificate for that")
 }
 
 // expiredOperator explains why control machines refuse the operator's certificate of this machine; nil if

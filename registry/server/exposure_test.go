@@ -45,7 +45,7 @@ func TestPortsOfASharedNetworkAreNotSwappedWithTheirProgram(t *testing.T) {
 // Each row meets what the rows above it have left.
 func TestChangesSayWhichRoutesTheyOpen(t *testing.T) {
 	r := newFrontendRig(t)
-	r.ctx = api.WithConsent(r.ctx, api.Consent{Given: true}) // so that a rollback keeps nothing
+	r.agreesTo("shop.example,shop.example/admin,sso.example,wiki.example") // so that a rollback keeps nothing
 	one := func(name, lines string) api.Apply { return intoSet("shop", name, fronted("shop", lines)) }
 	change := func(c api.Change) api.Apply { return api.Apply{Changes: []api.Change{c}} }
 	const office = " allow=192.0.2.0/24"
@@ -60,7 +60,8 @@ func TestChangesSayWhichRoutesTheyOpen(t *testing.T) {
 		{"a guard", one("web.service", "Route=shop.example"+office), ""},
 		{"a rollback", change(api.Change{Name: "web.service", Version: 1}), "public shop.example"},
 		{"a guarded path", one("admin.service", "Route=shop.example/admin"+office), ""},
-		{"its port is published", one("admin.service", "Route=shop.example/admin"+office+"\n[Container]\nPublishPort=8080:80"), "bypass shop.example/admin"},
+		{"its port is published", one("admin.service", "Route=shop.example/admin"+office+
+			"\n[Container]\nPublishPort=0.0.0.0:8080:80"), "bypass shop.example/admin"},
 		{"it is unloaded", change(api.Change{Name: "admin.service", Target: api.TargetInactive}), ""},
 		{"it is destroyed", change(api.Change{Name: "admin.service", Target: api.TargetGone}), "public shop.example/admin"},
 		{"a login service", one("sso.service", "Route=sso.example"), "public sso.example"},

@@ -22,8 +22,8 @@ import (
 
 // Forward is what a machine that isn't a control machine needs to pass its
 // local callers' calls on: the control machines, and the certificate an
-// operator put there. With the machine's own certificate, callers can at most
-// read.
+// operator put there. With the machine's own certificate, callers can only
+// do what the machine itself does, such as resolving names.
 type Forward struct {
 	// Endpoints are the host:port of control machines' APIs, as known now.
 	Endpoints func() []string
@@ -72,7 +72,8 @@ func (s *Server) useControl() string {
 }
 
 // forward passes a call on with the operator's certificate, whose rights then apply, or
-// with the machine's own if the call only reads. The caller's identity is sent along.
+// with the machine's own if the call only reads. That is mostly refused, but the caller learns if no
+// control machine answers, and what to do then. The caller's identity is sent along.
 func (s *Server) forward(r *handler.Request, reads bool) error {
 	forWhom := fmt.Sprintf("%s (uid %d) on machine %s", r.Caller.ID.Name, r.Caller.UID, s.Machine)
 	credentials, err := pki.ReadCredentials(s.Forward.CA, s.Forward.Certificate, s.Forward.Key)
@@ -80,7 +81,7 @@ func (s *Server) forward(r *handler.Request, reads bool) error {
 	case errors.Is(err, fs.ErrNotExist) && reads && s.Credentials != nil:
 		return s.forwardWith(s.Credentials, r, forWhom, s.whyNoReadAccess())
 	case errors.Is(err, fs.ErrNotExist):
-		return s.wantsOperator("this is not a control machine: without an operator's certificate access is read-only")
+		return s.wantsOperator("this is not a control machine, so clusterctl needs an operator's certificate here")
 	case err != nil:
 		return &api.Problem{Status: http.StatusMisdirectedRequest, Exit: api.ExitRefused, Err: err, Message: err.Error()}
 	}

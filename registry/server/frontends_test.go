@@ -90,7 +90,7 @@ func TestFrontends_AreExclusive(t *testing.T) {
 		{"a redirect is turned around", intoSet("shop", "r1.service", fronted("shop", "Route=r1.example"), "r2.service", fronted("shop", "Route=r2.example redirect=r1.example")), "0"},
 		{"no such secret", one("shop", "c.service", "Route=c.example\nRouteCertificate=none"), "2 c.service:7: there is no secret none"},
 		{"another set's secret", one("shop", "c.service", "Route=c.example\nRouteCertificate=blog-tls"), "5 c.service:7: the secret blog-tls belongs to another set"},
-		{"only a bridge", intoSet("shop", "c.service", fronted("local", "Route=c.example")), "2 c.service:6: the ingress can't reach the unit: local.network is a bridge"},
+		{"only a bridge", intoSet("shop", "c.service", fronted("local", "Route=c.example")), "0"},
 
 		{"a free address", one("shop", "dns.service", "Address=192.0.2.53/24 2001:db8::53/64"), "0"},
 		{"a taken address", one("shop", "c.service", "Address=2001:DB8:0::53/128"), "5 c.service:6: the address 2001:db8::53 belongs to dns.service"},

@@ -151,22 +151,17 @@ func TestJournalKeepers(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name, members string
-		machinesRead  bool
 		of            rune
 		want          string
 	}{
-		{"the next that are alive", "a", true, 'c', "efab"},
-		{"the only control machine", "a", true, 'a', "bcef"},
-		{"the same, if machines may not read", "a", false, 'a', ""},
-		{"one of several control machines", "ace", true, 'c', "ea"},
-		{"if machines may not read", "ace", false, 'f', "ace"},
+		{"the only control machine", "a", 'a', ""},
+		{"one of several control machines", "acde", 'c', "ea"},
+		{"an ordinary machine", "ace", 'f', "ace"},
 	} {
 		for _, m := range c.members {
 			r.put(registry.MemberKey(id(m)), &registry.Member{Promoted: true})
 			r.put(registry.MachineKey(id(m)), &registry.Machine{Gate: "set"})
 		}
-		r.control.MachinesRead = c.machinesRead
-		r.reconfigure()
 		r.list() // until the server's copy has these records
 		named, err := journals.KeepersCall.Do(r.ctx, r.as(pki.Machine, string(id(c.of))), api.None{})
 		got := ""

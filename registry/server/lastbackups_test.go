@@ -85,7 +85,7 @@ func TestLastBackupOfARemoval(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newLastBackupRig(t)
 			call := api.RemoveVolumeCall.At("pr-data")
-			err := call.Send(api.WithConsent(r.ctx, api.Consent{Given: true}), r.client, api.None{})
+			err := call.Send(api.WithConsent(r.ctx, api.Consent{Subjects: "pr-data"}), r.client, api.None{})
 			if !strings.Contains(fmt.Sprint(err), "wrong password; nothing was deleted") || r.isRemoved() {
 				t.Fatalf("with a wrong password: %v", err)
 			}

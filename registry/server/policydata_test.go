@@ -32,7 +32,7 @@ func protectedRig(t *testing.T) policyRig {
 
 func TestPolicy_NoPathEndsProtection(t *testing.T) {
 	r := protectedRig(t)
-	r.ctx = api.WithConsent(r.ctx, api.Consent{Given: true}) // so that a rollback keeps nothing
+	r.agreesTo("shop-pg,shop-new") // so that a rollback keeps nothing
 	edited := func(old, next string) api.Apply {
 		return shopRuns("shop-db.service", keeping("shop-pg", strings.Replace(adminsKeys, old, next, 1)))
 	}

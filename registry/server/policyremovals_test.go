@@ -51,6 +51,7 @@ func TestPolicy_NoGuardIsWeakenedByDefault(t *testing.T) {
 		{a + " auth=/who", a + " auth=/who auth-headers=X-User auth-signin=/in", "0"},
 	}
 	r := guardedRig(t)
+	r.agreesTo("a.s.example,a.s.example/admin,a.s.example/x,b.s.example")
 	r.mustAllow(grant.Policy{RouteOptions: []string{"password=staff"}})
 	for _, tt := range rows {
 		r.mustApplyAll(webRoutes(tt.was))
@@ -67,7 +68,7 @@ func TestPolicy_NoGuardIsWeakenedByDefault(t *testing.T) {
 
 func TestPolicy_NoCommandDropsAGuard(t *testing.T) {
 	r := guardedRig(t)
-	r.ctx = api.WithConsent(r.ctx, api.Consent{Given: true}) // so that a rollback keeps nothing
+	r.agreesTo("a.s.example,b.s.example,a.s.example/public,a.s.example/x") // so that a rollback keeps nothing
 	open, guarded := shopRoutes("a.s.example"), shopRoutes("a.s.example"+fromOffice)
 	r.mustApplyAll(shopRuns("shop-web.service", open), shopRuns("shop-web.service", guarded))
 	release := releaseOf("shop-web.service", open)
@@ -108,6 +109,7 @@ func TestPolicy_AGuardInAnotherUnitBlocksNoUpdate(t *testing.T) {
 func TestPolicy_AGuardKeptThroughARollbackStays(t *testing.T) {
 	for _, kept := range []string{"a.s.example" + fromOffice, "a.s.example; a.s.example/admin password=admins"} {
 		r := guardedRig(t)
+		r.agreesTo("a.s.example,a.s.example/admin")
 		r.mustApplyAll(webRoutes("a.s.example"), webRoutes(kept), webRoutes("a.s.example"))
 		next := webRoutes("a.s.example port=81")
 		r.expect("an operator has removed it", r.tries(r.ci, next), "0")

@@ -61,7 +61,7 @@ func TestPolicy_RouteOptions(t *testing.T) {
 		"sso.s.example":     "5 answers the auth= of other routes",
 	})
 	r.expect("an allowed password is not readable", r.tries(r.ci, shopRuns("shop-a.service", confinedBase+"Secret=staff\n")), "5 has no secret staff")
-	r.expect("a port that it does not publish", r.tries(r.ci, shopRuns("shop-a.service", confinedBase+"[X-Cluster]\nRoute=a.s.example port=9000\n")), "2")
+	r.expect("a port that it does not publish", r.tries(r.ci, shopRuns("shop-a.service", confinedBase+"[X-Cluster]\nRoute=a.s.example port=9000\n")), "0")
 	r.expect("a template", r.applies(r.ci, shopRuns("shop-t@.service", shopRoutes("t.s.example password=%i"))), "0")
 	r.expect("its instance", r.tries(r.ci, onlyChange(api.Change{Name: "shop-t@admins.service"})), "5 has no secret admins")
 }
@@ -109,7 +109,7 @@ func TestPolicy_RequiredGuards(t *testing.T) {
 
 func TestPolicy_AnOperatorsGuardStays(t *testing.T) {
 	r := guardedRig(t)
-	r.ctx = api.WithConsent(r.ctx, api.Consent{Given: true}) // so that a rollback keeps nothing
+	r.agreesTo("a.s.example,b.s.example") // so that a rollback keeps nothing
 	const rest, open = "; a.s.example/public; b.s.example auth=https://sso.example/v", "5 which an admin requires"
 	r.mustApplyAll(shopRuns("shop-web.service", shopRoutes("a.s.example")), shopRuns("shop-web.service", shopRoutes("a.s.example password=admins"+rest)))
 	r.expectRoutes(map[string]string{
@@ -146,6 +146,7 @@ func TestPolicy_PasswordsInUseStayValid(t *testing.T) {
 
 func TestPolicy_OperatorLearnsThatAGuardIsNotRequired(t *testing.T) {
 	r := guardedRig(t)
+	r.agreesTo("a.s.example,a.s.example/x,b.s.example,b.s.example/x,b.s.example/open,old.s.example")
 	const lan, silent = " allow=192.0.2.0/24", "0 !--guard"
 	web := func(lines string) api.Apply { return shopRuns("shop-web.service", shopRoutes(lines)) }
 	r.expect("a set without deployers", r.tries(r.client, intoSet("blog", "blog-web.service", fronted("blog", "RoutePort=80\nRoute=blog.example"+lan))), silent)

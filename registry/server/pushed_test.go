@@ -138,3 +138,74 @@ func TestPushed_CommandLineIsWarnedOf(t *testing.T) {
 		}
 	}
 }
+
+func TestPushed_Commands(t *testing.T) {
+	const run = "[Service]\nExecStart=/usr/bin/docker run --rm "
+	const inShell = "[Service]\nExecStart=/bin/sh -c 'exec docker run --rm app:1'\n"
+	restart := api.Change{Target: api.TargetLaunched, Restart: true}
+	for _, tt := range []struct {
+		name, text string
+		early      bool // it is started before the first push
+		change     api.Change
+		want       string // its push before and after the change, which follows a second push
+	}{
+		{"a restart keeps the digest", run + "app:1\n", false, restart, "1 1"},
+		{"it asks for the latest", run + "app:1\n", false, api.Change{NewImages: true}, "1 2"},
+		{"in a shell", inShell, false, api.Change{NewImages: true}, "1 2"},
+		{"beside a section", "[Service]\nExecStartPre=nsrun run app:1\n[Container]\nImage=other\n", false, restart, "1 1"},
+		{"--pull=always takes the latest at a restart", run + "--pull=always app:1\n", false, restart, "1 2"},
+		{"--pull=never keeps the machine's", run + "--pull=never app:1\n", false, restart, " "},
+		{"a push changes no running unit", run + "app:1\n", true, api.Change{NewSecrets: true}, " "},
+		{"until it is restarted", run + "app:1\n", true, restart, " 2"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := newRig(t)
+			if !tt.early {
+				r.pushApp("", 1)
+			}
+			r.mustSubmit(tt.text, api.TargetLaunched, "web.service")
+			before := r.pushOf("web.service")
+			r.pushApp("", 2)
+			r.pushApp("other", 3)
+			tt.change.Name = "web.service"
+			applied, err := r.client.Apply(r.ctx, api.Apply{Changes: []api.Change{tt.change}})
+			must(t, err)
+			after := r.pushOf("web.service")
+			isLocal := strings.Contains(tt.text, "never")
+			if got := before + " " + after; got != tt.want {
+				t.Errorf("got %q, want %q", got, tt.want)
+			}
+			if old := applied.Units[0].OldImages; (len(old) > 0) != (after != "2" && !isLocal) {
+				t.Errorf("with push %q its old images are %v", after, old)
+			}
+			if warns := verdictOn("the pushed", applied.Notes, nil) == "warns"; warns != isLocal {
+				t.Errorf("its notes are %q", applied.Notes)
+			}
+		})
+	}
+}
+
+func TestPushed_AShellsImageStaysForARollback(t *testing.T) {
+	r := newRig(t)
+	r.pushApp("", 1)
+	r.mustSubmit("[Service]\nExecStart=/bin/sh -c 'docker run app:1'\n", api.TargetLaunched, "web.service")
+	r.pushApp("", 2)
+	r.change(api.Change{Name: "web.service", NewImages: true})
+	_, err := api.RemoveImageCall.Do(r.ctx, r.client, api.ImageRemoval{Name: "app:1@" + pushedDigest(2)})
+	if err == nil || !strings.Contains(err.Error(), "web.service") {
+		t.Errorf("the removal of its image: %v", err)
+	}
+	r.change(api.Change{Name: "web.service", Version: 1})
+	if got := r.pushOf("web.service"); got != "1" {
+		t.Errorf("after the rollback it has push %q", got)
+	}
+}
+
+func TestPushed_ACommandTakesNoPulledTag(t *testing.T) {
+	r := newRig(t)
+	must(t, r.pullApp(r.client, "shop", 1))
+	r.mustApplyAll(intoSet("shop", "web.service", "[Service]\nExecStart=/usr/bin/docker run app:1\n"))
+	if got := r.pushOf("web.service"); got != "" {
+		t.Errorf("it has the digest %q", got)
+	}
+}

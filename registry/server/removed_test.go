@@ -27,7 +27,6 @@ func (r *rig) removeB() {
 
 func TestRemovedMachineIsRefusedOnEveryRoute(t *testing.T) {
 	r := newRig(t)
-	r.machinesRead(true)
 	r.machine(machineB, "beta", "127.0.0.1:1")
 	held := []*pki.Credentials{r.credentials(pki.Machine, string(machineB)), r.credentials(pki.Control, string(machineB))}
 	r.removeB()
@@ -64,7 +63,7 @@ func TestRemovedMachineIsRefusedOnEveryRoute(t *testing.T) {
 	}
 }
 
-// With MachinesRead=no a machine only looks up names that it knows, until it is removed.
+// A machine only looks up names that it knows, until it is removed.
 func TestNamesForMachinesThatMayNotRead(t *testing.T) {
 	r := newRig(t)
 	r.machine(machineB, "beta", "127.0.0.1:1")

@@ -79,11 +79,10 @@ func (c *openCall) cutOff(why error) {
 }
 
 // trackCall starts a call, unless its caller's certificate was revoked or has expired. The
-// request it returns ends when the caller's rights do; call done after the call. With asViewer,
-// a machine reads for its root user, and counts as a person. Its other calls end only when it is
-// removed.
-func (s *Server) trackCall(r *http.Request, who handler.Caller, asViewer bool) (_ *http.Request, done func(), err error) {
-	personal := who.ID.Role.IsPerson() || asViewer
+// request it returns ends when the caller's rights do; call done after the call. A machine's calls
+// end only when it is removed.
+func (s *Server) trackCall(r *http.Request, who handler.Caller) (_ *http.Request, done func(), err error) {
+	personal := who.ID.Role.IsPerson()
 	if who.Cert == nil || !personal && !who.IsMachine() {
 		return r, func() {}, nil
 	}

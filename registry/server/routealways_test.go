@@ -33,6 +33,7 @@ func TestRouteConfirm_DeployerKeepsAlways(t *testing.T) {
 		{alwaysRoute + " confirm-with=posts", alwaysRoute, needsGrant},
 		{alwaysRoute, alwaysRoute + " confirm-except=shop-k*", needsGrant},
 	}
+	r.agreesTo("a.s.example,a.s.example/pay")
 	for _, row := range rows {
 		r.mustApplyAll(webRoutes(row.was))
 		r.expect(row.is, r.tries(r.ci, webRoutes(row.is)), row.want)

@@ -22,6 +22,7 @@ func startedIn(set string, namesAndTexts ...string) api.Apply {
 // Each row meets what the rows above it have left.
 func TestRouteConfirm_NeedsAReplicatedVolume(t *testing.T) {
 	r := newFrontendRig(t)
+	r.agreesTo("pgdata")
 	web, plain := fronted("shop", "Route=shop.test port=80 confirm=replicated"), fronted("shop", "Route=shop.test port=80")
 	const db = withPgdata + "[X-Cluster]\nCopies=2\n"
 	to := func(name unit.Name, target string) api.Apply {

@@ -47,7 +47,6 @@ import (
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/server/sessions"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
-	"github.com/clusterd/clusterd/registry/server/strictness"
 	"github.com/clusterd/clusterd/registry/server/units"
 	"github.com/clusterd/clusterd/registry/server/usages"
 	"github.com/clusterd/clusterd/registry/server/verifications"
@@ -95,10 +94,11 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		images.LocalRoutes(s.Images),
 		setup.Routes(e, w, remote, applier.Apply, s.Ingress, c.Authority),
 		journal.Routes(seen, remote, s.Journal, s.JournalCopies, c.journalBytes),
-		journal.CopyRoutes(e, s.JournalCopies, c.machinesRead),
+		journal.CopyRoutes(e, s.JournalCopies),
 		machines.EndpointRoutes(e),
 		machines.Routes(remover, remote, s.Executor),
-		names.Routes(e, c.directory, c.machinesRead),
+		names.Routes(e, c.directory),
+		routesForPrevious(),
 		networks.Routes(seen, remote, c.networks, s.Probe),
 		oneoffs.Routes(w),
 		operators.Routes(e, w, s.Credentials, operators.Listeners{Names: s.learnRevoked, Serials: s.learnSerials}),
@@ -116,7 +116,6 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),
 		sessions.Handlers{Env: e, Writer: w}.Routes(),
 		snapshots.Handlers{Env: seen, Remote: remote, Find: s.Find, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee, Survival: c.Survival}.Routes(),
-		strictness.Routes(e, w),
 		trust.Routes(e, w, remote, s.TryTrust),
 		units.Routes(seen, w, remote, c.Explain, s.Newest, journal.NewTail(seen, remote, s.Journal)),
 		units.MoveDryRun{Env: seen, Foresee: c.ForeseeMove, Explain: c.Explain}.Routes(),
@@ -132,7 +131,8 @@ func (s *Server) applier(c *Control, e *handler.Env, w *handler.Writer, remote *
 	ports := setup.PortInspector{Here: s.Machine, Local: s.Ingress, Remote: remote}
 	return apply.Applier{
 		Env: e, Writer: w, Remote: remote, Names: c.directory, Passed: &c.passed, IngressMachines: ports.Machines,
-		ImageVolumes: images.Reader(e, remote, c.Authority),
+		ImageVolumes:  images.Reader(e, remote, c.Authority),
+		IsPublicImage: images.PublicAsker{Here: s.Machine, Store: s.Images, Remote: remote}.IsPublic,
 	}
 }
 

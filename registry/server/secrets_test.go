@@ -59,7 +59,8 @@ func TestSecretMakesNewVersions(t *testing.T) {
 	if got := r.unit("early.service"); got.RestartGeneration != 0 || got.Number != 3 {
 		t.Errorf("new secrets made of the unit %v", got)
 	}
-	// The previous version can come back, with the value that the secret had then.
+	// The previous version can come back, on request with the value that the secret had then.
+	r.agreesTo("db")
 	r.change(api.Change{Name: "early.service", Existing: true, Version: 2})
 	if got := fmt.Sprint(r.unit("early.service").Secrets); got != "map[db:1]" {
 		t.Errorf("gone back to version 2, it has secrets %s", got)

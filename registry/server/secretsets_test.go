@@ -173,6 +173,7 @@ func TestSecretsBelongToSets(t *testing.T) {
 	}
 	r.wantText("listed", strings.Join(listed, " "), "db[web.service] shared[] token[]")
 	r.setValues(shop, "", "db=2")
+	r.agreesTo("db")
 	r.change(api.Change{Name: "web.service", Existing: true, Version: 2})
 	units, err := shop.Units(r.ctx)
 	must(t, err)

@@ -163,10 +163,9 @@ func (r *rig) putOperator(dir string) {
 
 func TestForwarding(t *testing.T) {
 	r := newRig(t)
-	r.machinesRead(true)
 	onB, dir := r.withB()
 	r.mustSubmit(web, api.TargetLaunched, "web.service")
-	if seen, err := onB.Units(r.ctx); err != nil || show(seen.Units...) != "web.service launched\n" {
+	if seen, err := onB.Units(r.ctx); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("without a certificate: %+v, %v", seen, err)
 	}
 	_, err := onB.Apply(r.ctx, api.Apply{Changes: []api.Change{{Name: "web.service", Target: api.TargetInactive}}})

@@ -13,20 +13,19 @@ import (
 
 const protectedPgdata = withPgdata + "[X-Cluster]\nCopies=2\nMaxLoss=1min\nBackup=daily\n"
 
-// strictRig has a strict cluster, whose set shop has got a standby and backups since its first release.
-func strictRig(t *testing.T) *rig {
+// protectedShopRig has a cluster whose set shop has got a standby and backups since its first release.
+func protectedShopRig(t *testing.T) *rig {
 	r := newRig(t)
 	must(t, r.beginRelease(r.client, releaseOf("db.service", withPgdata+"Exec=first\n")))
 	r.editRelease(func(first *registry.Release) { first.Phase = registry.ReleasePhase_RELEASE_GOOD })
 	r.applyTo("shop", "db.service", withPgdata+"Exec=first\n")
 	r.applyTo("shop", "db.service", protectedPgdata)
 	r.heldBy(machineB, "pgdata")
-	r.put(registry.StrictKey, &registry.Strict{})
 	return r
 }
 
 // The rig's client sends no consent of its own.
-func TestStrictClusterRefusesLossesWithoutConsent(t *testing.T) {
+func TestClusterRefusesLossesWithoutConsent(t *testing.T) {
 	gone := api.Apply{Changes: []api.Change{{Name: "db.service", Target: api.TargetGone}}}
 	for name, call := range map[string]func(context.Context, *rig) error{
 		"a new text": func(ctx context.Context, r *rig) error {
@@ -44,7 +43,7 @@ func TestStrictClusterRefusesLossesWithoutConsent(t *testing.T) {
 			return errOf(r.client.SetSecret(ctx, "db", api.SecretText{Text: []byte("\n")}))
 		},
 	} {
-		r := strictRig(t)
+		r := protectedShopRig(t)
 		r.setSecret("db", "swordfish")
 		before := r.copy.View().Revision()
 		err := call(r.ctx, r)
@@ -59,14 +58,19 @@ func TestStrictClusterRefusesLossesWithoutConsent(t *testing.T) {
 		if found, err := r.store.Range(r.ctx, registry.Everything()); err != nil || found.Revision != before {
 			t.Errorf("%s: a refusal has changed the registry (%v)", name, err)
 		}
-		if err := call(api.WithConsent(r.ctx, api.Consent{Given: true}), r); err != nil {
+		for _, other := range []api.Subjects{"yes", "other,pgdata2"} {
+			if err := call(api.WithConsent(r.ctx, api.Consent{Subjects: other}), r); api.IDOf(err) != api.Unprotects {
+				t.Errorf("%s, with consent for %s: got %v", name, other, err)
+			}
+		}
+		if err := call(api.WithConsent(r.ctx, api.Consent{Subjects: refusal.Unprotects.Subjects()}), r); err != nil {
 			t.Errorf("%s, with consent: %v", name, err)
 		}
 	}
 }
 
 func TestAgreementCoversOnlyTheLossesThatWereShown(t *testing.T) {
-	r := strictRig(t)
+	r := protectedShopRig(t)
 	var shown []int
 	review := func(_ context.Context, u api.Unprotection) error {
 		shown = append(shown, len(u.Losses))
@@ -83,15 +87,15 @@ func TestAgreementCoversOnlyTheLossesThatWereShown(t *testing.T) {
 }
 
 func TestRollbackKeepsProtectionsUnlessItHasConsent(t *testing.T) {
-	for isGiven, wantsKeys := range map[bool]bool{false: true, true: false} {
-		r := strictRig(t)
-		ctx := api.WithConsent(r.ctx, api.Consent{Given: isGiven})
+	for named, wantsKeys := range map[api.Subjects]bool{"": true, "other": true, "pgdata": false} {
+		r := protectedShopRig(t)
+		ctx := api.WithConsent(r.ctx, api.Consent{Subjects: named})
 		check := func(what string, file unit.Hash) {
 			text, err := r.client.File(ctx, file)
 			must(t, err)
 			hasKeys := strings.Contains(string(text), "Copies=2\nMaxLoss=1min\nBackup=daily")
 			if !strings.Contains(string(text), "Exec=first") || hasKeys != wantsKeys {
-				t.Errorf("%s with consent %t: got\n%s", what, isGiven, text)
+				t.Errorf("%s with consent for %q: got\n%s", what, named, text)
 			}
 		}
 		must(t, errOf(api.ReleaseCall.At("shop").Do(ctx, r.client, api.ReleaseRequest{BackTo: 1})))
@@ -107,11 +111,10 @@ func TestWaitingReleaseEndsOnlyTheAgreedProtections(t *testing.T) {
 	const withSecret = confinedBase + "Secret=db,type=env,target=PW\n"
 	for isAgreed, want := range map[bool]string{true: api.ReleaseInProgress, false: api.ReleaseFailed} {
 		r := busyRig(t)
-		r.put(registry.StrictKey, &registry.Strict{})
 		if isAgreed {
 			r.giveText("shop-db.service", withSecret)
 		}
-		ctx := api.WithConsent(r.ctx, api.Consent{Given: true})
+		ctx := api.WithConsent(r.ctx, api.Consent{Subjects: "db"})
 		request := releaseOf("shop-db.service", confinedBase+"Environment=PW=\n")
 		must(t, errOf(api.ReleaseCall.At("shop").Do(ctx, r.client, request)))
 		r.giveText("shop-db.service", withSecret)
@@ -127,9 +130,10 @@ func TestPlanReportsTheEndOfAGuardThatARollbackHasKept(t *testing.T) {
 		"a.s.example; a.s.example/admin password=admins": "ends the guard password=admins of a.s.example/admin",
 	} {
 		r := guardedRig(t)
+		r.agreesTo("a.s.example,a.s.example/admin")
 		r.mustApplyAll(webRoutes("a.s.example"), webRoutes(kept), webRoutes("a.s.example"))
+		r.agreesTo("")
 		r.editRecord("shop-web.service", func(u *registry.Unit) { u.History[1].Failed = "it exited" })
-		r.put(registry.StrictKey, &registry.Strict{})
 		err := errOf(r.client.Apply(r.ctx, webRoutes("a.s.example port=81")))
 		if api.IDOf(err) != api.Unprotects || !strings.Contains(err.Error(), want) {
 			t.Errorf("the next text: got %v, want %q", err, want)

@@ -119,7 +119,6 @@ func TestWebLinkOnlyToThePage(t *testing.T) {
 		}
 	}
 	r := withPage(t, newRig(t))
-	r.control.MachinesRead = true
 	if _, err := session.LinkCall.Do(r.ctx, r.as(pki.Machine, string(machineB)), api.None{}); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("a machine asks for a link: %v", err)
 	}

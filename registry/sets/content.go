@@ -113,6 +113,7 @@ func StateOf(u *registry.Unit) *registry.UnitState {
 		File: u.File, Secrets: u.Secrets, Images: registry.Pinned(u), AllowUnknown: u.AllowUnknown, VerifiedBy: u.VerifiedBy, NeedsSystemd: u.NeedsSystemd,
 	}}
 	state.ConfirmsByDefault = u.ConfirmsByDefault
+	state.ClosesByDefault = registry.IsClosed(u, u.File)
 	if state.Finished {
 		state.Failure = u.Failure
 	}

@@ -10,18 +10,13 @@ import (
 	"github.com/clusterd/clusterd/unit/scope"
 )
 
-// A copy that is created in a strict cluster is closed: it reserves the short names of all other units,
+// A new copy is closed: it reserves the short names of all other units,
 // and not only those of its original. It reaches another set only by a name that begins with that set's.
-// A copy from before the switch stays open, since its units may rely on such a name.
+// A copy whose record lacks the mark stays open, since its units may rely on such a name.
 
 // IsClosed says whether a set is a closed copy.
 func IsClosed(view registry.View, set string) bool {
 	return registry.Lookup[registry.Set](view, registry.SetKey(set)).GetClosedNames()
-}
-
-// IsOpenCopy says whether a set was applied with --as, and its short names can lead to other sets.
-func IsOpenCopy(view registry.View, set string) bool {
-	return len(recorded(view, set)) > 0 && !IsClosed(view, set)
 }
 
 // IsShort says whether a name of a set's unit lacks the prefix of that set. set may be empty.
@@ -33,7 +28,7 @@ func IsShort(set, name string) bool {
 // Closes says whether the set is closed after the release.
 func (c Change) Closes() bool {
 	isNew := len(recorded(c.p.View, c.set)) == 0 && len(c.before[c.set]) == 0
-	return len(c.names) > 0 && (IsClosed(c.p.View, c.set) || isNew && registry.IsStrict(c.p.View))
+	return len(c.names) > 0 && (IsClosed(c.p.View, c.set) || isNew)
 }
 
 func (c Change) isClosed(set string) bool {
@@ -65,20 +60,8 @@ func (c Census) Outside(set string, own []string) []string {
 
 // closedNote words the news for a closed copy.
 func closedNote(set, names string) string {
-	return fmt.Sprintf("in the set %s, the short names of other sets have no address, since it was created in a strict cluster: %s; "+
+	return fmt.Sprintf("in the set %s, the short names of other sets have no address: %s; "+
 		"to share such a unit, put it into a set, give it a Name= that begins with that set's name and a dash, and call that", set, names)
-}
-
-// OpenCopies returns, for each copy that is not closed, the result of [Census.Outside].
-func OpenCopies(view registry.View) map[string][]string {
-	census := TakeCensus(view)
-	copies := map[string][]string{}
-	for set := range census {
-		if isUnrecorded := len(recorded(view, set)) == 0 && census.isCopy(set); isUnrecorded || IsOpenCopy(view, set) {
-			copies[set] = census.Outside(set, recorded(view, set))
-		}
-	}
-	return copies
 }
 
 // isCopy says whether the units of a set were applied with --as.

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/network/reach"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 	"github.com/clusterd/clusterd/unit/publish"
@@ -26,8 +28,9 @@ type Backend struct {
 	Unusable bool
 	Wanted   bool // its assignment says that it is to run
 	Version  RunningVersion
-	// OnMachine says that Address is its machine's, and Relayed that this takes encrypted calls for it.
-	OnMachine, Relayed bool
+	// Relayed says that Address is its machine's, which takes encrypted calls for it. With ByUnit, its port
+	// is no port of the machine.
+	Relayed, ByUnit bool
 
 	ProxyProtocol route.ProxyProtocol // set by [Backend.For]
 
@@ -153,7 +156,7 @@ func (p *Snapshot) locateBackend(name unit.Name, m registry.MachineID, a *regist
 		slice, _ := netip.ParsePrefix(registry.Lookup[registry.Slice](p.View, registry.SliceKey(n, m)).GetPrefix()) // without one, no address is in it
 		address, whyNot = addressIn(slice, n, o)
 	} else {
-		address, whyNot = p.addressOf(m)
+		address, whyNot = p.encryptedAddressOf(m)
 	}
 	if !address.IsValid() {
 		return Backend{}, whyNot
@@ -161,8 +164,18 @@ func (p *Snapshot) locateBackend(name unit.Name, m registry.MachineID, a *regist
 	return Backend{
 		Address: netip.AddrPortFrom(address, uint16(b.Port)), Version: runningVersion(u, a, o, file),
 		rules: about.Routing.Rules, ports: b.Ports,
-		OnMachine: b.Network == "", Relayed: b.Network == "" && b.Relayed,
+		Relayed: b.Network == "", ByUnit: b.Network == "" && b.ByUnit,
 	}, ""
+}
+
+// encryptedAddressOf is addressOf, unless the machine has found its port for encrypted calls closed.
+func (p *Snapshot) encryptedAddressOf(m registry.MachineID) (address netip.Addr, whyNot string) {
+	for _, f := range p.Machine(m).Record.GetPathFaults() {
+		if f.Kind == reach.KindBackends {
+			return netip.Addr{}, strings.Map(phrase.Printable, fmt.Sprintf("%s; on %s: %s", f.What, p.Called(m), f.Fix))
+		}
+	}
+	return p.addressOf(m)
 }
 
 // routedVersion describes the newest version of a unit that differs from a running file only in what
@@ -203,7 +216,7 @@ func contradiction(about About, b *registry.Backend) string {
 		if option == 0 {
 			inside, reported = l.DefaultPort, b.Port
 		}
-		if !isPort(reported) || !mayLeadTo(l, b.Network != "", uint16(reported), inside) {
+		if !isPort(reported) || !mayLeadTo(l, b.Network != "" || b.ByUnit, uint16(reported), inside) {
 			return fmt.Sprintf("the port %d", reported)
 		}
 	}
@@ -214,8 +227,8 @@ func isPort(n uint32) bool { return n > 0 && n <= math.MaxUint16 }
 
 // mayLeadTo says whether a reported port can be the way to a port of the program. inside is zero if
 // only the machine knows it, from an image or a socket unit.
-func mayLeadTo(l *unit.Listening, onOverlay bool, reported, inside uint16) bool {
-	if onOverlay || l.OnMachine {
+func mayLeadTo(l *unit.Listening, isOwnPort bool, reported, inside uint16) bool {
+	if isOwnPort || l.OnMachine {
 		return inside == 0 || reported == inside
 	}
 	return l.PublishesMore || slices.ContainsFunc(l.Published, func(p publish.Port) bool {

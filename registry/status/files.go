@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/registry/volume/datacheck"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
@@ -57,11 +58,15 @@ type About struct {
 
 	routeSecrets []string // see unit.Frontend.Secrets
 	ports        []unit.Port
-	Secrets      []string    // the secrets that it names
-	BackupSecret string      // the one of them that only Backup= uses
-	Images       []string    // of its containers, as they are written
-	pinnable     []string    // those of them whose digests a version can pin
-	StopsWith    []unit.Name // see unit.File.StopsWith
+	access       exposure.Access
+	Secrets      []string // the secrets that it names
+	BackupSecret string   // the one of them that only Backup= uses
+	Images       []string // of its containers, as they are written
+	// CommandImages are the further images that a version pins if they are pushed ones. Images lacks
+	// those inside sh -c.
+	CommandImages []string
+	pinnable      []string    // those of Images whose digests a version can pin
+	StopsWith     []unit.Name // see unit.File.StopsWith
 	// Networks are its [unit.File.Memberships].
 	Networks  map[unit.Network][]unit.ServiceName
 	Naming    Naming // zero without Networks
@@ -144,6 +149,9 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 			}
 		}
 		about.Images = slices.Compact(slices.Sorted(slices.Values(slices.Concat(about.pinnable, runs.Images(name)))))
+		about.CommandImages = slices.DeleteFunc(container.CommandImages(name, rec.Value), func(image string) bool {
+			return slices.Contains(about.pinnable, image)
+		})
 		about.Images = append(about.Images, bundle.ProgramImages(rec.Value)...)
 		about.StopsWith, about.reportsReady = runs.StopsWith(name), runs.ReportsReadiness()
 		about.BackupSecret = runs.OnlyForBackup(name)
@@ -158,6 +166,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		about.dependencies = dependenciesIn(name, runs)
 		about.staysRunning = isService(name) && !runs.IsOneshot() && !about.Overlay
 		about.ports = runs.Ports(name)
+		about.access = exposure.AccessOf(name, runs)
 		if MayNameNetwork(rec.Value) {
 			service := composed.Read(name, f)
 			about.Networks = runs.Memberships(name)

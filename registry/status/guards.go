@@ -2,7 +2,6 @@ package status
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
@@ -20,7 +19,14 @@ type KeptRule struct {
 
 // KeptRules returns the guards that automatic rollbacks have taken from a unit since its text was
 // last changed on purpose.
-func (p *Snapshot) KeptRules(name unit.Name, u *registry.Unit) (kept []KeptRule) {
+func (p *Snapshot) KeptRules(name unit.Name, u *registry.Unit) []KeptRule {
+	return KeptRules(u, p.View.Get, func(file string) unit.Routing { return p.RoutingIn(name, file) })
+}
+
+// KeptRules is [Snapshot.KeptRules] for any reader of records and files.
+func KeptRules(
+	u *registry.Unit, get func(key string) (registry.Record, bool), routingIn func(file string) unit.Routing,
+) (kept []KeptRule) {
 	isUndone := false
 	for _, v := range u.GetHistory() {
 		if v.File == u.File {
@@ -32,15 +38,17 @@ func (p *Snapshot) KeptRules(name unit.Name, u *registry.Unit) (kept []KeptRule)
 		if !isUndone {
 			break
 		}
-		undone, restored := p.RoutingIn(name, v.File).Rules, p.RoutingIn(name, u.File).Rules
+		undone := routingIn(v.File).Rules
+		restored := routingIn(u.File).Rules
 		for _, r := range routesToCompare(undone, restored) {
 			failed, _ := route.Match(undone, r) // without a match, it has no guards
 			present, covered := route.Match(restored, r)
 			k := KeptRule{present, present.Route, v.SubmittedUnixMs}
-			k.Route, k.Guards = r, withMissing(present.Guards, failed.Guards)
+			k.Route = r
+			k.Guards = present.Guards.And(failed.Guards)
 			adds := covered && k.Guards.String() != present.Guards.String()
 			isListed := slices.ContainsFunc(kept, func(newer KeptRule) bool { return newer.Route == k.Route })
-			if adds && !isListed && !p.isDropped(k) {
+			if adds && !isListed && !k.isDropped(get) {
 				kept = append(kept, k)
 			}
 		}
@@ -63,18 +71,11 @@ func routesToCompare(undone, restored []route.Rule) (all []route.Route) {
 	return all
 }
 
-func (p *Snapshot) isDropped(k KeptRule) bool {
-	until, dropped := registry.Lookup[registry.KeptGuards](p.View, registry.KeptGuardsKey).GetDroppedUnixMs()[k.Route.String()]
+func (k KeptRule) isDropped(get func(key string) (registry.Record, bool)) bool {
+	record, _ := get(registry.KeptGuardsKey)
+	guards, _ := registry.Decode[registry.KeptGuards](record) // without the record, none is dropped
+	until, dropped := guards.GetDroppedUnixMs()[k.Route.String()]
 	return dropped && k.UnixMs <= until
-}
-
-// withMissing adds the kinds of guards that g lacks.
-func withMissing(g, from route.Guards) route.Guards {
-	if len(g.Allow) == 0 {
-		g.Allow = from.Allow
-	}
-	g.Password, g.Auth = cmp.Or(g.Password, from.Password), cmp.Or(g.Auth, from.Auth)
-	return g
 }
 
 // RoutingIn returns what a file asks of the ingress. Most files ask nothing, and aren't parsed.

@@ -55,12 +55,16 @@ func (p *Snapshot) ImageSet(name unit.Name, set, file string) string {
 }
 
 // oldImages returns those of a unit's images that were pushed or pulled with another digest than the unit has.
-func (p *Snapshot) oldImages(name unit.Name, u *registry.Unit, named []string) (old []string) {
+func (p *Snapshot) oldImages(name unit.Name, u *registry.Unit, about About) (old []string) {
+	named := slices.Concat(about.pinnable, about.CommandImages)
 	if len(named) == 0 || u.GetTarget() == registry.Target_GONE || !p.HasPushedOrPulled() {
 		return nil
 	}
 	set := p.ImageSet(name, u.GetSet(), u.GetFile())
-	return slices.DeleteFunc(slices.Clone(named), func(image string) bool {
+	return slices.DeleteFunc(named, func(image string) bool {
+		if slices.Contains(about.CommandImages, image) && p.Pushed(set, image) == nil {
+			return true
+		}
 		digest := p.LatestDigest(set, image, name, u)
 		return digest == "" || digest == registry.Pinned(u)[image]
 	})

@@ -5,10 +5,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -53,6 +55,7 @@ type Snapshot struct {
 
 	// grants caches grantsOf.
 	grants map[registry.MachineID]machineGrants
+	site   atomic.Pointer[exposure.Site] // see Site
 }
 
 // New returns a snapshot of view. Without files, it parses each unit file that it is asked about anew.

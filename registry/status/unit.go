@@ -62,7 +62,8 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 	}
 	u.Activates = about.activates
 	u.OldSecrets = p.OldSecrets(name, r, about.Secrets)
-	u.OldImages = p.oldImages(name, r, about.pinnable)
+	u.OpenAccess = p.openAccess(r, about.access)
+	u.OldImages = p.oldImages(name, r, about)
 	markLostWork(&u, r.GetRelease().GetWork())
 	markFinished(&u, r)
 	if u.Target == api.TargetGone && len(states) == 0 {

@@ -123,3 +123,15 @@ func (p *Snapshot) Reachable(v api.Volume) error {
 	}
 	return nil
 }
+
+// FilledDirectories returns the paths of machines in which units have data.
+func (p *Snapshot) FilledDirectories() map[string]bool {
+	filled := map[string]bool{}
+	for rec := range p.volumeReports() {
+		_, name, _ := strings.Cut(strings.TrimPrefix(rec.Key, registry.VolumesPrefix), "/")
+		if v, err := registry.Decode[registry.Volume](rec); err == nil && unit.IsDirectory(name) && !v.Empty {
+			filled[name] = true
+		}
+	}
+	return filled
+}

@@ -6,20 +6,20 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
-// In returns the losses of a change in a cluster; nil if it has none.
-func In(view registry.View, c Change) *api.Unprotection {
+// In returns the losses of a change; nil if it has none.
+func In(c Change) *api.Unprotection {
 	found := Judge(c)
 	if len(found) == 0 {
 		return nil
 	}
-	return &api.Unprotection{Losses: found, Strict: registry.IsStrict(view)}
+	return &api.Unprotection{Losses: found, PreviousStrict: api.PreviousStrict{Strict: true}}
 }
 
-// Check refuses losses unless the header of their request lets them pass. u may be nil.
+// Check refuses losses unless the header of their request names them all. u may be nil.
 func Check(header http.Header, u *api.Unprotection) error { return Waive(header, Refusal(u)) }
 
 // Refusal is the error for losses that nobody has agreed to; nil if u is.
@@ -31,38 +31,33 @@ func Refusal(u *api.Unprotection) error {
 	for i, loss := range u.Losses {
 		texts[i] = loss.Text
 	}
-	why := "nobody has agreed to that"
-	if u.Strict {
-		why = "this cluster is strict"
-	}
-	refusal := api.ProblemOf(api.Unprotects.Errorf("the change %s; %s, so it is refused; if you mean it, add --unprotect (clusterctl 0.5 or later)",
-		strings.Join(texts, ", and "), why))
+	refusal := api.ProblemOf(api.Unprotects.Errorf("this %s; if you mean it, add %s", strings.Join(texts, ", and "), Flag(u.Subjects())))
 	refusal.Unprotects = u
 	return refusal
 }
 
-// Waive returns nil in place of a [Refusal] whose losses a request's header lets pass. It returns any
+// Flag returns clusterctl's flag that gives consent, as a word of a shell.
+func Flag(subjects api.Subjects) string { return "--unprotect=" + phrase.ShellWord(string(subjects)) }
+
+// Waive returns nil in place of a [Refusal] whose losses a request's header names. It returns any
 // other error as it is.
 func Waive(header http.Header, err error) error {
 	refusal, isProblem := errors.AsType[*api.Problem](err)
 	if !isProblem || refusal.Unprotects == nil {
 		return err
 	}
-	switch u := refusal.Unprotects; {
-	case says(header, u.Digest()):
+	named := api.SubjectsIn(header)
+	isUnnamed := func(loss api.Loss) bool { return !named.Has(loss.Subject) }
+	_, isChecked := header[checkedKey]
+	areAllNamed := !api.ReviewsLosses(header) && !slices.ContainsFunc(refusal.Unprotects.Losses, isUnnamed)
+	if isChecked || areAllNamed || named.Has(refusal.Unprotects.Digest()) {
 		return nil
-	case says(header, api.UnprotectAsk), u.Strict && !IsGiven(header):
-		return err
 	}
-	return nil
+	return err
 }
 
-// IsGiven reports whether a request allows all losses, as --unprotect does.
-func IsGiven(header http.Header) bool { return says(header, api.UnprotectYes) }
+// checkedKey is no valid name of a header, so no client can send it.
+const checkedKey = "losses checked"
 
-// Given returns the header of a request that allows all losses.
-func Given() http.Header { return http.Header{api.HeaderUnprotect: {api.UnprotectYes}} }
-
-func says(header http.Header, word string) bool {
-	return slices.Contains(strings.Split(strings.ReplaceAll(header.Get(api.HeaderUnprotect), " ", ""), ","), word)
-}
+// Checked returns the header for the server's own steps of a change whose losses have passed [Check].
+func Checked() http.Header { return http.Header{checkedKey: nil} }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
@@ -19,6 +20,7 @@ const (
 	Confirm = "confirm"
 	Data    = "data"
 	Secret  = "secret"
+	Port    = "port"
 )
 
 // lossesMax bounds the size of a refusal. One further loss counts the others.
@@ -49,6 +51,7 @@ type Change struct {
 	Values                    []Value
 	Deleted                   []api.Volume
 	EndsClusterBackups        bool
+	Site                      func() exposure.Site // needed for a text that becomes closed
 }
 
 // Unconfirmed is a route whose answers no longer wait for all that they have waited for.
@@ -61,6 +64,9 @@ type Unconfirmed struct {
 type Text struct {
 	Name          unit.Name
 	Before, After []byte
+	// WasClosed and IsClosed are registry.IsClosed for the two.
+	WasClosed, IsClosed bool
+	IsRollback          bool
 }
 
 // Value is a secret that gets another value.
@@ -99,6 +105,7 @@ func Judge(c Change) []api.Loss {
 	}
 	for _, text := range c.Texts {
 		found.judgeSecrets(text)
+		found.judgePorts(text, c.Site)
 	}
 	for _, v := range c.Values {
 		if isBlank(v.After) && !isBlank(v.Before) {
@@ -107,9 +114,18 @@ func Judge(c Change) []api.Loss {
 	}
 	if more := len(found.list) - lossesMax; more > 0 {
 		last := api.Loss{Kind: found.list[lossesMax].Kind, Text: fmt.Sprintf("ends %d more protections", more)}
+		last.Subject = fmt.Sprintf("more-%.12s", api.Unprotection{Losses: found.list[lossesMax:]}.Digest())
 		return append(found.list[:lossesMax], last)
 	}
 	return found.list
+}
+
+// Tightens reports whether a change makes some route refuse callers, or wait for a standby, where it did not.
+func Tightens(c Change) bool {
+	getsCopies := func(t Text) bool {
+		return t.Before != nil && !unit.MayHaveCopies(t.Before) && unit.MayHaveCopies(t.After)
+	}
+	return exposure.Tightens(c.RoutedBefore, c.RoutedAfter) || slices.ContainsFunc(c.Texts, getsCopies)
 }
 
 func isBlank(value []byte) bool { return len(bytes.TrimSpace(value)) == 0 }
@@ -149,18 +165,22 @@ func (l *losses) judgeVolume(fate forecast.Fate, intent Intent) {
 }
 
 func (l *losses) judgeGuards(c Change) {
-	public := exposure.NewlyPublic(c.RoutedBefore, c.RoutedAfter)
+	for _, b := range exposure.NewBypasses(c.RoutedBefore, c.RoutedAfter) {
+		cause, _, _ := strings.Cut(b.Text, "; ")
+		l.add(Guard, b.Route, "opens a way around the guard of %s (%s)", b.Route, cause)
+	}
+	changed := exposure.Reguarded(c.RoutedBefore, c.RoutedAfter)
 	for _, ended := range exposure.EndedGuards(c.RoutedBefore, c.RoutedAfter) {
 		name := ended.Route.String()
 		l.add(Guard, name, "ends the guard %s of %s", ended.Guards, name)
-		delete(public, name)
+		delete(changed, name)
 	}
-	if len(public) == 0 {
+	if len(changed) == 0 {
 		return
 	}
 	addDropped := func(all []api.DroppedGuard) {
 		for _, d := range all {
-			if public[d.Route] {
+			if changed[d.Route] {
 				l.add(Guard, d.Route, "publishes %s without its inherited guard %s", d.Route, d.Guard)
 			}
 		}

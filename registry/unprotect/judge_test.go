@@ -46,7 +46,7 @@ func changeOf(t *testing.T, before, after []byte) Change {
 	c.Volumes.Before, c.RoutedBefore = read(before)
 	c.Volumes.After, c.RoutedAfter = read(after)
 	if after != nil {
-		c.Texts = []Text{{web, before, after}}
+		c.Texts = []Text{{Name: web, Before: before, After: after, WasClosed: true, IsClosed: true}}
 	}
 	return c
 }
@@ -62,6 +62,7 @@ func judged(c Change) string {
 func TestJudgeTexts(t *testing.T) {
 	const db = "Volume=db:/d||"
 	const secret = "Secret=pw,type=env,target=PW"
+	const argument = "Secret=pw,type=argument,target=PW|"
 	const staging = "||Route=a.example/admin password=staff|Route=|Route=b.example"
 	for _, tt := range []struct{ name, before, after, want string }{
 		{"a new public site", "gone", "||Route=a.example", ""},
@@ -84,6 +85,17 @@ func TestJudgeTexts(t *testing.T) {
 		{"it has done so before", staging, "Exec=new" + staging, ""},
 		{"an overlay repeats it", "gone", staging + "|Route=b.example/admin password=testers", ""},
 
+		{"an overlay drops one of two", "gone", "||Route=a.example password=staff allow=none|Route=|Route=b.example allow=none",
+			"guard: publishes b.example without its inherited guard password=staff"},
+		{"a guarded port is published for all", "gone", "PublishPort=0.0.0.0:81:80||Route=a.example allow=none",
+			"guard: opens a way around the guard of a.example (web.service publishes port 80 as port 81 of 0.0.0.0)"},
+		{"without an address, its machine closes it", "gone", "PublishPort=81:80||Route=a.example allow=none", ""},
+		{"another host leads around a guard", "gone", "||Route=a.example b.example|Route=a.example/x allow=none",
+			"guard: opens a way around the guard of a.example/x (the open route b.example leads to the same port and paths of web.service)"},
+		{"a port loses its address", "PublishPort=127.0.0.1:81:80", "PublishPort=81:80",
+			"port: opens 81/tcp of web.service to more callers"},
+		{"its author opens it", "PublishPort=127.0.0.1:81:80", "PublishPort=0.0.0.0:81:80", ""},
+
 		{"a standby goes", db + "Copies=2", db, "standby: ends a standby of db"},
 		{"one of two goes", db + "Copies=3", db + "Copies=2", "standby: ends a standby of db"},
 		{"a standby comes", db + "Copies=2", db + "Copies=3", ""},
@@ -100,6 +112,12 @@ func TestJudgeTexts(t *testing.T) {
 		{"it gets a plain value", secret, "Environment=PW=x", ""},
 		{"it gets another secret", secret, "Secret=other,type=env,target=PW", ""},
 		{"the program no longer needs it", secret, "", ""},
+		{"an argument becomes empty", argument + `Exec=db --password {{secret.PW}}`, `Exec=db --password ""`,
+			"secret: empties PW, which has the secret pw now"},
+		{"a whole command does", argument + "Exec={{secret.PW}}", "", "secret: empties PW, which has the secret pw now"},
+		{"the argument is removed", argument + "Exec=db --password {{secret.PW}}", "Exec=db", ""},
+		{"a value loses its second word", "Secret=b,type=argument,target=PW.2|" + argument +
+			"Exec=db {{secret.PW}} {{secret.PW.2}}", argument + "Exec=db {{secret.PW}}", ""},
 	} {
 		if got := judged(changeOf(t, app(tt.before), app(tt.after))); got != tt.want {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
@@ -125,7 +143,7 @@ func TestJudgeRenamedRoutes(t *testing.T) {
 		{"the guard moves along", site, "b.test|b.test/admin allow=none", ""},
 		{"an open path moves along", "a.test allow=none|a.test/hook", "b.test allow=none|b.test/hook", ""},
 		{"only the open path moves", "a.test allow=none|a.test/hook", "b.test/hook", ""},
-		{"two hosts move", "a.test allow=none|b.test", "c.test|d.test allow=none", ""},
+		{"two hosts move", "a.test allow=none|b.test port=81", "c.test port=81|d.test allow=none", ""},
 		{"a guarded host goes", "a.test allow=none|b.test", "b.test", ""},
 		{"an open port gets an alias", "a.test port=81 allow=none|b.test port=80", "b.test c.test port=80", ""},
 
@@ -185,26 +203,41 @@ func TestJudgeBoundsItsList(t *testing.T) {
 }
 
 func TestCheck(t *testing.T) {
-	losses := []api.Loss{{Text: "ends a standby of db"}}
-	agreed := api.Unprotection{Losses: losses}.Digest()
-	other := api.Unprotection{}.Digest()
-	for _, tt := range []struct {
-		header                   string
-		passes, passesWhenStrict bool
-	}{
-		{"", true, false},
-		{"yes", true, true},
-		{"no", true, false},
-		{"ask", false, false},
-		{"yes, ask", false, false},
-		{"ask," + agreed, true, true},
-		{"ask," + other, false, false},
+	u := &api.Unprotection{Losses: []api.Loss{{Subject: "db", Text: "ends a standby"}, {Subject: "a.test/x,y", Text: "opens"}}}
+	for header, passes := range map[string]bool{
+		"": false, "yes": false, "yes, ask": false, "db": false, "db2,a.test/x,y": false, "db,a.test": false,
+		"db, a.test/x,y": true, "a.test/x,y,other,db": true,
+		u.Digest(): true, api.Unprotection{}.Digest(): false,
 	} {
-		for isStrict, want := range map[bool]bool{false: tt.passes, true: tt.passesWhenStrict} {
-			err := Check(http.Header{api.HeaderUnprotect: {tt.header}}, &api.Unprotection{Losses: losses, Strict: isStrict})
-			if (err == nil) != want || err != nil && api.IDOf(err) != api.Unprotects {
-				t.Errorf("header %q, strict %t: got %v", tt.header, isStrict, err)
-			}
+		err := Check(http.Header{api.HeaderUnprotect: {header}}, u)
+		if (err == nil) != passes || err != nil && !strings.HasSuffix(err.Error(), " --unprotect=db,a.test/x,y") {
+			t.Errorf("header %q: got %v", header, err)
+		}
+	}
+}
+
+func TestJudgeAbandonedHostPath(t *testing.T) {
+	for filled, want := range map[string]string{"/srv/db": "data: abandons the data of /srv/db", "/srv/other": ""} {
+		c := changeOf(t, app("Volume=/srv/db:/d"), app("Volume=/db:/d"))
+		c.Volumes.Filled = map[string]bool{filled: true}
+		if got := judged(c); got != want {
+			t.Errorf("with files in %s: got %q, want %q", filled, got, want)
+		}
+	}
+}
+
+func TestJudgePortsOfARollback(t *testing.T) {
+	for _, tt := range []struct{ present, earlier, want string }{
+		{"127.0.0.1:80:80", "0.0.0.0:80:80", "port: opens 80/tcp of web.service to more callers"},
+		{"80:80", "0.0.0.0:81:80", "port: opens 81/tcp of web.service to more callers"},
+		{"0.0.0.0:80:80", "80:80", ""},
+		{"81:81", "80:80", ""},
+		{"81:81", "0.0.0.0:5432:5432", "port: opens 5432/tcp of web.service to more callers"},
+	} {
+		c := changeOf(t, app("PublishPort="+tt.present), app("PublishPort="+tt.earlier))
+		c.Texts[0].IsRollback = true
+		if got := judged(c); got != tt.want {
+			t.Errorf("from %s back to %s: got %q, want %q", tt.present, tt.earlier, got, tt.want)
 		}
 	}
 }

@@ -1,15 +1,18 @@
 package unprotect
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
+	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // keptHeader begins the section that [Keep] adds to a text.
@@ -17,31 +20,40 @@ const keptHeader = "\n# A rollback has kept these protections.\n[X-Cluster]\n"
 
 // kept is one protection that an earlier text lacks.
 type kept struct {
-	lines []string // of [X-Cluster]
-	names []string // for people
+	lines    []string // of [X-Cluster]
+	names    []string // for people
+	subjects []string // that consent names to do without it
 }
 
 // Keep returns the text for a rollback: the earlier one, with the guards, confirm=, Copies= and Backup=
-// of the present one, and no lower DataMax=. keeps names what was added; without any, the text is the
-// earlier one. If the two differ in nothing else, it is the present one.
+// of the present one, and no lower DataMax=. It leaves out the routes and volumes that are named.
+// If nothing is kept, the text is the earlier one. If the two differ in nothing else, it is the present one.
 //
 // A protection that would make the earlier text invalid is left out, and so remains a loss for [Judge].
-func Keep(name unit.Name, present, earlier []byte) (text []byte, keeps []string) {
+func Keep(name unit.Name, present, earlier []byte, named api.Subjects) api.KeptProtection {
+	result := api.KeptProtection{File: earlier}
 	own, files := bundle.Cut(earlier)
 	today, err := unit.Parse(string(name), present)
 	if err != nil {
-		return earlier, nil
+		return result
 	}
 	then, err := unit.Parse(string(name), own)
 	if err != nil {
-		return earlier, nil
+		return result
 	}
 	now := settingsOf(today)
 	old := settingsOf(then)
-	text = earlier
 	section := keptHeader
 	limit := keepLimit(now, old, limitOf(name, today), limitOf(name, then))
-	for _, k := range []kept{keepCopies(now, old), keepBackups(now, old), limit, keepRoutes(now, old)} {
+	all := []kept{keepCopies(now, old), keepBackups(now, old), limit}
+	volumes := volumesOf(name, present)
+	for i := range all {
+		all[i].subjects = volumes
+	}
+	if slices.ContainsFunc(volumes, named.Has) {
+		all = nil
+	}
+	for _, k := range append(all, keepRoutes(name, now, old, named)) {
 		if len(k.lines) == 0 {
 			continue
 		}
@@ -51,13 +63,22 @@ func Keep(name unit.Name, present, earlier []byte) (text []byte, keeps []string)
 			continue
 		}
 		section = longer
-		text = candidate
-		keeps = append(keeps, k.names...)
+		result.File = candidate
+		result.Keeps = append(result.Keeps, k.names...)
+		for _, subject := range k.subjects {
+			result.Subjects = result.Subjects.With(subject)
+		}
 	}
-	if len(keeps) > 0 && slices.Equal(meaningOf(name, text), meaningOf(name, present)) {
-		return present, keeps
+	if len(result.Keeps) > 0 && slices.Equal(meaningOf(name, result.File), meaningOf(name, present)) {
+		result.File = present
 	}
-	return text, keeps
+	return result
+}
+
+// volumesOf returns the volumes to which a unit's Copies=, Backup= and DataMax= apply.
+func volumesOf(name unit.Name, text []byte) []string {
+	f := deploy.NewFile(name, "", text).Runs()
+	return slices.Concat(f.Volumes(name), f.OwnStateVolumes(name))
 }
 
 func isValid(name unit.Name, text []byte) bool {
@@ -166,7 +187,7 @@ func keepsFewer(value, other string) bool {
 
 // keepRoutes gives each earlier route the protections that its requests have now. A protected path
 // that the earlier text lacks stays, with the options of the route that would otherwise serve it.
-func keepRoutes(now, old settings) (k kept) {
+func keepRoutes(name unit.Name, now, old settings, named api.Subjects) (k kept) {
 	present := writtenRoutes(now.inForce["Route"])
 	earlier := writtenRoutes(old.inForce["Route"])
 	routes := slices.Clone(earlier)
@@ -177,9 +198,14 @@ func keepRoutes(now, old settings) (k kept) {
 	}
 	lines := []string{"Route="}
 	for i, r := range routes {
-		added := r.lacks(serving(present, r))
+		var added []string
+		subject := r.subject(name)
+		if !named.Has(subject) {
+			added = r.lacks(serving(present, r))
+		}
 		if len(added) > 0 {
 			k.names = append(k.names, strings.Join(added, " ")+" of "+r.name())
+			k.subjects = append(k.subjects, subject)
 		}
 		if len(added) > 0 || i < len(earlier) {
 			lines = append(lines, "Route="+r.with(added).String())
@@ -192,13 +218,16 @@ func keepRoutes(now, old settings) (k kept) {
 }
 
 // lacks returns the options by which another route is better protected. As in an automatic rollback,
-// a guard that only had another value gets that back: the new value may be the mistake.
+// the result admits no caller whom the other refuses; see [route.Guards.And].
 func (r writtenRoute) lacks(other writtenRoute) (words []string) {
 	if r.option("redirect") != "" {
 		return nil
 	}
-	for _, names := range [][]string{{"allow"}, {"password"}, {"auth", "auth-headers", "auth-signin"}} {
-		if r.option(names[0]) == "" {
+	if allow := commonAllow(r, other); allow != r.option("allow") {
+		words = append(words, "allow="+allow)
+	}
+	for _, names := range [][]string{{"password"}, {"auth", "auth-headers", "auth-signin"}} {
+		if r.option(names[0]) != other.option(names[0]) {
 			words = append(words, other.words(names...)...)
 		}
 	}
@@ -219,12 +248,26 @@ func (r writtenRoute) lacks(other writtenRoute) (words []string) {
 	return words
 }
 
+// commonAllow returns the value of allow= that admits only the networks which both routes admit. It is
+// that of r as it is written, if the other takes none away.
+func commonAllow(r, other writtenRoute) string {
+	own, ownErr := route.ParseOptions(r.words("allow"))
+	newer, newerErr := route.ParseOptions(other.words("allow"))
+	if r.option("allow") == "" || ownErr != nil || newerErr != nil { // it has a specifier
+		return cmp.Or(other.option("allow"), r.option("allow"))
+	}
+	if both := own.Guards.And(newer.Guards).String(); both != own.Guards.String() {
+		return strings.TrimPrefix(both, "allow=")
+	}
+	return r.option("allow")
+}
+
 // with returns the route with these options, in place of its own of the same names.
 func (r writtenRoute) with(words []string) writtenRoute {
 	added := writtenRoute{options: words}
 	isReplaced := func(word string) bool {
 		name, _, _ := strings.Cut(word, "=")
-		return added.option(name) != ""
+		return added.option(name) != "" || added.option("auth") != "" && strings.HasPrefix(name, "auth-")
 	}
 	r.options = append(slices.DeleteFunc(slices.Clone(r.options), isReplaced), words...)
 	return r

@@ -2,12 +2,17 @@ package unprotect
 
 import (
 	"bytes"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
+	"github.com/clusterd/clusterd/unit/lazy"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -26,12 +31,44 @@ func (l *losses) judgeSecrets(t Text) {
 		fillsSamePlace := func(other unit.Secret) bool { return other.Variable == s.Variable && other.File == s.File }
 		switch {
 		case slices.ContainsFunc(remaining, fillsSamePlace):
+		case run.HasPlaceholder(s.Variable):
+			if variable, isEmpty := emptiedArgument(t, s.Variable); isEmpty {
+				l.add(Secret, s.Name, "empties %s, which has the secret %s now", variable, s.Name)
+			}
 		case s.Variable != "" && isEmptied(after, s.Variable):
 			l.add(Secret, s.Name, "empties %s, which has the secret %s now", s.Variable, s.Name)
 		case s.File != "" && mountsEmptyFile(after, t.After, s.File):
 			l.add(Secret, s.Name, "empties %s, which has the secret %s now", s.File, s.Name)
 		}
 	}
+}
+
+// placeholderOrSeparator matches the parts of a line that an empty value takes out, or quotes differently.
+var placeholderOrSeparator = lazy.Regexp(`\{\{secret\.[^}]*\}\}|[\s"',\\]`)
+
+// emptiedArgument says whether a line has lost a placeholder and is otherwise the same, and names
+// its variable. NAME.2 is the second word of a value, which may just have become shorter.
+func emptiedArgument(t Text, placeholder string) (variable string, isEmpty bool) {
+	variable, _ = run.PlaceholderTarget(placeholder)
+	if _, err := strconv.Atoi(strings.TrimPrefix(path.Ext(variable), ".")); err == nil {
+		return variable, false
+	}
+	remaining := map[string]bool{}
+	for line := range strings.Lines(string(t.After)) {
+		remaining[placeholderOrSeparator().ReplaceAllString(line, "")] = true
+	}
+	for line := range strings.Lines(string(t.Before)) {
+		if !strings.Contains(line, placeholder) {
+			continue
+		}
+		literal := placeholderOrSeparator().ReplaceAllString(line, "")
+		key, _, _ := strings.Cut(literal, "=")
+		isDropped := literal == key+"=" && !bytes.Contains(t.After, []byte("\n"+literal)) // it had nothing else
+		if remaining[literal] || isDropped {
+			return variable, true
+		}
+	}
+	return variable, false
 }
 
 // isEmptied says whether a container has a variable without a value, or is expressly without it.
@@ -59,4 +96,20 @@ func mountsEmptyFile(f *unit.File, text []byte, target string) bool {
 		}
 	}
 	return false
+}
+
+// KeepSecrets returns the revisions that a rollback uses in place of earlier ones: the present values of
+// the secrets that somebody has set outside a release since then, unless these are named. Such a value
+// may replace one that has leaked.
+func KeepSecrets(view registry.View, earlier map[string]uint64, named api.Subjects) map[string]uint64 {
+	kept := map[string]uint64{}
+	for name, revision := range earlier {
+		secret := registry.Lookup[registry.Secret](view, registry.SecretKey(name))
+		current := registry.CurrentRevision(secret)
+		onlyReleasesSince := secret.GetReleasedFrom() != 0 && revision+1 >= secret.ReleasedFrom
+		if current > revision && !onlyReleasesSince && !named.Has(name) {
+			kept[name] = current
+		}
+	}
+	return kept
 }

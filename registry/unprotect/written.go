@@ -68,6 +68,15 @@ func writtenRoutes(lines []string) (all []writtenRoute) {
 
 func (r writtenRoute) name() string { return r.host + r.path }
 
+// subject returns the route's name in a unit, as a loss has it.
+func (r writtenRoute) subject(of unit.Name) string {
+	expanded, _ := of.Expand(r.name()) // the file was checked
+	if parsed, err := route.Parse(expanded); err == nil {
+		return parsed.String()
+	}
+	return r.name()
+}
+
 func (r writtenRoute) String() string {
 	return strings.Join(append([]string{r.name()}, r.options...), " ")
 }
@@ -119,24 +128,27 @@ func droppedGuards(t Text) (dropped []api.DroppedGuard) {
 	options, _ := deploy.NewFile(t.Name, "", t.After).Runs().Options(t.Name)
 	rules := options.Routing().Rules
 	for _, old := range writtenRoutes(settingsOf(f).replaced["Route"]) {
-		guard := strings.Join(old.words("allow", "password", "auth"), " ")
-		if guard != "" {
-			dropped = append(dropped, Dropped(rules, old.path, guard)...)
-		}
+		dropped = append(dropped, Dropped(rules, old.path, old.words("allow", "password", "auth")...)...)
 	}
 	return dropped
 }
 
-// Dropped returns the rules that serve a path without any guard, although they replace a route that had
-// this guard for it.
-func Dropped(rules []route.Rule, path, guard string) (dropped []api.DroppedGuard) {
+// Dropped returns the rules that serve a path without one of these guards, although they replace a route
+// that had them for it. A guard is NAME=VALUE, and another value counts as the same guard. Any guard stands
+// in for one that is described in other words.
+func Dropped(rules []route.Rule, path string, guards ...string) (dropped []api.DroppedGuard) {
 	path = strings.TrimSuffix(path, "/")
 	for _, r := range rules {
 		server, _ := route.Match(rules, route.Route{Host: r.Host, Path: "/" + strings.TrimPrefix(path, "/")})
 		isInside := strings.HasPrefix(r.Path, path+"/")
-		isOpen := r.Guards.IsZero() && r.Forwards()
-		if isOpen && (isInside || server.Route == r.Route) {
-			dropped = append(dropped, api.DroppedGuard{Route: r.Route.String(), Guard: guard})
+		own := writtenRoute{options: strings.Fields(r.Guards.String())}
+		lacking := slices.DeleteFunc(slices.Clone(guards), func(guard string) bool {
+			name, _, _ := strings.Cut(guard, "=")
+			return own.option(name) != "" || strings.Contains(name, " ") && !r.Guards.IsZero()
+		})
+		getsRequests := isInside || server.Route == r.Route
+		if len(lacking) > 0 && r.Forwards() && getsRequests {
+			dropped = append(dropped, api.DroppedGuard{Route: r.Route.String(), Guard: strings.Join(lacking, " ")})
 		}
 	}
 	return dropped

@@ -6,10 +6,10 @@ import (
 
 // Loaded is what systemd runs for a file of the cluster.
 type Loaded struct {
-	Text []byte     // the file's own bytes, unless it has a [Container] section or files next to it
+	Text []byte     // the file's own bytes, unless it has a [Container] section, files next to it or pinned commands
 	File *unit.File // the same, parsed: its limits and ports are those that count
 
-	Images  []string // as in Rendered
+	Images  []string // as in Rendered, and the pinned images of commands
 	Refresh bool
 	Bound   []string // likewise
 
@@ -23,8 +23,18 @@ func Load(name unit.Name, src []byte) (*Loaded, error) { return LoadPinned(name,
 
 // LoadPinned is Load for a version of the unit whose images are known by their digests:
 // what runs is that image, wherever the tag in the file points by now. digests has them
-// by the names that Images has otherwise; an image that isn't among them goes by its name.
+// by the names that Images has otherwise, or by those of [CommandImages]; an image that isn't
+// among them goes by its name.
 func LoadPinned(name unit.Name, src []byte, digests map[string]string) (*Loaded, error) {
+	l, err := loadSections(name, src, digests)
+	if err != nil {
+		return l, err
+	}
+	return l, l.pinCommands(name, src, digests)
+}
+
+// loadSections is LoadPinned, except that it leaves the user's commands as they are.
+func loadSections(name unit.Name, src []byte, digests map[string]string) (*Loaded, error) {
 	f, err := unit.Parse(string(name), src)
 	if err != nil {
 		return nil, err

@@ -381,6 +381,16 @@ func (l line) hide(section string) int {
 // Source returns the user's file that Load made text from, or false when the
 // text was not made that way, or the user's part of it was changed.
 func Source(text []byte) ([]byte, bool) {
+	text, wasPinned := withoutPins(text)
+	src, isRendered := renderedSource(text)
+	if wasPinned && !isRendered {
+		return text, true
+	}
+	return src, isRendered
+}
+
+// renderedSource is Source for a text without pinned commands.
+func renderedSource(text []byte) ([]byte, bool) {
 	at, after := -1, 0
 	for _, k := range kinds() {
 		before := standsBefore(k.Section)

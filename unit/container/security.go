@@ -52,7 +52,7 @@ func (r *renderer) secret(key string, v unit.Value) {
 		return
 	}
 	if option := unknownOption(options, " type target uid gid mode "); option != "" {
-		r.fail(v.Line, key+"=: "+clip(option)+" is not an option of a secret", "there are type=mount or env, target=, uid=, gid= and mode=")
+		r.fail(v.Line, key+"=: "+clip(option)+" is not an option of a secret", "there are type=mount, env or argument, target=, uid=, gid= and mode=")
 		return
 	}
 	r.flag(v.Line, "secret", text)

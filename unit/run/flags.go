@@ -183,7 +183,7 @@ var Flags = [...]Flag{
 	{Name: "health-max-log-count", Value: "N", Key: "HealthMaxLogCount"},
 	{Name: "health-max-log-size", Value: "BYTES", Key: "HealthMaxLogSize"},
 	{Name: "no-healthcheck", About: "don't run the image's check"},
-	{Name: "secret", Value: "NAME[,OPTION]", About: "mount a credential of the unit or the machine as /run/secrets/NAME; type=env, target=, uid=, gid=, mode=", Check: checkSecret, Key: "Secret"},
+	{Name: "secret", Value: "NAME[,OPTION]", About: "mount a credential of the unit or the machine as /run/secrets/NAME; type=env or argument, target=, uid=, gid=, mode=", Check: checkSecret, Key: "Secret"},
 	{Name: "pod", Value: "NAME", About: "share that pod's network, memory and host name", Key: "Pod"},
 	{Name: "infra", About: "make a pod: it has no image and no program, and others join it with --pod", Left: "a .pod file makes one"},
 	{Name: "alias", Value: "FILE.pod", About: "the name by which units refer to the pod", Left: "a pod is known by its file", Quiet: true},

@@ -14,8 +14,10 @@ import (
 
 // Secret is a credential of the unit or the machine that a container may read.
 type Secret struct {
-	Name     string
-	Variable string // by which the program gets it; empty: it is a file
+	Name string
+	// Variable is the environment variable by which the program gets the secret, or the [Placeholder]
+	// that stands for it in arguments. Empty: the secret is a file.
+	Variable string
 	Target   string // of the file, absolute
 	UID, GID uint32 // the file's owner
 	Mode     uint32
@@ -24,8 +26,8 @@ type Secret struct {
 // secretsDir is where secrets are as files.
 const secretsDir = "/run/secrets"
 
-// Secret reads a value of --secret, in podman's format: [source=]NAME[,type=mount|env][,target=…]
-// [,uid=…][,gid=…][,mode=…].
+// Secret reads a value of --secret, in podman's format: [source=]NAME[,type=mount|env|argument]
+// [,target=…][,uid=…][,gid=…][,mode=…].
 func (r Reader) Secret(s string) (Secret, error) {
 	if r.open(s) {
 		return Secret{}, nil
@@ -70,9 +72,28 @@ func (r Reader) Secret(s string) (Secret, error) {
 	case "env":
 		found.Variable = target
 		return found, nil
+	case "argument":
+		found.Variable = Placeholder(target)
+		return found, nil
 	}
-	return found, fmt.Errorf("type=%s: use mount or env", kind)
+	return found, fmt.Errorf("type=%s: use mount, env or argument", kind)
 }
+
+const placeholderStart = "{{secret."
+const placeholderEnd = "}}"
+
+// Placeholder returns the text that stands for a secret of type=argument with that target. The value
+// replaces it in the arguments of the container's processes, and in the mount options of its volumes.
+func Placeholder(target string) string { return placeholderStart + target + placeholderEnd }
+
+// PlaceholderTarget is the inverse of [Placeholder]. It is false for the name of an environment variable.
+func PlaceholderTarget(variable string) (target string, isPlaceholder bool) {
+	target, isPlaceholder = strings.CutPrefix(variable, placeholderStart)
+	return strings.TrimSuffix(target, placeholderEnd), isPlaceholder
+}
+
+// HasPlaceholder says whether a text has any [Placeholder].
+func HasPlaceholder(text string) bool { return strings.Contains(text, placeholderStart) }
 
 // CutSecretName takes a value of --secret apart. The name stands first, or anywhere after
 // source=; it is empty if there is none.

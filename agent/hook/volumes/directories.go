@@ -36,7 +36,7 @@ func (h *Hook) noteDirectories(u unit.Name, names []string) {
 			continue
 		}
 		// The look comes first: no report may call a directory local that is on a network file system.
-		found, isKnown := h.here.Inspect(name)
+		found, isKnown := h.lookAt(name)
 		h.mu.Lock()
 		h.noteLocked(u, []string{name}, time.Now())
 		if isKnown {
@@ -44,6 +44,14 @@ func (h *Hook) noteDirectories(u unit.Name, names []string) {
 		}
 		h.mu.Unlock()
 	}
+}
+
+// lookAt looks at a directory, if the unit's file says where it is.
+func (h *Hook) lookAt(name string) (_ Directory, isKnown bool) {
+	if unit.IsUnresolved(name) {
+		return Directory{}, true
+	}
+	return h.here.Inspect(name)
 }
 
 func (d Directory) copyTo(v *registry.Volume) {
@@ -102,7 +110,7 @@ func (h *Hook) inspectOne(ctx context.Context, name string) {
 	delete(h.inspect, name)
 	users := h.usersLocked(name) // before the look: a unit that leaves later may write after it
 	h.mu.Unlock()
-	found, isKnown := h.here.Inspect(name)
+	found, isKnown := h.lookAt(name)
 	if isKnown && found.IsEmpty {
 		users = append(users, h.assignedUsers(ctx, name, users)...)
 	}

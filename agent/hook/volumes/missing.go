@@ -122,7 +122,7 @@ func (h *Hook) diskAt(name string) (disk uint64, isKnown bool) {
 	if !unit.IsDirectory(name) {
 		return h.here.Disk(), true
 	}
-	found, isKnown := h.here.Inspect(name)
+	found, isKnown := h.lookAt(name)
 	return found.Disk, isKnown
 }
 

@@ -259,7 +259,7 @@ func (h *Hook) scan() {
 	}
 	for name, v := range h.known {
 		if unit.IsDirectory(name) {
-			here[name] = !here[unit.StateVolume(name)] // or else the volume has its data now
+			here[name] = !isInStateVolume(name, here) // or else the volume has its data now
 		} else if v.GivenUp && !here[name] {
 			delete(h.coming, name)
 		} else if !here[name] {
@@ -274,6 +274,16 @@ func (h *Hook) scan() {
 			delete(h.measure, name)
 		}
 	}
+}
+
+// isInStateVolume reports whether one of some volumes is for a directory, or for one above it.
+func isInStateVolume(dir string, volumes map[string]bool) bool {
+	for ; dir != "/"; dir = path.Dir(dir) {
+		if volumes[unit.StateVolume(dir)] {
+			return true
+		}
+	}
+	return false
 }
 
 // flush writes what the registry doesn't have yet.

@@ -32,3 +32,13 @@ func (x *Exchange) Volumes(ctx context.Context, in calls.LocalImageQuery) (found
 	err = json.Unmarshal(out.Bytes(), &found)
 	return found, err
 }
+
+// Access asks an image registry whether it serves an image to a client without a login.
+func (x *Exchange) Access(ctx context.Context, image string) (access calls.ImageAccess, err error) {
+	var out bytes.Buffer
+	if err := x.Tool(ctx, nil, &out, forDaemon, "access", image); err != nil {
+		return access, api.Conflict("%v", err)
+	}
+	err = json.Unmarshal(out.Bytes(), &access)
+	return access, err
+}

@@ -75,7 +75,7 @@ func (p *Puller) pullWithHelp(ctx context.Context, name string, ref image.Refere
 	}
 	switch {
 	case help.Pushed && ref.Digest == "":
-		return nil, false, fmt.Errorf("pull %s: that name is a pushed image, which a unit gets by its digest; use a [Container] section, or restart the unit if it has one", name)
+		return nil, false, fmt.Errorf("pull %s: that name is a pushed image, which a unit gets by its digest; restart the unit with clusterctl, or write the digest", name)
 	case help.Pushed:
 		if err := p.cfg.Policy.CheckArchive(); err != nil { // nothing shows that it is from the registry in its name
 			return nil, false, fmt.Errorf("pull %s: %w", name, err)

@@ -1,15 +1,19 @@
 package backends
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 
+	"github.com/clusterd/clusterd/agent/ingress/backends/channel"
+	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
@@ -18,7 +22,8 @@ import (
 // Directory says whom the [Receiver] connects to which ports. It outlasts clusterd.
 //
 // Each routed port has a subdirectory, with a file for each unit that serves there. So a clusterd
-// that starts, and learns of its units one by one, closes no port meanwhile.
+// that starts, and learns of its units one by one, closes no port meanwhile. A unit with ports
+// that the machine lacks has one file in "units" instead.
 type Directory string
 
 // SystemDirectory is that of a real machine.
@@ -43,6 +48,75 @@ func (d Directory) SetPorts(u unit.Name, ports []uint16) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// Target is where a port of a unit is.
+type Target struct {
+	Loopback  netip.Addr `json:"loopback,omitzero"`
+	Container string     `json:"container,omitempty"` // its name; with neither, the port is at the machine's address
+	ID        string     `json:"id,omitempty"`        // of that container's run
+}
+
+func (d Directory) unitsDir() string { return filepath.Join(string(d), "units") }
+
+// SetTargets replaces the ports of a unit that calls reach by its name.
+func (d Directory) SetTargets(u unit.Name, targets map[uint16]Target) error {
+	file := filepath.Join(d.unitsDir(), string(u))
+	if len(targets) == 0 {
+		return os.RemoveAll(file)
+	}
+	if err := os.MkdirAll(d.unitsDir(), 0o700); err != nil {
+		return err
+	}
+	text, _ := json.Marshal(targets) // it has no type that fails
+	return atomicfile.Write(file, text, 0o600)
+}
+
+// resolve returns the address of a destination. own is that of this machine.
+func (d Directory) resolve(to channel.Destination, own netip.Addr) (netip.Addr, error) {
+	port := to.Address.Port()
+	var targets map[uint16]Target
+	if to.Unit == "" && d.isRouted(port) {
+		return own, nil
+	}
+	if text, err := os.ReadFile(filepath.Join(d.unitsDir(), filepath.Base(to.Unit))); err == nil {
+		_ = json.Unmarshal(text, &targets) // a damaged file opens no port
+	}
+	switch target, isRouted := targets[port]; {
+	case !isRouted:
+		return own, fmt.Errorf("port %d of the unit's machine has no route", port)
+	case target.Container != "":
+		return target.containerAddress()
+	default:
+		return cmp.Or(target.Loopback, own), nil
+	}
+}
+
+// containerAddress reads the records anew: while clusterd is stopped, the container may start again, and
+// another one may get its address.
+func (t Target) containerAddress() (netip.Addr, error) {
+	dir, err := network.Open(network.RunDir)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	var records []network.Record
+	if same := dir.Find(t.ID); same != nil {
+		records = append(records, *same)
+	} else if records, err = dir.Records(); err != nil {
+		return netip.Addr{}, err
+	}
+	for _, r := range records {
+		if r.Name == t.Container && !r.Pending {
+			return netip.AddrFrom4([4]byte(r.Address.Bytes())), nil
+		}
+	}
+	return netip.Addr{}, fmt.Errorf("the container %s doesn't run", t.Container)
+}
+
+// isEmpty reports whether no port is open.
+func (d Directory) isEmpty() bool {
+	ports, _ := filepath.Glob(filepath.Join(string(d), "*", "*")) // only a bad pattern fails
+	return len(ports) == 0
 }
 
 func (d Directory) isRouted(port uint16) bool {

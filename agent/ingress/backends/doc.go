@@ -1,5 +1,5 @@
-// Package backends encrypts the calls of the ingress to plain services and published ports on other
-// machines. Members of overlay networks have the tunnel instead.
+// Package backends encrypts the calls of the ingress to plain services, and to containers on a
+// bridge. Members of overlay networks have the tunnel instead.
 //
 //	proxy ─▶ clusterd-to-backends ══ mutual TLS ══▶ clusterd-backends ─▶ program
 //	         on the ingress machine                 on the unit's machine
@@ -12,8 +12,7 @@
 // caller would otherwise pass the machine's firewall, and the guards of routes. clusterd keeps both
 // lists in a [Directory].
 //
-// The proxy calls a unit's port directly until the receiver on that machine has answered once, and
-// tries the receiver every 5 s. From then on, requests fail rather than travel unencrypted. The
-// encrypted path does not carry a caller's reset to the program, and ends a half-closed connection
-// after a minute of silence.
+// A container needs no published port: the call then names its unit, and the receiver finds its address.
+// Nothing falls back to plain text. The encrypted path does not carry a caller's reset to the program,
+// and ends a half-closed connection after a minute of silence.
 package backends

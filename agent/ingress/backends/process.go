@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -32,6 +33,21 @@ const (
 // carrier serves one connection.
 type carrier interface{ Carry(net.Conn) }
 
+// counter counts the connections that a carrier is serving.
+type counter struct {
+	carrier
+	open atomic.Int64
+}
+
+func (c *counter) Carry(conn net.Conn) {
+	c.open.Add(1)
+	defer c.open.Add(-1)
+	c.carrier.Carry(conn)
+}
+
+// idleCheck is how often a receiver looks whether it has a port. A measurement starts it without one.
+const idleCheck = 10 * time.Second
+
 // serve is the process of a service. At SIGHUP it starts the installed program in its place, and
 // ends with its last connection.
 func serve(ctx context.Context, name string, c carrier, log io.Writer) error {
@@ -52,9 +68,10 @@ func serve(ctx context.Context, name string, c carrier, log io.Writer) error {
 	}
 	defer listener.Close()
 	drained := make(chan struct{})
+	counted := &counter{carrier: c}
 	go func() {
 		defer close(drained)
-		acceptAll(ctx, listener, c)
+		acceptAll(ctx, listener, counted)
 	}()
 	if isSuccessor {
 		ready := os.NewFile(readyFD, "ready")
@@ -62,10 +79,19 @@ func serve(ctx context.Context, name string, c carrier, log io.Writer) error {
 		ready.Close()
 	}
 	var successorEnded <-chan struct{}
-	for successorEnded == nil {
+	var idleChecks <-chan time.Time
+	receiver, isReceiver := c.(Receiver)
+	if isReceiver {
+		idleChecks = time.Tick(idleCheck)
+	}
+	for isIdle := false; successorEnded == nil && !isIdle; {
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-idleChecks:
+			// New calls would wait in the socket until the last connection has ended.
+			isIdle = counted.open.Load() == 0 && receiver.Directory.isEmpty()
+			continue
 		case <-reloads:
 		}
 		if successorEnded, err = handOver(exec.Command(program, "service", "run", name), socket); err != nil {

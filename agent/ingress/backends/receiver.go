@@ -3,9 +3,9 @@ package backends
 import (
 	"crypto/tls"
 	"encoding/binary"
-	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -43,41 +43,43 @@ func (r Receiver) Carry(conn net.Conn) {
 	if err != nil {
 		return // as after a measurement of the port
 	}
-	program, err := r.connect(own, secure, to.Address.Port())
-	if err != nil {
+	if err := r.checkCaller(own, secure); err != nil {
 		refuse(secure, channel.Failed, err)
 		return
 	}
-	defer program.Close()
-	if channel.Send(secure, channel.Open, nil) == nil && conn.SetDeadline(time.Time{}) == nil {
-		join(secure, program)
-	}
+	// A direct call would have arrived at the same address.
+	r.Directory.deliver(secure, conn, to, secure.LocalAddr().(*net.TCPAddr).AddrPort().Addr().Unmap())
 }
 
-// connect calls a port at the address at which a direct call would have arrived.
-func (r Receiver) connect(own *pki.Credentials, secure *tls.Conn, port uint16) (*net.TCPConn, error) {
+func (r Receiver) checkCaller(own *pki.Credentials, secure *tls.Conn) error {
 	caller, err := identify(r.PKI, own, secure)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	isWorker := pki.IsWorker(secure.ConnectionState().PeerCertificates[0])
-	if err := r.Directory.checkCaller(registry.MachineID(caller.Name), isWorker); err != nil {
-		return nil, err
+	return r.Directory.checkCaller(registry.MachineID(caller.Name), isWorker)
+}
+
+// deliver connects a caller to a destination on this machine, whose address is own. Closing socket ends
+// the caller's connection at once.
+func (d Directory) deliver(caller, socket net.Conn, to channel.Destination, own netip.Addr) {
+	var program net.Conn
+	address, err := d.resolve(to, own)
+	if err == nil {
+		program, err = net.DialTimeout("tcp", netip.AddrPortFrom(address, to.Address.Port()).String(), connectMax)
 	}
-	if !r.Directory.isRouted(port) {
-		return nil, fmt.Errorf("port %d of the unit's machine has no route", port)
-	}
-	address := *secure.LocalAddr().(*net.TCPAddr)
-	address.Port = int(port)
-	conn, err := net.DialTimeout("tcp", address.String(), connectMax)
 	if err != nil {
-		return nil, err
+		refuse(caller, channel.Failed, err)
+		return
 	}
-	return conn.(*net.TCPConn), nil
+	defer program.Close()
+	if channel.Send(caller, channel.Open, nil) == nil && socket.SetDeadline(time.Time{}) == nil {
+		join(caller, socket, program.(*net.TCPConn))
+	}
 }
 
 // join passes bytes on in both directions, until both have ended.
-func join(sender *tls.Conn, program *net.TCPConn) {
+func join(sender, socket net.Conn, program *net.TCPConn) {
 	opening, _ := tcpInfo(program)
 	requests := &lingering{conn: sender}
 	answers := &lingering{conn: program}
@@ -109,7 +111,7 @@ func join(sender *tls.Conn, program *net.TCPConn) {
 	requests.limit()
 	select {
 	case <-refused:
-		defer time.AfterFunc(discardMax, func() { sender.NetConn().Close() }).Stop()
+		defer time.AfterFunc(discardMax, func() { socket.Close() }).Stop()
 	case <-received:
 	}
 	<-received

@@ -16,10 +16,12 @@ import (
 // connectMax is the proxy's own limit for a TCP connection.
 const connectMax = 2 * time.Second
 
-// Sender carries the proxy's connections to the [Receiver] of other machines.
+// Sender carries the proxy's connections to the [Receiver] of other machines. For its own machine, it does
+// the receiver's work.
 type Sender struct {
-	PKI  pki.Dir
-	Port uint16 // of the receivers
+	PKI       pki.Dir
+	Port      uint16 // of the receivers
+	Directory Directory
 }
 
 // Carry serves one connection of the proxy, and closes it.
@@ -30,13 +32,22 @@ func (s Sender) Carry(proxy net.Conn) {
 		refuse(proxy, channel.Failed, err)
 		return
 	}
+	own, err := s.PKI.Machine() // anew for each connection, because clusterd renews the certificate
+	if err != nil {
+		refuse(proxy, channel.Failed, err)
+		return
+	}
+	if to.Unit != "" && to.Machine == own.Identity().Name {
+		s.Directory.deliver(proxy, proxy, to, to.Address.Addr())
+		return
+	}
 	conn, err := net.DialTimeout("tcp", netip.AddrPortFrom(to.Address.Addr(), s.Port).String(), connectMax)
 	if err != nil {
 		refuse(proxy, channel.NoAnswer, err)
 		return
 	}
 	defer conn.Close()
-	secure, err := s.handshake(conn, to)
+	secure, err := s.handshake(own, conn, to)
 	if err != nil {
 		refuse(proxy, channel.Failed, fmt.Errorf("encrypt the connection to %s: %w", conn.RemoteAddr(), err))
 		return
@@ -54,12 +65,7 @@ func (s Sender) Carry(proxy net.Conn) {
 	<-sent
 }
 
-// handshake reads the certificate anew for each connection, because clusterd renews it.
-func (s Sender) handshake(conn net.Conn, to channel.Destination) (*tls.Conn, error) {
-	own, err := s.PKI.Machine()
-	if err != nil {
-		return nil, err
-	}
+func (s Sender) handshake(own *pki.Credentials, conn net.Conn, to channel.Destination) (*tls.Conn, error) {
 	secure := tls.Client(conn, own.ClientTLS(pki.Machine, pki.Control))
 	if err := conn.SetDeadline(time.Now().Add(channel.OpenMax)); err != nil {
 		return nil, err

@@ -15,14 +15,14 @@ import (
 // SenderService declares clusterd-to-backends.service. Every machine has its socket, so that none
 // lacks it when it becomes an ingress machine. Only root and the proxy can reach its directory.
 func SenderService() service.Service {
-	sender := Sender{PKI: pki.Dir{Path: ingress.PKILink}, Port: calls.BackendsPort}
+	sender := Sender{PKI: pki.Dir{Path: ingress.PKILink}, Port: calls.BackendsPort, Directory: SystemDirectory}
 	socket := filepath.Join(ingress.RelayDir, ingress.BackendsSocket)
 	return declare("clusterd-to-backends", "Encrypted calls of the ingress to other machines",
 		socket, service.ProxySocket, sender)
 }
 
-// ReceiverService declares clusterd-backends.service. A machine opens its port only once it has a
-// routed unit that needs it.
+// ReceiverService declares clusterd-backends.service. A machine opens its port once the ingress
+// is enabled, so that a firewall in its way is known before a unit needs it.
 func ReceiverService() service.Service {
 	receiver := Receiver{PKI: pki.Dir{Path: ingress.PKILink}, Directory: SystemDirectory}
 	s := declare("clusterd-backends", "Encrypted calls of the ingress to units of this machine",

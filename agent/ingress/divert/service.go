@@ -19,32 +19,9 @@ import (
 
 // Service declares clusterd-ingress-divert.service.
 func Service() service.Service {
-	const head = "[Unit]\nDescription=Login ports of the ingress's floating addresses\n" +
-		"DefaultDependencies=no\nIgnoreOnIsolate=yes\nStartLimitIntervalSec=0\n"
-	s := service.Service{Name: "clusterd-ingress-divert", Run: run, OnDemand: true, Trigger: service.Path}
-	s.TriggerUnit = head + "\n[Path]\nPathExists=" + orderFile + "\n"
-	s.Unit = head + `CollectMode=inactive-or-failed
-
-[Service]
-ExecStart=` + service.RunCommand + `
-Restart=on-failure
-RestartSec=1
-CapabilityBoundingSet=CAP_NET_ADMIN
-NoNewPrivileges=yes
-RestrictAddressFamilies=AF_UNIX AF_NETLINK
-RestrictNamespaces=yes
-RestrictRealtime=yes
-RestrictSUIDSGID=yes
-LockPersonality=yes
-MemoryDenyWriteExecute=yes
-SystemCallArchitectures=native
-SystemCallFilter=@system-service
-SystemCallErrorNumber=EPERM
-PrivateDevices=yes
-ProtectSystem=strict
-ProtectHome=read-only
-`
-	return s
+	const description = "Login ports of the ingress's floating addresses"
+	return service.RuleKeeper("clusterd-ingress-divert", description, service.Path, "[Path]\nPathExists="+orderFile+
+		"\n", run)
 }
 
 var errNoOrder = errors.New("there is no order")

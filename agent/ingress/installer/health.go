@@ -31,9 +31,8 @@ type health struct {
 
 // report is what the cluster is told about the proxy. Zero: all is well.
 type report struct {
-	fault       ingress.ProxyFault
-	failing     string // the value of ingress.FactFailingRoutes
-	unencrypted string // that of ingress.FactUnencrypted
+	fault   ingress.ProxyFault
+	failing string // the value of ingress.FactFailingRoutes
 }
 
 func (h *health) setNeeded(needed bool) {
@@ -77,9 +76,6 @@ func (i *Installer) AddFaults(facts map[string]string) {
 	if r.failing != "" {
 		facts[ingress.FactFailingRoutes] = r.failing
 	}
-	if r.unencrypted != "" {
-		facts[ingress.FactUnencrypted] = r.unencrypted
-	}
 }
 
 // after returns the report after a look at the proxy, and the new count of misses. A fault replaces
@@ -88,7 +84,7 @@ func (r report) after(proxy ingress.Proxy, misses int) (report, int) {
 	switch fault := proxy.Fault(); {
 	case fault == "":
 		s := proxy.Status
-		return report{failing: ingress.FailuresFact(s.Failing), unencrypted: ingress.UnencryptedFact(s.Unencrypted)}, 0
+		return report{failing: ingress.FailuresFact(s.Failing)}, 0
 	case fault == r.fault, misses+1 >= missesMax:
 		return report{fault: fault}, 0
 	}

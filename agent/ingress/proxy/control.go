@@ -86,7 +86,6 @@ func (p *Proxy) Status() ingress.Status {
 	s.TCP = p.ports.State()
 	s.Failing = append(s.Failing, p.ports.Failing()...)
 	slices.SortStableFunc(s.Failing, func(a, b ingress.RouteFailure) int { return strings.Compare(a.Route, b.Route) })
-	s.Unencrypted = p.blockedMachines()
 	file := p.saved.Load()
 	s.Unsaved, s.SavedIsStale = file.problem, file.lacks(s.Guards)
 	if lost := p.lostAt.Load(); lost != nil {

@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -33,8 +32,9 @@ type farRig struct {
 	*rig
 	authority *pki.Authority
 	receiver  backends.Receiver
-	port      net.Listener // the receiver's
-	carried   atomic.Int64 // connections
+	local     backends.Directory // of the proxy's machine
+	port      net.Listener       // the receiver's
+	carried   atomic.Int64       // connections
 }
 
 func newFarRig(t *testing.T) *farRig {
@@ -46,7 +46,6 @@ func newFarRig(t *testing.T) *farRig {
 	r := &farRig{rig: newRig(t, func(p *Proxy) {
 		p.Backends = filepath.Join(dir, "s")
 		p.isOwn = func(netip.AddrPort) bool { return false }
-		p.limits.reencrypt = 10 * time.Millisecond
 		p.limits.wait = 2 * time.Second
 	})}
 	r.authority, err = pki.NewAuthority("c1", "test", time.Now())
@@ -56,7 +55,10 @@ func newFarRig(t *testing.T) *farRig {
 	socket, err := net.Listen("unix", r.p.Backends)
 	r.check(err)
 	t.Cleanup(func() { socket.Close() })
-	sender := backends.Sender{PKI: r.credentials(proxyMachine), Port: r.port.Addr().(*net.TCPAddr).AddrPort().Port()}
+	r.local = backends.Directory(t.TempDir())
+	sender := backends.Sender{
+		PKI: r.credentials(proxyMachine), Port: r.port.Addr().(*net.TCPAddr).AddrPort().Port(), Directory: r.local,
+	}
 	go carryAll(socket, sender.Carry)
 	return r
 }
@@ -86,6 +88,9 @@ func (r *farRig) credentials(machine string) pki.Dir {
 }
 
 func (r *farRig) far(i ingress.Instance) ingress.Instance {
+	if at := r.port.Addr().(*net.TCPAddr).AddrPort(); at.Addr() != i.Address.Addr() { // that is its machine's
+		r.openPort(netip.AddrPortFrom(i.Address.Addr(), at.Port()).String())
+	}
 	r.check(r.receiver.Directory.SetPorts(i.Unit, []uint16{i.Address.Port()}))
 	i.Machine = unitMachine
 	i.Relayed = true
@@ -131,24 +136,35 @@ func TestRequestsOutlastTheSwitchToEncryption(t *testing.T) {
 	}
 }
 
-func TestOnlyAPortThatNeverAnsweredIsDoneWithout(t *testing.T) {
+func TestNoRequestTravelsInPlainText(t *testing.T) {
 	r := newFarRig(t)
 	r.port.Close()
-	shop := r.far(r.named("shop"))
-	r.shop(shop)
-	r.want(receive(r.rig, r.start("POST", "/", "")), "200 shop /")
-	if got := r.p.Status().Unencrypted; !slices.Equal(got, []registry.MachineID{unitMachine}) {
-		t.Errorf("the proxy reports %v as unencrypted", got)
-	}
-	r.openPort(r.port.Addr().String())
-	r.until("the report ends", func() bool { return len(r.p.Status().Unencrypted) == 0 })
-
-	r.port.Close()
-	r.p.encryption.mu.Lock()
-	clear(r.p.encryption.reached) // as a restart does
-	r.p.encryption.mu.Unlock()
-	r.shop(r.far(r.named("next")))
+	r.shop(r.far(r.named("shop")))
 	r.wantRefusal(receive(r.rig, r.start("POST", "/", "")), noInstance)
+	r.openPort(r.port.Addr().String())
+	r.want(receive(r.rig, r.start("POST", "/", "")), "200 shop /")
+}
+
+func TestCallsByTheNameOfTheUnit(t *testing.T) {
+	r := newFarRig(t)
+	for machine, directory := range map[registry.MachineID]backends.Directory{
+		unitMachine: r.receiver.Directory, proxyMachine: r.local,
+	} {
+		shop := r.named("shop")
+		shop.Machine = machine
+		shop.Relayed = true
+		shop.ByUnit = true
+		r.shop(shop)
+		r.wantRefusal(receive(r.rig, r.start("POST", "/", "")), noInstance)
+		target := backends.Target{Loopback: shop.Address.Addr()}
+		r.check(directory.SetTargets(shop.Unit, map[uint16]backends.Target{shop.Address.Port(): target}))
+		r.want(receive(r.rig, r.start("POST", "/", "")), "200 shop /")
+
+		other := channel.Destination{Machine: string(machine), Address: shop.Address, Unit: "other.service"}
+		if _, err := channel.Dial(t.Context(), r.p.Backends, other); err == nil {
+			t.Errorf("%s: the port is reached under the name of another unit", machine)
+		}
+	}
 }
 
 func TestReceiverRefuses(t *testing.T) {
@@ -158,7 +174,7 @@ func TestReceiverRefuses(t *testing.T) {
 	refuses := func(machine string, at netip.AddrPort, want string) {
 		t.Helper()
 		_, err := r.dialChannel(machine, at)
-		if err == nil || errors.Is(err, channel.ErrNoPath) || !strings.Contains(err.Error(), want) {
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -124,5 +125,16 @@ func TestViaDoesNotSwitchOffCompressionInNginx(t *testing.T) {
 		r.want(r.raw(r.secure, "shop.test", "/"), "200 1.1 clusterd")
 		r.want(r.raw(r.secure, "shop.test", "/", gzip), want)
 		r.want(r.raw(r.secure, "shop.test", "/", gzip, "Via: 2 cdn"), "200 2 cdn, 1.1 clusterd")
+	}
+}
+
+func TestMachineIsATrustedProxyOnlyIfItIsNamed(t *testing.T) {
+	r := newRig(t)
+	r.machines = []netip.Addr{netip.MustParseAddr("127.0.0.1")}
+	r.options = options{"shop.test": {Allow: office, NamedOnly: true}}
+	for trusted, want := range map[string]string{"127.0.0.0/8": "403", "127.0.0.1/32": "200 shop /"} {
+		r.trusted = networks(trusted)
+		r.shop(r.named("shop"))
+		r.want(r.through("", false, fromOffice), want)
 	}
 }

@@ -26,6 +26,7 @@ type instanceKey struct {
 	ingress.Copy
 	address netip.AddrPort
 	https   bool
+	byUnit  bool
 
 	proxyProtocol route.ProxyProtocol
 }
@@ -38,7 +39,7 @@ type instance struct {
 	busy     atomic.Int64 // flights that are not streams
 	avoided  atomic.Bool  // since a dial failed, until one succeeds
 	relayed  bool         // as in the table; only updates touch it
-	encrypts atomic.Bool  // it is relayed, and on another machine
+	encrypts atomic.Bool  // it is called through the receiver of its machine
 
 	isOnThisMachine func() bool
 

@@ -54,7 +54,6 @@ type limits struct {
 	starved                         time.Duration // how long a drain may keep new requests waiting
 	drain, shed                     time.Duration
 	refollow                        time.Duration // the pause before the table is asked for again
-	reencrypt                       time.Duration // the pause between tries of a blocked machine
 	confirm, readAhead              time.Duration
 	routeWaiting, waiting, paused   int64
 	held                            int64
@@ -66,7 +65,7 @@ func defaultLimits() limits {
 		instanceIdle: instanceIdleMax, grace: streamGrace, starved: 10 * time.Second,
 		drain: ingress.DrainMax, shed: ingress.ShedMax, refollow: 250 * time.Millisecond,
 		routeWaiting: routeWaitingMax, waiting: waitingMax, pause: pauseTimeMax, paused: pausedMax,
-		confirm: confirm.WaitMax, readAhead: readAheadTimeMax, held: heldMax, reencrypt: 5 * time.Second,
+		confirm: confirm.WaitMax, readAhead: readAheadTimeMax, held: heldMax,
 		preamble: preambleTimeMax,
 	}
 }

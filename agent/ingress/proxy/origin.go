@@ -9,9 +9,21 @@ import (
 )
 
 // origin says whether a caller is a machine of the cluster, or a container on this machine.
-func (c caller) origin() (found inside.Origin, _ error) {
-	if _, isMachine := slices.BinarySearchFunc(c.table.Machines, c.client, netip.Addr.Compare); isMachine {
-		return inside.OfMachine(c.client), nil
+// One of these may also pass for a trusted proxy, and name another caller. It is then the origin itself,
+// unless the trusted proxies name it.
+func (c caller) origin() (inside.Origin, error) {
+	if peer := c.conn.Peer; peer != c.client {
+		found, err := c.originOf(peer)
+		if err != nil || !inside.Admits(c.table.TrustedProxies, peer, found) {
+			return found, err
+		}
+	}
+	return c.originOf(c.client)
+}
+
+func (c caller) originOf(address netip.Addr) (found inside.Origin, _ error) {
+	if _, isMachine := slices.BinarySearchFunc(c.table.Machines, address, netip.Addr.Compare); isMachine {
+		return inside.OfMachine(address), nil
 	}
 	networks, err := c.conn.ContainerNetworks()
 	if err != nil {
@@ -19,7 +31,7 @@ func (c caller) origin() (found inside.Origin, _ error) {
 	}
 	for _, n := range networks {
 		isWider := !found.Network.IsValid() || n.Bits() < found.Network.Bits()
-		if n.Contains(c.client) && isWider {
+		if n.Contains(address) && isWider {
 			found.Network = n
 		}
 	}

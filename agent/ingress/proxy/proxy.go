@@ -17,7 +17,6 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/proxy/outage"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/passwords"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/ports"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/ingress"
@@ -61,8 +60,7 @@ type Proxy struct {
 	barriers  *barrier.Set
 	outages   *outage.Monitor
 
-	encryption encryption
-	isOwn      func(netip.AddrPort) bool // tests replace it
+	isOwn func(netip.AddrPort) bool // tests replace it
 
 	routing  atomic.Pointer[routing]
 	changed  atomic.Pointer[chan struct{}] // closed when a waiting request should look again
@@ -83,8 +81,6 @@ type Proxy struct {
 func New(c Config) *Proxy {
 	p := &Proxy{Config: c, limits: defaultLimits(), asked: make(chan struct{}), unsaved: make(chan struct{}, 1)}
 	p.disk = disk{atomicfile.WriteSync, atomicfile.Remove, os.Chmod}
-	p.encryption.reached = map[registry.MachineID]bool{}
-	p.encryption.blocked = map[registry.MachineID]bool{}
 	p.isOwn = isOwnAddress
 	p.saved.Store(&saved{})
 	p.routing.Store(&routing{})

@@ -44,6 +44,7 @@ type rig struct {
 	tables        chan ingress.Table
 	revision      int64
 	trusted       []netip.Prefix
+	machines      []netip.Addr
 	options       options
 	holder        *fakeHolder
 	access        lockedBuffer
@@ -180,7 +181,7 @@ type options map[string]ingress.Route
 // tableOf makes a table. A route whose instances are nil is stopped.
 func (r *rig) tableOf(all routes) ingress.Table {
 	r.revision++
-	table := ingress.Table{Epoch: 1, Revision: r.revision, TrustedProxies: r.trusted}
+	table := ingress.Table{Epoch: 1, Revision: r.revision, TrustedProxies: r.trusted, Machines: r.machines}
 	for _, text := range slices.Sorted(maps.Keys(all)) {
 		parsed, err := route.Parse(text)
 		r.check(err)

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -51,8 +52,13 @@ type program struct {
 	accepted chan *net.TCPConn
 }
 
+// programs counts them, since each has its own address. The proxies of other tests probe dead instances,
+// and a program that got such a port would take a probe for a caller.
+var programs atomic.Uint32
+
 func (r tcpRig) program(name string) program {
-	l := r.listen("127.0.0.1:0").(*net.TCPListener)
+	n := programs.Add(1)
+	l := r.listen(netip.AddrFrom4([4]byte{127, 1, byte(n >> 8), byte(n)}).String() + ":0").(*net.TCPListener)
 	p := program{instanceAt(name, l.Addr()), make(chan *net.TCPConn, 16)}
 	go func() {
 		for conn, err := l.AcceptTCP(); err == nil; conn, err = l.AcceptTCP() {

@@ -65,6 +65,7 @@ func recordRouters(d *network.Dir, before network.State) (network.State, error) 
 
 // Rules returns the rules that this machine needs for live containers.
 func Rules(s network.State, live []network.Record) (network.Ruleset, error) {
+	s.Inbound = inboundOf(live)
 	router, err := isRouter()
 	if router || err != nil {
 		return network.Rules(s, s.Routed(), live), err
@@ -85,11 +86,7 @@ func (k *kernel) enableForwarding(s network.State, live []network.Record, again 
 	}
 	// Links that are closed again: the machine is not a router any more.
 	again = again || made || len(all[closed]) > 0
-	err = apply(network.Rules(s, network.AskForOthers, live), again)
-	if err != nil && errors.Is(unavailable(err), ErrUnavailable) {
-		err = apply(network.Rules(s, network.DropOthers, live), again)
-	}
-	if err != nil {
+	if err := applyOrDoWithoutCopies(network.Rules(s, network.AskForOthers, live), again); err != nil {
 		return err
 	}
 	for _, name := range all[closed] {
@@ -98,6 +95,24 @@ func (k *kernel) enableForwarding(s network.State, live []network.Record, again 
 		}
 	}
 	return nil
+}
+
+// applyOrDoWithoutCopies is apply for any kernel.
+func applyOrDoWithoutCopies(r network.Ruleset, again bool) error {
+	err := apply(r, again)
+	if err != nil && errors.Is(unavailable(err), ErrUnavailable) {
+		return apply(withoutCopies(r), again)
+	}
+	return err
+}
+
+// withoutCopies returns the rules for a kernel that can't copy packets.
+func withoutCopies(r network.Ruleset) network.Ruleset {
+	if r.Others == network.AskForOthers {
+		r.Others = network.DropOthers
+	}
+	r.Inbound.NoCopies = true
+	return r
 }
 
 // closeLinks takes enableForwarding back. Links that somebody else set stay as they are, and so
@@ -146,7 +161,9 @@ func links() (map[string][]string, error) {
 	found := map[string][]string{}
 	for _, e := range entries {
 		name := e.Name()
-		if name == "all" || name == "lo" || name == network.Ask || name == network.Told || strings.HasPrefix(name, network.LinkName("")) {
+		isForCopies := slices.Contains([]string{network.Ask, network.Told, network.Admit, network.Admitted}, name)
+		isNoLink := name == "all" || name == "lo"
+		if isNoLink || isForCopies || strings.HasPrefix(name, network.LinkName("")) {
 			continue
 		}
 		value, err := setting(forwarding + name + "/forwarding")
@@ -164,48 +181,63 @@ func links() (map[string][]string, error) {
 // makeProbeLink makes the cable by which rules learn whether the machine is a router,
 // see network.AskForOthers.
 func (k *kernel) makeProbeLink() (made bool, err error) {
-	if link, err := k.links.LinkByName(network.Ask); err == nil {
+	return k.makeCopyCable(copyCable{out: network.Ask, in: network.Told, hop: network.Asked}, func(in netlink.Link) error {
+		back := &netlink.Route{LinkIndex: in.Attrs().Index, Dst: ipNet(network.Asker, 32), Scope: netlink.SCOPE_LINK}
+		return k.links.RouteReplace(back)
+	})
+}
+
+// copyCable leads the packets that a rule has copied back into the machine.
+type copyCable struct {
+	out, in string
+	hop     network.Address // that the rule names
+	mtu     int             // zero: the default
+}
+
+// makeCopyCable makes a cable, unless it is there. prepare gets its receiving end, before any packet can pass.
+func (k *kernel) makeCopyCable(c copyCable, prepare func(in netlink.Link) error) (made bool, err error) {
+	if link, err := k.links.LinkByName(c.out); err == nil {
 		if link.Attrs().Flags&net.FlagUp != 0 {
-			return false, k.routeProbes(link) // the process that made it may have been killed before this
+			return false, k.routeCopies(c, link) // the process that made it may have been killed before this
 		}
 		if err := k.links.LinkDel(link); err != nil { // the process that made it was killed halfway
 			return false, err
 		}
 	}
 	attrs := netlink.NewLinkAttrs()
-	attrs.Name, attrs.Group = network.Ask, linkGroup
+	attrs.Name = c.out
+	attrs.Group = linkGroup
+	attrs.MTU = c.mtu
 	// Both have the same address, so that each packet is for the other end.
 	if attrs.HardwareAddr, err = net.ParseMAC(network.Asker.Hardware()); err != nil {
 		return false, err
 	}
-	ask := &netlink.Veth{LinkAttrs: attrs, PeerName: network.Told, PeerHardwareAddr: attrs.HardwareAddr}
-	if err := k.links.LinkAdd(ask); err != nil {
+	out := &netlink.Veth{LinkAttrs: attrs, PeerName: c.in, PeerHardwareAddr: attrs.HardwareAddr}
+	if err := k.links.LinkAdd(out); err != nil {
 		return false, err
 	}
-	told, err := k.links.LinkByName(network.Told)
+	in, err := k.links.LinkByName(c.in)
 	if err != nil {
 		return false, err
 	}
-	if err := pass(network.Told, "0"); err != nil {
+	if err := pass(c.in, closed); err != nil {
 		return false, err
 	}
-	for _, name := range []string{network.Ask, network.Told} {
+	for _, name := range []string{c.out, c.in} {
 		err := set("ipv6/conf/"+name+"/disable_ipv6", "1")
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return false, err
 		}
 	}
-	if err := k.links.LinkSetUp(told); err != nil {
+	if err := errors.Join(k.links.LinkSetUp(in), prepare(in)); err != nil {
 		return false, err
 	}
-	back := &netlink.Route{LinkIndex: told.Attrs().Index, Dst: ipNet(network.Asker, 32), Scope: netlink.SCOPE_LINK}
-	if err := k.links.RouteReplace(back); err != nil {
-		return false, err
-	}
-	return true, errors.Join(k.links.LinkSetARPOff(ask), k.links.LinkSetUp(ask), k.routeProbes(ask))
+	return true, errors.Join(k.links.LinkSetARPOff(out), k.links.LinkSetUp(out), k.routeCopies(c, out))
 }
 
-// routeProbes leads the copies of packets into the link. The local table comes before a VPN's.
-func (k *kernel) routeProbes(ask netlink.Link) error {
-	return k.links.RouteReplace(&netlink.Route{LinkIndex: ask.Attrs().Index, Dst: ipNet(network.Asked, 32), Scope: netlink.SCOPE_LINK, Table: unix.RT_TABLE_LOCAL})
+// routeCopies leads the copies of packets into a cable. The local table comes before a VPN's.
+func (k *kernel) routeCopies(c copyCable, out netlink.Link) error {
+	return k.links.RouteReplace(&netlink.Route{
+		LinkIndex: out.Attrs().Index, Dst: ipNet(c.hop, 32), Scope: netlink.SCOPE_LINK, Table: unix.RT_TABLE_LOCAL,
+	})
 }

@@ -164,9 +164,15 @@ func (k *kernel) installRules(s network.State, live []network.Record, again bool
 	if err != nil {
 		return err
 	}
+	s.Inbound = inboundOf(live)
 	rules := network.Rules(s, s.Routed(), live)
+	if s.Inbound.Filters {
+		if err := k.makeAdmitLink(); err != nil {
+			return fmt.Errorf("make the link %s: %w", network.Admit, err)
+		}
+	}
 	if router {
-		err = apply(rules, again)
+		err = applyOrDoWithoutCopies(rules, again)
 	} else {
 		err = k.enableForwarding(s, live, again)
 	}

@@ -35,6 +35,7 @@ func table() *nftables.Table {
 // objects are what rules refer to.
 type objects struct {
 	ports, addresses, router, open *nftables.Set
+	firewalled, machines           *nftables.Set
 }
 
 // dialForTable connects to nftables with room for a whole table. A transaction is one message, and
@@ -85,6 +86,9 @@ func apply(r network.Ruleset, again bool) error {
 		if o.open, err = addOpenPorts(c, t, r.Open); err != nil {
 			return err
 		}
+	}
+	if err := o.addFirewalled(c, t, r); err != nil {
+		return err
 	}
 	addChains(c, t, r.Chains(), o)
 	c.AddChain(&nftables.Chain{Name: name, Table: t})
@@ -268,6 +272,19 @@ func match(m network.Match, o objects) []expr.Any {
 			&expr.Payload{DestRegister: word1 + 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
 			&expr.Lookup{SourceRegister: reg, SetID: o.open.ID, SetName: o.open.Name},
 		}
+	case network.IsNew:
+		return tracked(expr.CtKeySTATE, expr.CtStateBitNEW)
+	case network.ToFirewalled:
+		return []expr.Any{
+			&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: word0},
+			&expr.Payload{DestRegister: word1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
+			&expr.Lookup{SourceRegister: reg, SetID: o.firewalled.ID, SetName: o.firewalled.Name},
+		}
+	case network.NotFromCluster:
+		return []expr.Any{
+			&expr.Payload{DestRegister: reg, Base: expr.PayloadBaseNetworkHeader, Offset: source, Len: 4},
+			&expr.Lookup{SourceRegister: reg, SetID: o.machines.ID, SetName: o.machines.Name, Invert: true},
+		}
 	case network.IsRouter:
 		return []expr.Any{
 			&expr.Meta{Key: expr.MetaKeyPROTOCOL, Register: reg},
@@ -401,6 +418,8 @@ func verdict(v network.Verdict, o objects) []expr.Any {
 			&expr.Immediate{Register: reg, Data: network.Asked.Bytes()},
 			&expr.Dup{RegAddr: reg},
 		}
+	case network.AdmitByCopy:
+		return []expr.Any{&expr.Immediate{Register: reg, Data: network.AdmitHop.Bytes()}, &expr.Dup{RegAddr: reg}}
 	case network.NoteRouter:
 		return []expr.Any{
 			&expr.Meta{Key: expr.MetaKeyPROTOCOL, Register: reg},

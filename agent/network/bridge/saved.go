@@ -61,6 +61,9 @@ func RemoveStale(d *network.Dir) error {
 		case t.Name == network.DivertTable:
 			_, err := os.Stat(network.DivertFile)
 			stale = errors.Is(err, os.ErrNotExist)
+		case t.Name == network.ClosedTable:
+			units, _ := os.ReadDir(network.ClosedDir) // it comes with the first one
+			stale = len(units) == 0
 		case t.Name == network.NamesTable:
 			_, err := os.Stat(network.NamesFile)
 			stale = err == nil

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/network/closer"
 	"github.com/clusterd/clusterd/unit/publish"
 )
 
@@ -61,6 +62,9 @@ func Up(d *network.Dir, c network.Config, w Request, alive Alive) (network.Recor
 	r, err = l.connect(r, s, w.Netns, alive)
 	if err == nil {
 		err = catchUp(d, r, s, alive)
+	}
+	if err == nil {
+		err = closer.Admit(r)
 	}
 	if err != nil {
 		return r, s, errors.Join(err, undo(d, w.ID, alive))

@@ -64,8 +64,8 @@ func (k *kernel) damage(s network.State, live []network.Record) (string, error) 
 		return "", err
 	}
 	defer c.CloseLasting()
-	if r.Others == network.AskForOthers && !sealed(c, table(), r.String()) {
-		r.Others = network.DropOthers // what enableForwarding falls back to
+	if !sealed(c, table(), r.String()) {
+		r = withoutCopies(r)
 	}
 	problem, err := tableDamage(c, table(), r.String(), r.Chains())
 	if problem != "" || err != nil {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"syscall"
@@ -37,6 +38,7 @@ func Watch(d *network.Dir, alive Alive, log io.Writer) error {
 	var guard routerGuard
 	defer func() { d.Warn(guard.release()) }()
 	for err == nil {
+		d.Warn(events.followCluster())
 		d.Warn(RemoveStale(d))
 		if gone, err := isGone(d); err != nil || gone && !InSavedRuleset() {
 			return err
@@ -106,6 +108,16 @@ func subscribe(d *network.Dir) (c changes, err error) {
 	return c, c.files.AddIfExists(d.Root(), unix.IN_DELETE)
 }
 
+// followCluster also reports the changes of [network.SystemPorts]. That directory comes with clusterd, which
+// may start after us, so its parent is watched, too.
+func (c changes) followCluster() error {
+	const dir = string(network.SystemPorts)
+	return errors.Join(
+		c.files.AddIfExists(filepath.Dir(dir), unix.IN_CREATE|unix.IN_ONLYDIR),
+		c.files.AddIfExists(dir, unix.IN_MOVED_TO|unix.IN_DELETE),
+	)
+}
+
 func (c changes) close() {
 	if c.firewall != nil {
 		c.firewall.Close()
@@ -124,12 +136,17 @@ func (c changes) await(timeout time.Duration) error {
 		pollErr := kernelwatch.Poll(timeout, c.firewall.Fd(), c.routing.Fd(), c.files.Fd())
 		firewall, firewallErr := c.firewall.Changed(nil)
 		routing, routingErr := c.routing.Changed(func(m syscall.NetlinkMessage) bool { return !harmlessSetting(m) })
-		removed, filesErr := c.files.Pending()
-		changed := firewall || routing || len(removed) > 0
+		files, filesErr := c.files.Pending()
+		changed := firewall || routing || slices.ContainsFunc(files, concernsRules)
 		if err := errors.Join(pollErr, firewallErr, routingErr, filesErr); err != nil || changed || timeout >= 0 {
 			return err
 		}
 	}
+}
+
+// concernsRules is false for the other files that clusterd creates beside [network.SystemPorts].
+func concernsRules(e kernelwatch.Event) bool {
+	return e.Mask&unix.IN_CREATE == 0 || e.Name == filepath.Base(string(network.SystemPorts))
 }
 
 // harmlessSetting says whether an event is about one link's settings, and doesn't end its forwarding.

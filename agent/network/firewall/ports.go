@@ -29,7 +29,7 @@ func Cluster() Service {
 		{7424, "udp", "gossip"},
 		{7425, "udp", "overlay networks"},
 		{7427, "tcp", "replicated volumes"},
-		{7428, "tcp", "calls of the ingress to plain services"},
+		{7428, "tcp", "calls of the ingress to units"},
 	}}
 }
 

@@ -8,7 +8,7 @@
 //
 // A path counts as closed after six lost tries in two rounds, with two other machines if there are
 // two. A closed path is tried again at least once a minute. The paths include the ports of up to 32
-// TCP routes and, while port 7428 is closed, up to 50 routed ports of the machine itself. Published
-// ports, floating addresses and the IPv6 of containers are not tried. Nothing is sent from a container
+// TCP routes. Published ports, floating addresses and the IPv6 of containers are not tried.
+// Nothing is sent from a container
 // with CAP_NET_ADMIN, which may have its own firewall.
 package reach

@@ -31,8 +31,7 @@ import (
 const (
 	peersAsked = 3               // for one that calls back
 	greetMax   = 2 * time.Second // for each of them
-	tcpMax     = 32              // ports of TCP routes, which count as routed ones
-	routedMax  = 50              // with the machine's own ports, within reach.PortsMax
+	tcpMax     = 32              // ports of TCP routes
 	tryMax     = 30 * time.Second
 )
 
@@ -43,10 +42,8 @@ type Machine struct {
 	Private netip.Addr
 	// Ports are clusterd's own. A TCP port counts while it listens.
 	Ports []firewall.Port
-	// Routed returns the TCP ports of units that the ingress calls from other machines.
-	Routed func() []uint16
-	// Plain returns those, and the published ports that it calls.
-	Plain func() []uint16
+	// IsCalled says whether the proxies of other machines may call units of this one.
+	IsCalled func() bool
 	// TCPRoutes returns the ports that this machine's proxy has for them.
 	TCPRoutes func() calls.TCPPorts
 	// Peers returns the APIs of other machines: those that are alive, and any others.
@@ -72,7 +69,7 @@ func (m *Machine) order() trial.Order {
 		return p.Protocol == "tcp" && !slices.ContainsFunc(listeners[p.Number], serves)
 	}
 	o.Cluster, o.Ingress = slices.DeleteFunc(o.Cluster, unused), slices.DeleteFunc(o.Ingress, unused)
-	if len(m.Plain()) > 0 {
+	if m.IsCalled() {
 		o.Backends = slices.DeleteFunc([]firewall.Port{{Number: calls.BackendsPort, Protocol: "tcp"}}, unused)
 	}
 	tcp := m.TCPRoutes()
@@ -84,11 +81,6 @@ func (m *Machine) order() trial.Order {
 			o.GuardedTCP = append(o.GuardedTCP, port)
 		}
 	}
-	routed := m.Routed()
-	for _, port := range routed[:min(len(routed), routedMax-len(o.PublicTCP)-len(o.GuardedTCP))] {
-		o.Routed = append(o.Routed, firewall.Port{Number: port, Protocol: "tcp"})
-	}
-	o.Routed = slices.DeleteFunc(o.Routed, unused)
 	return o
 }
 
@@ -127,9 +119,6 @@ func (m *Machine) Try(ctx context.Context, round int) (reach.Report, error) {
 	}
 	o := m.order()
 	o.Peer = peer
-	for _, port := range m.Plain() {
-		o.Plain = append(o.Plain, firewall.Port{Number: port, Protocol: "tcp"})
-	}
 	o.Unknown = api.ExitCode(witnessErr) == api.ExitUsage
 	if witness != nil || o.Unknown {
 		o.SeenAs = m.seenAs(ctx, peer)

@@ -36,6 +36,9 @@ type subject interface {
 
 // Monitor measures a machine's paths when they may have changed. Use [NewMonitor].
 type Monitor struct {
+	// Measured gets the report of each measurement. It may be nil, and must be set before Run.
+	Measured func(reach.Report)
+
 	subject         subject
 	publish         func([]api.PathFault)
 	log             *slog.Logger
@@ -109,6 +112,9 @@ func (m *Monitor) Measure(ctx context.Context) (reach.Report, error) {
 	report, err := m.confirmed(ctx)
 	if ctx.Err() != nil {
 		return reach.Report{}, ctx.Err()
+	}
+	if err == nil && m.Measured != nil {
+		m.Measured(report)
 	}
 	undecided := err != nil || len(report.Untried) > 0
 	// One measurement without a result ends no fault. Two do, or a fault could outlast its fix.

@@ -26,7 +26,8 @@ type Dir struct {
 	data string // containers/NAME/{record,upper,work,…}, making/, base/, trash/, volumes/, lock
 	run  string // live/NAME, ids/BASE; gone after a reboot, as the processes are
 
-	leases Leases // nil: images are not held
+	leases Leases              // nil: images are not held
+	fill   func(string) string // replaces the placeholders of secrets in mount options; nil: there are none
 }
 
 // Container is a record and, while it runs, its process.
@@ -41,6 +42,9 @@ func (c *Container) Running() bool { return c.Live != nil && !c.Live.Setting }
 // New returns the containers kept under data, their live state under run.
 // Neither need exist yet.
 func New(data, run string) *Dir { return &Dir{data: data, run: run} }
+
+// UseSecrets sets the function that replaces the placeholders of secrets in a volume's mount options.
+func (d *Dir) UseSecrets(fill func(string) string) { d.fill = fill }
 
 // Volume returns the directory of a named volume, made when it isn't there, and mounts
 // on it what its options say.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/run"
 )
 
 // VolumeInfo is what was said of a named volume when it was made. One that a container
@@ -63,8 +64,13 @@ func (d *Dir) CreateVolume(name string, a VolumeInfo, uid, gid int) error {
 		return err
 	}
 	_, err := d.Volume(name) // without the lock: a server that doesn't answer holds up a mount for minutes
+	if errors.Is(err, errNeedsSecret) {
+		return nil // the container that has the secret mounts it
+	}
 	return err
 }
+
+var errNeedsSecret = errors.New("its options need a secret that this container lacks; start the application that declares the volume")
 
 // noteVolume is CreateVolume without the mounting.
 func (d *Dir) noteVolume(name string, a VolumeInfo, uid, gid int) error {
@@ -186,6 +192,12 @@ func (d *Dir) mountVolume(name string) error {
 		case "type":
 			args = append(args, "-t", value)
 		case "o":
+			if d.fill != nil {
+				value = d.fill(value)
+			}
+			if run.HasPlaceholder(value) {
+				return fmt.Errorf("mount volume %s: %w", name, errNeedsSecret)
+			}
 			args = append(args, "-o", value)
 		case "device":
 			device = value

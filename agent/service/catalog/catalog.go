@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"github.com/clusterd/clusterd/agent/ingress/backends"
+	"github.com/clusterd/clusterd/agent/ingress/closed"
 	"github.com/clusterd/clusterd/agent/ingress/confirmrelay"
 	"github.com/clusterd/clusterd/agent/ingress/divert"
 	"github.com/clusterd/clusterd/agent/network/overlay/keeper"
@@ -19,6 +20,7 @@ func All() []service.Service {
 		backends.SenderService(),
 		backends.ReceiverService(),
 		divert.Service(),
+		closed.Service(),
 	}
 	return append(hosted, service.Builtin()...)
 }

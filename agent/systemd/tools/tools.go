@@ -57,7 +57,14 @@ func (t *Runner) Journal(ctx context.Context, u unit.Name, o api.JournalOptions,
 	if o.Since != "" {
 		args = append(args, "--since="+o.Since)
 	}
-	_, err := runTool(ctx, 0, w, w, "journalctl", args...)
+	out := w
+	switch {
+	case o.Output == "json":
+		out = &withoutPrivateFields{to: w}
+	case printsAllFields(o.Output):
+		args = append(args, "--output-fields="+publicFields)
+	}
+	_, err := runTool(ctx, 0, out, out, "journalctl", args...)
 	if err != nil {
 		return fmt.Errorf("read journal of %s: %w", u, err)
 	}
@@ -156,8 +163,11 @@ func (t *Runner) Order(ctx context.Context, u unit.Name, o api.Order, w io.Write
 // Entries writes entries of this machine's journal to w in journalctl's JSON form, until
 // the last one or, when following, until ctx ends, which is not an error.
 func (t *Runner) Entries(ctx context.Context, r api.JournalRequest, w io.Writer) error {
+	if err := checkMatches(r.Fields); err != nil {
+		return err
+	}
 	var said strings.Builder
-	exit, err := runTool(ctx, 0, w, &said, "journalctl", journalArgs(r)...)
+	exit, err := runTool(ctx, 0, &withoutPrivateFields{to: w}, &said, "journalctl", journalArgs(r)...)
 	if exit == 1 && said.Len() == 0 {
 		return nil // nothing matches --grep
 	} else if err != nil && said.Len() > 0 { // of a pattern or a time that it doesn't understand

@@ -75,7 +75,7 @@ func (p *project) describe(at compose.Place, name string, d *paths.Path) {
 	case paths.Files:
 		p.decide("files", "%s travels with its units, since %s; they can't write to it", shown, d.Why)
 		if len(d.Keys) > 0 {
-			p.decide("visible", "viewers can read the private key in %s; mount it by itself, and it becomes a secret", strings.Join(d.Keys, ", "))
+			p.decide("key", "the private key in %s is stored unencrypted; mount it by itself, and it becomes a secret", strings.Join(d.Keys, ", "))
 		}
 		for _, f := range d.Files {
 			f.Path = path.Join(bundledAs(name), f.Path)

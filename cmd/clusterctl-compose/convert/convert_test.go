@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/registry/calls/declare"
 )
 
 // web is three lines.
@@ -29,9 +30,14 @@ func requestFor(t testing.TB, text string, files ...string) compose.Request {
 	return compose.Request{Files: []string{filepath.Join(dir, "compose.yaml")}, Name: "shop"}
 }
 
+// publishesAlways lets labels publish a route although the project has no proxy.
+var publishesAlways = declare.Declaration{Kind: declare.Publish, Meaning: declare.Always}
+
 func converted(t testing.TB, text string, files ...string) *compose.Project {
 	t.Helper()
-	return Project(t.Context(), requestFor(t, text, files...))
+	r := requestFor(t, text, files...)
+	r.Declared = &declare.List{Declarations: []declare.Declaration{publishesAlways}}
+	return Project(t.Context(), r)
 }
 
 // readable is all that viewers can read of a project.
@@ -74,23 +80,6 @@ func TestPrivateValuesAreSecrets(t *testing.T) {
 		}
 		if secrets := p.Needs.Secrets; len(secrets) != 1 || !strings.Contains(string(secrets[0].Text), "hunter2") {
 			t.Errorf("%s: the secrets are %q", name, secrets)
-		}
-	}
-}
-
-func TestVisibleValuesAreNamed(t *testing.T) {
-	for _, text := range []string{
-		"command: run --password '${PW}'",
-		"entrypoint: [run, $PW]",
-		"healthcheck: {test: 'check ${PW}'}",
-		"labels: {a.b: $PW}",
-		"annotations: [a=$PW]",
-		"post_start: [{command: 'run ${PW}'}]",
-		"pre_stop: [{command: run, environment: [PW]}]",
-		"volumes: ['nas:/a']\nvolumes: {nas: {driver_opts: {type: cifs, device: //nas/a, o: 'password=${PW}'}}}",
-	} {
-		if p := converted(t, web+"    "+text); !strings.Contains(readable(p), "hunter2") || !strings.Contains(messages(p), "can read the value of PW") {
-			t.Errorf("%s: want the value in the unit, and PW in the plan:%s\n%s", text, readable(p), messages(p))
 		}
 	}
 }

@@ -102,7 +102,7 @@ func fillVariables(t *testing.T, file string) {
 }
 
 func corpusDeclarations(t *testing.T, repository string) *declare.List {
-	list := &declare.List{}
+	list := &declare.List{Declarations: []declare.Declaration{publishesAlways}}
 	for line := range strings.Lines(readText(t, "testdata/corpus-declarations.txt")) {
 		if words := strings.Fields(line); len(words) > 2 && words[0] == repository {
 			last := len(words) - 1

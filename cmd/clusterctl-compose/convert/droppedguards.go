@@ -1,21 +1,39 @@
 package convert
 
 import (
+	"strings"
+
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/ingress/routes"
 	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// noteDroppedGuards finds the guards that a service has from its labels or from the cluster's
-// declarations, and that its Route in x-cluster lacks. The unit shows no trace of them.
+// noteDroppedGuards finds the guards that a service has from labels or from the cluster's declarations,
+// and that its Route in x-cluster lacks. The unit shows no trace of them.
 func (p *project) noteDroppedGuards(wishes []routes.Wish) {
 	for _, s := range p.services {
+		own := s.ownRules()
 		for _, w := range wishes {
-			if w.Service != s.Name || !w.IsGuarded() {
-				continue
+			rules := own
+			if w.Service != s.Name { // another service's labels guard only the requests that they name
+				r, found := route.Match(own, w.Route)
+				if rules = []route.Rule{r}; !found || w.Obstacle == "" {
+					continue
+				}
 			}
-			guards := route.Guards{Allow: w.Allow, Password: w.Password, Auth: route.Auth{URL: w.Auth.URL}}
-			p.out.DroppedGuards = append(p.out.DroppedGuards, unprotect.Dropped(s.ownRules(), w.Route.Path, guards.String())...)
+			if s.hasOwnSites() || w.IsGuarded() {
+				p.out.DroppedGuards = append(p.out.DroppedGuards, unprotect.Dropped(rules, w.Route.Path, describeGuards(w)...)...)
+			}
 		}
 	}
+}
+
+// describeGuards also describes a label that was not understood, and so may be a guard.
+func describeGuards(w routes.Wish) []string {
+	known := route.Guards{Allow: w.Allow, Password: w.Password, Auth: route.Auth{URL: w.Auth.URL}}
+	guards := strings.Fields(known.String())
+	if len(guards) == 0 && w.Obstacle != "" && !w.Held {
+		return []string{"of the label " + w.Key}
+	}
+	return guards
 }

@@ -114,8 +114,6 @@ func (s *service) buildFile(image, context, file string) {
 		}
 		set(s.at("build.ssh"), "SSH", key.ID)
 	}
-	s.shown("build.args", b.Args.ToMapping().Values()...)
-	s.shown("build.labels", types.Mapping(b.Labels).Values()...)
 	for _, key := range otherKeys(b, "context dockerfile target network pull args labels secrets ssh") {
 		if slices.Contains([]string{"additional_contexts", "privileged", "entitlements"}, key) {
 			s.p.fail(s.at("build", key), "it is not supported", "build the image yourself, send it with clusterctl image push, and write image instead of build")

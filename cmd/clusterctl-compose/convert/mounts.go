@@ -187,8 +187,7 @@ func (s *service) namedVolume(key string) string {
 		} else if value := c.DriverOpts[option]; strings.ContainsAny(value, "\r\n\\") {
 			s.p.fail(at, "it has a line break or a backslash", "write it on one line, with slashes")
 		} else {
-			t.set(at, "Volume", setting, container.Literal(value))
-			s.shownIn(key, "driver_opts", value)
+			t.set(at, "Volume", setting, container.Literal(s.driverOption(key, option, value)))
 		}
 	}
 	file := s.p.Name + "_" + key + ".volume"

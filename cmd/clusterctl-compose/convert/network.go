@@ -51,6 +51,9 @@ func (p *project) network(key string) network {
 	if c.Internal {
 		t.set(at, "Network", "Internal", "yes")
 	}
+	if len(c.DriverOpts) == 1 && c.DriverOpts[hostBinding] != "" {
+		known += " driver_opts"
+	}
 	for _, other := range otherKeys(c, known) {
 		p.noEffect(p.At("networks", key, other), map[string]string{"ipam": "the cluster chooses the addresses", "enable_ipv6": "overlay networks have IPv4 only"}[other])
 	}
@@ -209,6 +212,17 @@ func (s *service) replica(number string) *text {
 	return t
 }
 
+// hostBinding is the option of a network that gives an address to the published ports without one.
+const hostBinding = "com.docker.network.bridge.host_binding_ipv4"
+
+// defaultAddress is the hostBinding of the service's networks; empty: they have none.
+func (s *service) defaultAddress() (address string) {
+	for _, key := range slices.Sorted(maps.Keys(s.Networks)) {
+		address = cmp.Or(address, s.p.Networks[key].DriverOpts[hostBinding])
+	}
+	return address
+}
+
 func (s *service) ports() {
 	if len(s.Ports) > 0 && (s.NetworkMode == "host" || s.NetworkMode == "none") {
 		s.p.noEffect(s.at("ports"), "network_mode is "+s.NetworkMode)
@@ -231,7 +245,7 @@ func (s *service) ports() {
 		for _, other := range otherKeys(first, "mode host_ip target published protocol") {
 			s.p.warn(at, "the option "+other+" has no effect", "remove it")
 		}
-		address := first.HostIP
+		address := cmp.Or(first.HostIP, s.defaultAddress())
 		if strings.Contains(address, ":") {
 			address = "[" + address + "]"
 		}

@@ -23,13 +23,11 @@ func (s *service) process() {
 	case len(s.Entrypoint) == 0 || s.Entrypoint[0] == "" && len(s.Entrypoint) == 1:
 		s.set(s.at("entrypoint"), container.Section, "Entrypoint", "")
 	default:
-		s.flags(s.at("entrypoint"), "entrypoint="+jsonList(s.Entrypoint))
+		s.flags(s.at("entrypoint"), "entrypoint="+jsonList(s.hideWords(s.Entrypoint, "entrypoint")))
 	}
 	if len(s.Command) > 0 {
-		s.set(s.at("command"), container.Section, "Exec", words(s.Command...))
+		s.set(s.at("command"), container.Section, "Exec", words(s.hideWords(s.Command, "command")...))
 	}
-	s.shown("entrypoint", s.Entrypoint...)
-	s.shown("command", s.Command...)
 	s.each("working_dir", "workdir", s.WorkingDir)
 	s.each("user", "user", s.User)
 	s.each("group_add", "group-add", s.GroupAdd...)
@@ -80,16 +78,17 @@ func (s *service) hooks(key, setting string, hooks []types.ServiceHook) {
 				flags = append(flags, flag)
 			}
 		}
-		for _, variable := range hook.Environment.Resolve(s.p.Environment.Resolve).ToMapping().Values() {
-			flags = append(flags, "--env="+variable)
+		for _, name := range slices.Sorted(maps.Keys(hook.Environment)) {
+			keys := []string{key, strconv.Itoa(i), "environment", name}
+			flags = append(flags, "--env="+s.hideWord(name+"="+*hook.Environment[name], keys))
 		}
+		command := s.hideWords(hook.Command, key, strconv.Itoa(i), "command")
 		name := "systemd-%N"
 		if s.isTemplate() {
 			name = "systemd-%p_%i"
 		}
 		prefix := map[string]string{"ExecStop": "-"}[setting] // the container may have exited
-		s.set(at, "Service", setting, prefix+container.Program+" "+words(flags...)+" "+name+" "+words(hook.Command...))
-		s.shown(key, slices.Concat(flags, hook.Command)...)
+		s.set(at, "Service", setting, prefix+container.Program+" "+words(flags...)+" "+name+" "+words(command...))
 	}
 }
 
@@ -103,10 +102,8 @@ func (s *service) labels() {
 		s.set(s.at("labels"), container.Section, "AutoUpdate", words(policy))
 		delete(labels, "io.containers.autoupdate")
 	}
-	s.pairs("labels", "label", labels)
-	s.pairs("annotations", "annotation", s.Annotations)
-	s.shown("labels", types.Mapping(labels).Values()...)
-	s.shown("annotations", s.Annotations.Values()...)
+	s.metadata("labels", "label", labels)
+	s.metadata("annotations", "annotation", s.Annotations)
 }
 
 func (s *service) logging() {
@@ -129,8 +126,7 @@ func (s *service) health() {
 		return
 	}
 	if len(h.Test) > 0 {
-		s.flags(s.at("healthcheck.test"), "health-cmd="+jsonList(h.Test))
-		s.shown("healthcheck.test", h.Test...)
+		s.flags(s.at("healthcheck.test"), "health-cmd="+jsonList(s.hideWords(h.Test, "healthcheck.test")))
 	}
 	for _, d := range []struct {
 		key   string

@@ -53,7 +53,9 @@ func Project(ctx context.Context, r compose.Request) *compose.Project {
 	for _, name := range m.ServiceNames() {
 		p.services = append(p.services, p.newService(m.Services[name]))
 	}
-	p.reportUnread(extended)
+	if r.OneOff == nil { // its flags can replace a mount
+		p.reportUnread(extended)
+	}
 	p.indexNames()
 	p.decidePaths()
 	for _, s := range p.services {

@@ -59,8 +59,8 @@ func (s *service) hold(w routes.Wish) (why, fix string) {
 	case policy == declare.Always:
 	case policy != "":
 		return "this cluster publishes only on request", askToPublish
-	case s.p.declared().Strict && !s.isPublished(w):
-		return "a strict cluster publishes new routes only on request", askToPublish
+	case len(s.p.left.proxies) == 0 && !s.isPublished(w):
+		return "its proxy is not in this project, and may guard it in a way that labels don't show", askToPublish
 	case w.Declared && !w.Sticky: // an admin has removed its obstacle; no declaration covers a cookie
 	case s.isDeployed() && !s.isPublished(w): // an earlier conversion may have withheld it
 		return "the service is deployed without it", askToPublish
@@ -94,18 +94,6 @@ func (s *service) isDeployed() bool {
 	return is
 }
 
-// warnOfUnseenGuards is for a route that nobody has asked to publish, and whose proxy was not read.
-func (s *service) warnOfUnseenGuards() {
-	const what = "its routes are published, although they may lack a guard from the old proxy's own configuration"
-	switch {
-	case s.consent == requested, len(s.p.left.proxies) > 0, s.p.declared().Meaning(declare.Publish, "") != "":
-	case s.p.request.Declared == nil:
-		s.p.warn(s.at(), what+" or from a cluster's declarations", "see clusterctl help labels")
-	default:
-		s.p.warn(s.at(), what, "confirm them with x-cluster: {Publish: true}, or decide for the cluster: clusterctl ingress declare publish on-request (or always)")
-	}
-}
-
 // hasOwnSites says whether Route in x-cluster takes the place of the labels. TCP routes alone only add to them.
 func (s *service) hasOwnSites() bool {
 	rules := s.ownRules()
@@ -122,23 +110,4 @@ func (s *service) ownRules() (all []route.Rule) {
 		}
 	}
 	return all
-}
-
-// warnOfOpenRoutes names the routes of x-cluster that get the requests of a guarded wish, and have no guard.
-func (p *project) warnOfOpenRoutes(wishes []routes.Wish) {
-	for _, s := range p.services {
-		if !s.hasOwnSites() {
-			continue
-		}
-		rules := s.ownRules()
-		for _, w := range wishes {
-			r, found := route.Match(rules, w.Route)
-			isOpen := found && r.Guards.IsZero() && r.Forwards()
-			mayBeGuarded := w.IsGuarded() || !w.Held
-			if isOpen && w.Obstacle != "" && mayBeGuarded {
-				p.warn(s.at(extension), r.Route.String()+" is public, although "+w.Key+" of "+w.Service+" may guard it",
-					"add the guard's options to Route, or replace Route by Publish: true")
-			}
-		}
-	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/ingress/routes"
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
+	"github.com/clusterd/clusterd/cmd/clusterctl-compose/replaced"
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -22,6 +23,12 @@ import (
 // routes gives the services the routes that their labels ask a proxy for.
 func (p *project) routes() {
 	seen := routes.Project{Declared: p.declared(), ReadFile: p.readProxyFile, SecretName: func(of string) string { return p.Name + "-users." + paths.Slug(of) }}
+	seen.EntryMiddlewares = map[string][]string{}
+	for _, proxy := range p.left.proxies {
+		for entry, names := range replaced.EntryMiddlewares(proxy.ServiceConfig) {
+			seen.EntryMiddlewares[entry] = append(seen.EntryMiddlewares[entry], names...)
+		}
+	}
 	byName := map[string]*service{}
 	for _, s := range slices.Concat(p.services, p.left.proxies) {
 		byName[s.Name] = s
@@ -47,7 +54,6 @@ func (p *project) routes() {
 			s.reportWithheld(w, wishes)
 		}
 	}
-	p.warnOfOpenRoutes(wishes)
 	p.noteDroppedGuards(wishes)
 }
 
@@ -121,10 +127,8 @@ func (s *service) unroutable(w routes.Wish) string {
 	case !w.Forwards():
 	case strings.Contains(s.NetworkMode, ":"):
 		return "the network belongs to another service, so the route must be that one's"
-	case !s.isOnOverlay() && s.NetworkMode != "host" && !slices.ContainsFunc(s.Ports, func(p types.ServicePortConfig) bool {
-		return p.Target == uint32(cmp.Or(w.Port, s.lowestPort())) && !strings.HasPrefix(p.HostIP, "127.")
-	}):
-		return "the service is on no overlay network, and does not publish the port"
+	case s.NetworkMode == "none":
+		return "the service has no network"
 	}
 	return ""
 }
@@ -168,9 +172,7 @@ func (s *service) publishRoute(w routes.Wish, defaultPort uint16) {
 		s.p.warnings.add(s.placeOfWish(n.Key), n.Text)
 	}
 	target := "leads to " + s.Name
-	if w.Forwards() {
-		s.warnOfUnseenGuards()
-	} else {
+	if !w.Forwards() {
 		target, rule.Redirect = "redirects to "+string(w.Redirect), ""
 	}
 	s.p.decide("route", "https://%s %s", w.Route, strings.TrimSuffix(target+", with "+rule.Options.String(), ", with "))

@@ -34,8 +34,6 @@ func TestLabelsBecomeOptions(t *testing.T) {
 		{"an own certificate", caddy + "    x-cluster: {RouteCertificate: tls}", "Route=a.example\n"},
 		{"compression", behind("compress=true"), "\nRoute=a.example\n | middlewares: the ingress does not apply"},
 		{"an unknown guard", labelled("R.a.middlewares=sso@file") + "    x-cluster: {Publish: true}", "!\nRoute | clusterctl ingress declare middleware sso@file | !x-cluster"},
-		{"an own route around a guard", lan + "    x-cluster: {Route: a.example}", "a.example is public, although"},
-		{"around an unknown one", labelled("R.a.middlewares=x") + "    x-cluster: {Route: a.example}", "a.example is public, although"},
 		{"an own route with a guard", lan + "    x-cluster: {Route: a.example password=p}", "Route=a.example password=p | !is public"},
 		{"an own route for open labels", labelled() + "    x-cluster: {Route: a.example}", "takes its place | !is public"},
 		{"declined", lan + "    x-cluster: {Publish: false}", "!\nRoute | it has Publish: false"},
@@ -84,7 +82,7 @@ func TestPublishing(t *testing.T) {
 	const proxy = "  proxy: {image: traefik, ports: ['80:80'], " + dockerSocket
 	zipped, guarded := behind("compress=true"), behind("ipallowlist.sourcerange=::1")
 	for _, tt := range []struct{ name, policy, deployed, text, want string }{
-		{"unset", "", "", labelled(), has + " | clusterctl ingress declare publish on-request"},
+		{"unset", "", "", labelled(), lacks},
 		{"unset, and asked", "", "", labelled() + asks, has + " | !old proxy | !Publish="},
 		{"unset, with a proxy that was read", "", "", labelled() + proxy + "}", has + " | !old proxy"},
 		{"always", declare.Always, "", labelled(), has + " | !old proxy"},
@@ -93,12 +91,12 @@ func TestPublishing(t *testing.T) {
 		{"on request, with a guard", declare.OnRequest, "", guarded, lacks},
 		{"requested", declare.OnRequest, "", guarded + asks, has + " allow="},
 		{"a policy of a later release", "never", "", labelled(), lacks},
-		{"withheld so far", "", "[Unit]\n", zipped, lacks + " | deployed without it"},
+		{"withheld so far", "", "[Unit]\n", zipped + proxy + "}", lacks + " | deployed without it"},
 		{"withheld so far, and asked", "", "[Unit]\n", zipped + asks, has},
 		{"withheld so far, and guarded", "", "[Unit]\n", guarded, lacks},
 		{"a guard on a published host", "", "Route=a.example/shop\n", guarded, has + " allow="},
 		{"published so far", "", "Route=a.example\n", zipped, has},
-		{"a second port, withheld so far", "", "Route=a.example\n", twoPorts, has + " | !\nRoute=b | deployed without it"},
+		{"a second port, withheld so far", "", "Route=a.example\n", twoPorts + proxy + "}", has + " | !\nRoute=b | deployed without it"},
 		{"labels that were just added", "", "[Unit]\n", labelled(), lacks},
 		{"added, and always published", declare.Always, "[Unit]\n", labelled(), has},
 	} {
@@ -115,15 +113,16 @@ func TestPublishing(t *testing.T) {
 
 func TestStickyLabel(t *testing.T) {
 	r := requestFor(t, "services: {app: {image: a, labels: {caddy: a.example, "+
-		"caddy.reverse_proxy: '{{upstreams}}', caddy.reverse_proxy.lb_policy: cookie}}}")
+		"caddy.reverse_proxy: '{{upstreams}}', caddy.reverse_proxy.lb_policy: cookie}}, "+
+		"proxy: {image: lucaslorentz/caddy-docker-proxy, ports: ['80:80'], "+dockerSocket+"}}")
 	checkOutcome(t, "a new service", Project(t.Context(), r), "Route=a.example sticky=yes")
 	r.Deployed.Services = map[string]compose.DeployedService{"app": {Text: "[Unit]\n"}}
 	checkOutcome(t, "withheld so far", Project(t.Context(), r), "!Route=a.example | deployed without it")
 }
 
-func TestPublishingInAStrictCluster(t *testing.T) {
+func TestPublishingWithoutTheProxy(t *testing.T) {
 	const has = "\nRoute=a.example"
-	const lacks = "!\nRoute | a strict cluster publishes new routes only on request"
+	const lacks = "!\nRoute | its proxy is not in this project"
 	guarded := behind("ipallowlist.sourcerange=::1")
 	for _, tt := range []struct{ name, policy, deployed, text, want string }{
 		{"a new service", "", "", labelled(), lacks},
@@ -137,12 +136,45 @@ func TestPublishingInAStrictCluster(t *testing.T) {
 	} {
 		r := requestFor(t, tt.text)
 		r.Declared = &declare.List{Declarations: []declare.Declaration{{Kind: declare.Publish, Meaning: tt.policy}}}
-		r.Declared.Strict = true
 		p := Project(t.Context(), r)
 		if p.AsksDeployed && tt.deployed != "" {
 			r.Deployed.Services = map[string]compose.DeployedService{"web": {Text: tt.deployed}}
 			p = Project(t.Context(), r)
 		}
 		checkOutcome(t, tt.name, p, tt.want)
+	}
+}
+
+func TestOwnRouteDropsNoGuardOfTheLabels(t *testing.T) {
+	lan := behind("ipallowlist.sourcerange=::1")
+	for text, want := range map[string]int{
+		lan + "    x-cluster: {Route: a.example}":                           1,
+		lan + "    x-cluster: {Route: a.example password=p}":                1,
+		lan + "    x-cluster: {Route: 'a.example allow=::1'}":               0,
+		labelled("R.a.middlewares=x") + "    x-cluster: {Route: a.example}": 1,
+		labelled() + "    x-cluster: {Route: a.example}":                    0,
+	} {
+		if got := converted(t, text).DroppedGuards; len(got) != want {
+			t.Errorf("%s: drops %v, want %d", text, got, want)
+		}
+	}
+}
+
+func TestRouteGetsTheMiddlewaresOfItsEntryPoint(t *testing.T) {
+	const flag = "--entryPoints.websecure.http.middlewares"
+	const guarded = "\nRoute=a.example allow=::1"
+	for _, tt := range []struct{ setting, entries, want string }{
+		{"command: " + flag + "=my_lan@docker", "websecure", guarded},
+		{"command: " + flag + " my_lan@docker --api", "", guarded},
+		{"environment: [TRAEFIK_ENTRYPOINTS_WEBSECURE_HTTP_MIDDLEWARES=my_lan]", "web,websecure", guarded},
+		{"command: " + flag + "=sso@file", "websecure", "!\nRoute | declare middleware sso@file"},
+		{"command: " + flag + "=sso@file", "https", "\nRoute=a.example\n"},
+	} {
+		labels := []string{"M.my_lan.ipallowlist.sourcerange=::1"}
+		if tt.entries != "" {
+			labels = append(labels, "R.a.entrypoints="+tt.entries)
+		}
+		proxy := "  proxy: {image: traefik, ports: ['80:80'], " + dockerSocket + ", " + tt.setting + "}"
+		checkOutcome(t, tt.setting, converted(t, labelled(labels...)+"    x-cluster: {Publish: true}\n"+proxy), tt.want)
 	}
 }

@@ -121,7 +121,7 @@ func TestSchemaAgreesWithThePlan(t *testing.T) {
 	} {
 		p := converted(t, web+"    "+text)
 		err := validate([]byte(web + "    " + text))
-		if (err == nil) != want || (len(p.Errors)+len(p.Unread) == 0) != want {
+		if (err == nil) != want || (len(p.Errors) == 0) != want {
 			t.Errorf("%s: want valid: %v; the schema says %v, and the plan:\n%s", text, want, err, messages(p))
 		}
 	}

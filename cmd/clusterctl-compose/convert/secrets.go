@@ -80,15 +80,6 @@ func (p *project) secret(at compose.Place, short string, text []byte) string {
 	return name
 }
 
-// shown names the private values that stand in the unit, because a key can't take a secret.
-func (s *service) shown(key string, texts ...string) { s.shownIn(s.Name, key, texts...) }
-
-func (s *service) shownIn(owner, key string, texts ...string) {
-	if variables := s.p.Shown(key, texts...); len(variables) > 0 {
-		s.p.decide("visible", "viewers can read the value of %s in %s of %s", strings.Join(variables, ", "), key, owner)
-	}
-}
-
 func (s *service) secretsAndConfigs() {
 	for _, ref := range s.Secrets {
 		use := types.FileReferenceConfig(ref)

@@ -31,7 +31,8 @@ type service struct {
 	global     bool
 	job        bool
 	consent    consent
-	schedule   []line // of a job that a timer starts
+	arguments  map[string]string // the values of its secrets of type=argument, by target
+	schedule   []line            // of a job that a timer starts
 	// numbered says that its replicas are separate units, because they share a volume. The instances
 	// of a template would have one on each machine.
 	numbered bool

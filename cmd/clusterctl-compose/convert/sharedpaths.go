@@ -80,6 +80,9 @@ func (p *project) describeCopies(at compose.Place, name string, d *paths.Path, u
 	if d.Sent != nil {
 		fix := fmt.Sprintf("copy each with clusterctl compose cp %s %s, or put the path into Files of x-cluster if no service writes to it",
 			shown+file, inside+file)
-		p.out.Needs.Sent = append(p.out.Needs.Sent, provision.Sent{Seed: *d.Sent, Fix: fix})
+		if !d.IsData {
+			fix = fmt.Sprintf("to deploy them, add %s to Files of x-cluster; if it is the service's data, add it to Volumes there", shown)
+		}
+		p.out.Needs.Sent = append(p.out.Needs.Sent, provision.Sent{Seed: *d.Sent, Fix: fix, IsGuessed: !d.IsData})
 	}
 }

@@ -126,7 +126,7 @@ func TestWhatAMountAsksFor(t *testing.T) {
 		{name: "a deployer", services: "app: " + rw, change: func(r *compose.Request) { r.Deployed.MayNotSeed = true }, want: "only an admin|0 seeds"},
 		{name: "only the compose file", services: "app: volumes: ['.:/world']", change: bare, want: ". is kept in"},
 		{name: "and sources", services: "app: volumes: ['.:/world']", want: ". travels"},
-		{name: "edits", services: "app: volumes: [./conf:/d, './conf/a.conf:/a:ro']", volumes: "shop_path.conf@m1", want: "compare shop_path.conf [a.conf]|cp ./conf/FILE app:/d/FILE"},
+		{name: "edits", services: "app: volumes: [./conf:/d, './conf/a.conf:/a:ro']", volumes: "shop_path.conf@m1", want: "compare shop_path.conf [a.conf]|add ./conf to Files"},
 		{name: "results", services: "app: volumes: [./backups:/b]", want: "cp app:/b/. ./backups"},
 		{name: "a bound volume", services: "app: volumes: [bound:/d]", want: "Volume=/srv/st:/d:copy\n"},
 		{name: "with nocopy", services: "app: volumes: ['bound:/d:nocopy']", want: "Volume=/srv/st:/d\n"},

@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 )
 
-// reportUnread warns of each x-cluster that gives no unit its keys. Its author may count on a backup or a
+// reportUnread refuses each x-cluster that gives no unit its keys. Its author may count on a backup or a
 // guard. keys are all that had one before services were left out.
 func (p *project) reportUnread(keys [][]string) {
 	for _, at := range p.UnusedAtTop(extension) {
@@ -22,10 +22,7 @@ func (p *project) reportUnread(keys [][]string) {
 }
 
 func (p *project) noteUnread(at compose.Place, fix string) {
-	p.noEffect(at, fix)
-	if !slices.Contains(p.out.Unread, at) { // each service that mounts a volume reads its keys
-		p.out.Unread = append(p.out.Unread, at)
-	}
+	p.fail(at, "nothing reads it here", fix)
 }
 
 // fixForUnread is empty if the x-cluster below a key is read.

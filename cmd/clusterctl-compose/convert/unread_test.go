@@ -3,6 +3,8 @@ package convert
 import (
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 )
 
 func TestUnreadExtensionsAreNamed(t *testing.T) {
@@ -35,15 +37,11 @@ func TestUnreadExtensionsAreNamed(t *testing.T) {
 	} {
 		p := converted(t, web+fill(text), "Dockerfile", "FROM a",
 			"base.yaml", fill("services: {base: {deploy: {X}}}"), "top.yaml", fill("X\nservices: {db: {image: a}}"))
-		got := ""
-		for _, at := range p.Unread {
-			got += at.Key
-		}
+		got := strings.Join(unreadKeys(p), "")
 		if strings.HasSuffix(want, ".") {
 			want += extension
 		}
-		isWarned := strings.Contains(messages(p), extension+": it has no effect")
-		if got != want || isWarned != (want != "") || len(p.Errors) > 0 {
+		if got != want || len(p.Errors) != len(unreadKeys(p)) {
 			t.Errorf("%s: got %q, want %q:\n%s", text, got, want, messages(p))
 		}
 	}
@@ -54,8 +52,17 @@ func TestMisspeltExtensionIsUnread(t *testing.T) {
 		"    x-Cluster: {UpdateSettle: 5}",
 		"    volumes: ['data:/d']\n  db: {image: a, volumes: ['data:/d']}\nvolumes: {data: {x-clusterd: {Backup: daily}}}",
 	} {
-		if p := converted(t, web+text); len(p.Unread) != 1 {
-			t.Errorf("%s: got %v:\n%s", text, p.Unread, messages(p))
+		if p := converted(t, web+text); len(unreadKeys(p)) != 1 {
+			t.Errorf("%s: got %v:\n%s", text, unreadKeys(p), messages(p))
 		}
 	}
+}
+
+func unreadKeys(p *compose.Project) (keys []string) {
+	for _, e := range p.Errors {
+		if place, _, isUnread := strings.Cut(e, ": nothing reads it"); isUnread {
+			keys = append(keys, place[strings.LastIndex(place, " ")+1:])
+		}
+	}
+	return keys
 }

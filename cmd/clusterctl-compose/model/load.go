@@ -34,6 +34,7 @@ type Model struct {
 
 	files   []*file
 	origins *origins
+	traced  map[string]Text            // by the keys that lead to the text
 	unset   map[string]bool            // the variables that were used without a value
 	private map[string]map[string]bool // by service and variable
 	configs map[string]bool            // those with a private value
@@ -94,6 +95,7 @@ func (m *Model) load(ctx context.Context, r compose.Request) (err error) {
 	if err != nil {
 		return err
 	}
+	m.collectTraces()
 	if err := m.enable(r.Services); err != nil {
 		return err
 	}
@@ -102,10 +104,17 @@ func (m *Model) load(ctx context.Context, r compose.Request) (err error) {
 			m.EnvFiles = append(m.EnvFiles, m.Abs(file.Path))
 		}
 	}
-	if m.Environment[consts.ComposeFilePath] != "" && r.Dir == "" {
-		m.Warnings = append(m.Warnings, m.files[0].name+": the variable COMPOSE_FILE has no effect; name its files on the command line, or use clusterctl compose up")
+	if files := m.Environment[consts.ComposeFilePath]; files != "" && r.IsDirectory && !m.hasFiles(files) {
+		const format = "%s: COMPOSE_FILE names other files than those that the directory gives; name its files on the command line, or use clusterctl compose up"
+		return fmt.Errorf(format, m.files[0].name)
 	}
 	return m.resolve()
+}
+
+// hasFiles reports whether a value of COMPOSE_FILE names the files that were read.
+func (m *Model) hasFiles(list string) bool {
+	isSame := func(name string, f *file) bool { return filepath.Clean(name) == filepath.Base(f.name) }
+	return slices.EqualFunc(filepath.SplitList(list), m.files, isSame)
 }
 
 // noteEnvFiles lists and checks the files whose variables are for interpolation.

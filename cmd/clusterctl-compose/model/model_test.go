@@ -106,11 +106,11 @@ func TestErrors(t *testing.T) {
 }
 
 func TestWarnings(t *testing.T) {
-	m, err := load(t, "version: '3'\n"+web+"    # $NOT_SET\n    user: $NOT_SET\n    hostname: $NOT_SET", ".env", "COMPOSE_FILE=a.yaml\n")
+	m, err := load(t, "version: '3'\n"+web+"    # $NOT_SET\n    user: $NOT_SET\n    hostname: $NOT_SET")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if w := m.Warnings; len(w) != 2 || !strings.Contains(w[0], "COMPOSE_FILE has no effect") || !strings.HasPrefix(w[1], "compose.yaml:6: the variable NOT_SET is not set") {
+	if w := m.Warnings; len(w) != 1 || !strings.HasPrefix(w[0], "compose.yaml:6: the variable NOT_SET is not set") {
 		t.Errorf("got %q", w)
 	}
 }

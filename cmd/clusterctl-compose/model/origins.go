@@ -20,24 +20,24 @@ import (
 // mark ends a private value while compose-go merges the files. No variable can contain it.
 const mark = "\x00"
 
-// shownKeys are the keys of a service or a volume whose values viewers can read in its unit.
-var shownKeys = []string{"command", "entrypoint", "healthcheck.test", "labels", "annotations", "post_start", "pre_stop", "driver_opts", "build.args", "build.labels"}
-
 // origins follows the values of variables through interpolation. compose-go substitutes each
 // string, and then calls the cast for its key, so a cast sees the variables that were just used.
 type origins struct {
-	used    map[string]string            // by the last string
-	shown   map[string]map[string]string // variables and their values, by one of shownKeys
-	passed  map[string]bool              // NAME=value, for a name that stands alone in a list
-	invalid []string                     // the texts that can't be interpolated
-	all     map[string]string            // every variable that was used
-	plain   map[string]bool              // the texts in environment that have no variable's value
+	used    map[string]string // by the last string
+	passed  map[string]bool   // NAME=value, for a name that stands alone in a list
+	invalid []string          // the texts that can't be interpolated
+	all     map[string]string // every variable that was used
+	plain   map[string]bool   // the texts in environment that have no variable's value
+
+	last   string           // the last string, before its substitution
+	lookUp template.Mapping // that it was substituted with
+	traced []Text           // the texts that have a variable's value, by the number after their mark
 
 	expansion expansion
 }
 
 func newOrigins() *origins {
-	return &origins{used: map[string]string{}, shown: map[string]map[string]string{}, passed: map[string]bool{},
+	return &origins{used: map[string]string{}, passed: map[string]bool{},
 		all: map[string]string{}, plain: map[string]bool{}}
 }
 
@@ -50,20 +50,20 @@ func (o *origins) watch(options *loader.Options) {
 	add("configs.*.content", o.markPrivate)
 	add("services.*.volumes.*", o.besideFile)
 	add("services.*.volumes.*.source", o.besideFile)
-	for _, key := range shownKeys {
-		o.shown[key] = map[string]string{}
-		for _, below := range []string{"", ".*", ".*.command", ".*.command.*", ".*.environment.*"} {
-			add(map[bool]string{false: "services", true: "volumes"}[key == "driver_opts"]+".*."+key+below, func(value string) string {
-				maps.Copy(o.shown[key], o.used)
-				return value
-			})
-		}
+	for _, key := range tracedKeys {
+		add(key, o.traceText)
+	}
+	for _, key := range tracedCommands {
+		casts[tree.Path(key)] = o.traceCommand
+		add(key+".*", o.traceText)
 	}
 	options.Interpolate = &interpolation.Options{LookupValue: options.Interpolate.LookupValue, TypeCastMapping: casts, Substitute: o.substitute}
 }
 
 func (o *origins) substitute(text string, lookUp template.Mapping) (string, error) {
 	clear(o.used)
+	o.last = text
+	o.lookUp = lookUp
 	if o.expansion.err != nil { // only the value that passed the limit is reported
 		return text, nil
 	}
@@ -116,25 +116,6 @@ func (o *origins) unmark(environment types.MappingWithEquals, project types.Mapp
 		}
 	}
 	return plain
-}
-
-// Shown returns the variables whose values are in the texts of a service's key, such as command.
-func (m *Model) Shown(key string, texts ...string) (variables []string) {
-	all := strings.Join(texts, " ")
-	for name, value := range m.origins.shown[key] {
-		// A command has been split into words, which takes quotes and white space out of a value.
-		words := strings.FieldsFunc(value, func(c rune) bool { return strings.ContainsRune(" \t\n\"'\\", c) })
-		if slices.ContainsFunc(words, func(word string) bool { return strings.Contains(all, word) }) {
-			variables = append(variables, name)
-		}
-	}
-	for _, text := range texts { // a hook's variable or a build argument without a value gets the project's
-		if name, value, _ := strings.Cut(strings.TrimPrefix(text, "--env="), "="); value != "" && m.Environment[name] == value {
-			variables = append(variables, name)
-		}
-	}
-	slices.Sort(variables)
-	return slices.Compact(variables)
 }
 
 // Hide puts ${NAME} in the place of each variable's value in a message. It leaves values that are

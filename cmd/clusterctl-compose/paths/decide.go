@@ -61,6 +61,8 @@ type Path struct {
 	// LeftOut are the files below it that don't travel, and Keys those that do and have a private key.
 	LeftOut, Keys []string
 
+	// IsData says that x-cluster or its name calls it data, so nobody expects local edits to be deployed.
+	IsData bool
 	// Sent is what was the seed of a volume that exists.
 	Sent *provision.Seed
 	// Unshared are volumes of other projects that may have the same path.
@@ -146,6 +148,8 @@ func (p Project) kindOf(name string, inner map[string]*Path) *Path {
 	d := &Path{Kind: Volume, Missing: errors.Is(err, fs.ErrNotExist), IsFile: err == nil && !info.IsDir()}
 	written := slices.DeleteFunc(slices.Clone(p.Uses[name]), func(u Use) bool { return u.ReadOnly })
 	forced := p.Forced[name]
+	d.IsData = forced == Volume || isData(name) ||
+		slices.ContainsFunc(written, func(u Use) bool { return isCalledData(name, u.Target) })
 	d.IsFile = d.IsFile || d.Missing && p.hasVolume(name, true)
 	kept := forced == "" && p.hasVolume(name, d.IsFile)
 	switch {

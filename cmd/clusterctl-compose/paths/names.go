@@ -30,19 +30,30 @@ func Slug(name string) string {
 
 // isConfiguration guesses, by the names on both sides, that a directory is only read.
 func isConfiguration(name, target string) bool {
-	below := func(dirs string) bool {
-		return slices.ContainsFunc(strings.Fields(dirs), func(dir string) bool { return strings.HasPrefix(target+"/", dir) })
-	}
-	named := func(words string) bool {
-		return slices.ContainsFunc(strings.Fields(words), func(word string) bool { return word == path.Base(name) || word == path.Base(target) })
-	}
-	switch {
-	case below("/etc/letsencrypt/ /etc/pihole/ /etc/gitlab/ /etc/wireguard/ /etc/openvpn/ /var/lib/ /var/log/ /config/ /data/"),
-		named("data db database storage uploads logs log backup backups cache media state letsencrypt acme"):
+	const writtenDirs = "/etc/letsencrypt/ /etc/pihole/ /etc/gitlab/ /etc/wireguard/ /etc/openvpn/ /config/"
+	const readDirs = "/etc/ /usr/local/etc/ /usr/share/ /usr/src/ /docker-entrypoint"
+	const sourceNames = "src app code static public templates scripts init initdb migrations sql " +
+		"provisioning dashboards"
+	if isBelow(target, writtenDirs) || isCalledData(name, target) {
 		return false
 	}
-	return name == "." || strings.HasSuffix(target, ".d") || below("/etc/ /usr/local/etc/ /usr/share/ /usr/src/ /docker-entrypoint") ||
-		named("src app code static public templates scripts init initdb migrations sql provisioning dashboards")
+	isInPlace := strings.HasSuffix(target, ".d") || isBelow(target, readDirs)
+	return name == "." || isInPlace || isNamed(name, target, sourceNames)
+}
+
+// isCalledData reports whether the names on either side say that a directory has a program's data.
+func isCalledData(name, target string) bool {
+	const dataNames = "data db database storage uploads logs log backup backups cache media state letsencrypt acme"
+	return isBelow(target, "/var/lib/ /var/log/ /data/") || isNamed(name, target, dataNames)
+}
+
+func isBelow(target, dirs string) bool {
+	return slices.ContainsFunc(strings.Fields(dirs), func(dir string) bool { return strings.HasPrefix(target+"/", dir) })
+}
+
+func isNamed(name, target, words string) bool {
+	all := strings.Fields(words)
+	return slices.Contains(all, path.Base(name)) || slices.Contains(all, path.Base(target))
 }
 
 // IsForExchange guesses that people fetch files from a directory.

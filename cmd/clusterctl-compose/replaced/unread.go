@@ -128,3 +128,23 @@ func NeedsEnable(proxy types.ServiceConfig) bool {
 	}
 	return false
 }
+
+var entryMiddlewares = regexp.MustCompile(
+	`(?i)^(?:--|TRAEFIK_)entrypoints[._]([^._=]+)[._]http[._]middlewares(?:\[\d+\])?[= ](\S+)`)
+
+// EntryMiddlewares returns the middlewares that a Traefik's flags and variables give to all routers of an
+// entry point, by its name in lower case.
+func EntryMiddlewares(proxy types.ServiceConfig) map[string][]string {
+	all := map[string][]string{}
+	settings := proxy.Environment.ToMapping().Values()
+	for i := range proxy.Command { // a value may be the next word
+		settings = append(settings, strings.Join(proxy.Command[i:min(i+2, len(proxy.Command))], " "))
+	}
+	for _, setting := range settings {
+		if found := entryMiddlewares.FindStringSubmatch(setting); found != nil {
+			entry := strings.ToLower(found[1])
+			all[entry] = append(all[entry], found[2])
+		}
+	}
+	return all
+}

@@ -16,6 +16,8 @@ type Request struct {
 	EnvFiles []string // empty: .env in that directory
 	Profiles []string
 	Name     string // empty: the one that the files or their directory give
+	// IsDirectory says that the user has named a directory, and not the files.
+	IsDirectory bool `json:",omitempty"`
 	// Dir is where paths begin, for a project that a Query has found.
 	Dir string `json:",omitempty"`
 	// Services are named on the command line, which chooses their profiles too.
@@ -81,8 +83,6 @@ type Project struct {
 	Outline *Outline `json:",omitempty"`
 	// DroppedGuards are the guards of labels that a Route in x-cluster replaces by none.
 	DroppedGuards []api.DroppedGuard `json:",omitempty"`
-	// Unread are the places of each x-cluster that has no effect. Warnings has them, too.
-	Unread []Place `json:",omitempty"`
 	// Plan says what becomes of paths, labels and variables.
 	Plan []Decision
 	// Warnings and Errors begin with their place. With errors, the units must not be used.

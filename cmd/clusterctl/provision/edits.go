@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -23,6 +24,8 @@ import (
 type Sent struct {
 	Seed
 	Fix string // how a change gets there
+	// IsGuessed says that no line of the file calls the path data. Its author may expect edits to be deployed.
+	IsGuessed bool
 }
 
 // compareWait is how long a plan waits for all comparisons.
@@ -30,19 +33,24 @@ const compareWait = 15 * time.Second
 
 var errTooMany = fmt.Errorf("only its first %d files are compared", edits.FilesMax)
 
-// EditWarnings names the local edits that the volumes have not got.
-func EditWarnings(ctx context.Context, client *api.Client, all []Sent) (warnings []string) {
+// Edits names the local edits that the volumes have not got. Those of a guessed volume are errors.
+func Edits(ctx context.Context, client *api.Client, all []Sent) (warnings, errs []string) {
 	ctx, cancel := context.WithTimeout(ctx, compareWait)
 	defer cancel()
 	for _, s := range all {
-		warnings = append(warnings, s.warnings(ctx, func(q edits.Query) (edits.Answer, error) {
+		certain, possible := s.edits(ctx, func(q edits.Query) (edits.Answer, error) {
 			return paths.CompareCall.At(s.Volume).Do(ctx, client, q)
-		})...)
+		})
+		if s.IsGuessed {
+			errs = append(errs, certain...)
+			certain = nil
+		}
+		warnings = slices.Concat(warnings, certain, possible)
 	}
-	return warnings
+	return warnings, errs
 }
 
-func (s Sent) warnings(ctx context.Context, compare func(edits.Query) (edits.Answer, error)) (warnings []string) {
+func (s Sent) edits(ctx context.Context, compare func(edits.Query) (edits.Answer, error)) (certain, possible []string) {
 	query, failure := s.query(ctx)
 	var edited []string
 	if len(query.Files) > 0 {
@@ -57,12 +65,12 @@ func (s Sent) warnings(ctx context.Context, compare func(edits.Query) (edits.Ans
 		}
 	}
 	if len(edited) > 0 {
-		warnings = append(warnings, fmt.Sprintf("%s has changes that its volume %s does not get: %s; %s", s.Shown, s.Volume, phrase.SomeOf(edited), s.Fix))
+		certain = append(certain, fmt.Sprintf("%s has changes that its volume %s does not get: %s; %s", s.Shown, s.Volume, phrase.SomeOf(edited), s.Fix))
 	}
 	if failure != nil {
-		warnings = append(warnings, fmt.Sprintf("%s may have changes that its volume %s does not get: %v", s.Shown, s.Volume, failure))
+		possible = append(possible, fmt.Sprintf("%s may have changes that its volume %s does not get: %v", s.Shown, s.Volume, failure))
 	}
-	return warnings
+	return certain, possible
 }
 
 // query lists the files of a seed; after an error, those that it has seen.

@@ -29,7 +29,9 @@ func datedTree(t *testing.T, files string) string {
 }
 
 func editsOf(t *testing.T, s Seed, volume string) string {
-	return strings.Join(Sent{Seed: s}.warnings(t.Context(), func(q edits.Query) (edits.Answer, error) { return edits.Compare(volume, q) }), "\n")
+	compare := func(q edits.Query) (edits.Answer, error) { return edits.Compare(volume, q) }
+	certain, possible := Sent{Seed: s}.edits(t.Context(), compare)
+	return strings.Join(append(certain, possible...), "\n")
 }
 
 func TestEditsThatAVolumeLacks(t *testing.T) {
@@ -70,7 +72,7 @@ func TestIncompleteComparisonIsReported(t *testing.T) {
 	if got := editsOf(t, s.Seed, s.Dir); !strings.Contains(got, "only its first 2000 files") {
 		t.Errorf("with many files: %q", got)
 	}
-	got := s.warnings(t.Context(), func(edits.Query) (edits.Answer, error) { return edits.Answer{}, errors.New("m2 is dead") })
+	_, got := s.edits(t.Context(), func(edits.Query) (edits.Answer, error) { return edits.Answer{}, errors.New("m2 is dead") })
 	if !strings.Contains(fmt.Sprint(got), "m2 is dead") {
 		t.Errorf("without an answer: %q", got)
 	}

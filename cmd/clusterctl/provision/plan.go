@@ -14,6 +14,9 @@ type Plan struct {
 	// Repositories are the secrets for backups that Do has stored.
 	Repositories []string
 
+	// Changed are the secrets that get new values.
+	Changed []api.SecretResult
+
 	Notes []string // about what is left out
 
 	client   *api.Client

@@ -28,6 +28,7 @@ func (p *Plan) planSecrets(ctx context.Context, secrets []Secret, cluster deploy
 				continue
 			}
 			p.secrets = append(p.secrets, batch[i])
+			p.Changed = append(p.Changed, s)
 			for _, name := range s.OldUnits {
 				lacking[name] = append(lacking[name], s.Name)
 			}

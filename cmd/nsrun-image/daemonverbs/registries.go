@@ -11,8 +11,16 @@ import (
 	"github.com/clusterd/clusterd/agent/image/pull"
 )
 
-// Inspect prints what an image's registry says of it. Stdin has the cluster's login, if any.
-func (v Verbs) Inspect(ctx context.Context, cfg pull.Config, name string) error {
+// AskRegistry carries out the verb volumes or access for an image.
+func (v Verbs) AskRegistry(ctx context.Context, cfg pull.Config, verb, name string) error {
+	if verb == "access" {
+		return v.access(ctx, cfg, name)
+	}
+	return v.inspect(ctx, cfg, name)
+}
+
+// inspect prints what an image's registry says of it. Stdin has the cluster's login, if any.
+func (v Verbs) inspect(ctx context.Context, cfg pull.Config, name string) error {
 	login, err := io.ReadAll(v.Stdin)
 	if err != nil {
 		return err
@@ -32,6 +40,17 @@ func (v Verbs) Inspect(ctx context.Context, cfg pull.Config, name string) error 
 		answer.Digest = ""
 	}
 	return json.NewEncoder(v.Stdout).Encode(answer)
+}
+
+// access prints whether an image can be pulled without a login.
+func (v Verbs) access(ctx context.Context, cfg pull.Config, name string) error {
+	puller := pull.New(cfg)
+	defer puller.Close()
+	public, err := puller.IsPublic(ctx, name)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(v.Stdout).Encode(map[string]bool{"public": public}) // as calls.ImageAccess
 }
 
 // TryLogin asks an image registry whether it accepts the cluster's login, which is on standard input.

@@ -3,6 +3,7 @@ package steps
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -22,6 +23,14 @@ type Files interface {
 	IsJob(name unit.Name, file string) bool
 	// Remains reports whether it would be a job, but for RemainAfterExit=.
 	Remains(name unit.Name, file string) bool
+	// Arguments are its [unit.File.ArgumentSecrets].
+	Arguments(name unit.Name, file string) []string
+}
+
+// HasNewArguments reports whether a unit's commands get other values than with earlier revisions of secrets.
+func HasNewArguments(files Files, name unit.Name, u *registry.Unit, earlier map[string]uint64) bool {
+	differs := func(secret string) bool { return u.GetSecrets()[secret] != earlier[secret] }
+	return !maps.Equal(u.GetSecrets(), earlier) && slices.ContainsFunc(files.Arguments(name, u.GetFile()), differs)
 }
 
 // Record returns a unit's record after a write. generation is that of the unit's next change.
@@ -149,6 +158,9 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 			registry.MarkSettled(old, next)
 		}
 	}
+	if state.ClosesByDefault {
+		registry.CloseByDefault(old, next)
+	}
 	if alike && !maps.Equal(registry.Pinned(old), registry.Pinned(next)) && next.Target == registry.Target_LAUNCHED {
 		next.RestartGeneration = next.Generation // machines only notice a change of the text
 	}
@@ -165,8 +177,9 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 	if again && c.Crashed && !c.Serves {
 		next.RestartGeneration = next.Generation // after a mere start, its earlier crashes would still count
 	}
-	// A job runs again for a new text or image, or when it is asked to, but not for new secrets.
-	isSameRun := alike && !again && maps.Equal(registry.Pinned(old), registry.Pinned(next))
+	// A job runs again for a new text, image or argument, or when it is asked to, but not for other secrets.
+	isSameCommand := alike && !HasNewArguments(c.files, c.Name, next, old.GetSecrets())
+	isSameRun := isSameCommand && !again && maps.Equal(registry.Pinned(old), registry.Pinned(next))
 	if isSameRun && c.sparesRun() {
 		registry.SpareRun(old, next, true)
 	}

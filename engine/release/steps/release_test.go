@@ -22,6 +22,7 @@ type names struct{}
 func (names) Alike(a, b string) bool                 { return strings.Trim(a, "+") == strings.Trim(b, "+") }
 func (names) MayMove(unit.Name, string, string) bool { return false }
 func (names) IsJob(_ unit.Name, file string) bool    { return file[0] == 'j' }
+func (names) Arguments(unit.Name, string) []string   { return nil }
 func (names) Remains(_ unit.Name, file string) bool  { return file[0] == 'r' }
 
 func state(file string) *registry.UnitState {

@@ -1,4 +1,4 @@
-// Command site is a web application for tests of the ingress: site NAME [PORT]. It takes the
+// Command site is a web application for tests of the ingress: site NAME [[ADDRESS:]PORT]. It takes the
 // socket of a socket unit, if it gets one.
 //
 //	/        answers with NAME and the caller's address, as the proxy has told it
@@ -21,6 +21,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 
 	"golang.org/x/net/websocket"
@@ -75,7 +76,10 @@ func main() {
 	http.HandleFunc("/page", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, page) })
 	http.HandleFunc("/saw", func(_ http.ResponseWriter, r *http.Request) { log.Print("the browser saw ", r.URL.RawQuery) })
 	if os.Getenv("LISTEN_FDS") == "" {
-		log.Fatal(http.ListenAndServe(":"+port, nil))
+		if !strings.Contains(port, ":") {
+			port = ":" + port
+		}
+		log.Fatal(http.ListenAndServe(port, nil))
 	}
 	listener, err := net.FileListener(os.NewFile(3, "socket"))
 	if err != nil {

@@ -59,8 +59,6 @@ func (d Declaration) Subject() string { return strings.TrimSpace(string(d.Kind) 
 // List is all declarations of a cluster, in their canonical form.
 type List struct {
 	Declarations []Declaration `json:"declarations"`
-	// Strict says that the cluster is strict. Without a declaration of [Publish], a new route then needs a request.
-	Strict bool `json:"strict,omitempty"`
 }
 
 // Meaning returns what is declared for a name, as a label writes it; empty if nothing is.

@@ -27,19 +27,25 @@ type Login struct {
 	Host string `json:"host"`
 	Port string `json:"port,omitempty"`
 	Sudo bool   `json:"sudo,omitempty"` // clusterd's socket is opened through sudo
+	// TLS says that the client shows its certificate instead. That is one client's matter, so the
+	// cluster doesn't record it.
+	TLS bool `json:"-"`
 }
 
-// Parse reads [ssh://][USER@]HOST[:PORT][?sudo], and checks it.
+// Parse reads [ssh://][USER@]HOST[:PORT][?sudo|?tls], and checks it.
 func Parse(text string) (Login, error) {
-	target, sudo := strings.CutSuffix(strings.TrimPrefix(text, "ssh://"), "?sudo")
+	target, query, hasQuery := strings.Cut(strings.TrimPrefix(text, "ssh://"), "?")
+	sudo := query == "sudo"
+	isTLS := query == api.StdioTLS
+	isUnknownQuery := hasQuery && !sudo && !isTLS
 	u, err := url.Parse("ssh://" + target)
-	if err != nil || strings.ContainsAny(target, "/?#") {
+	if err != nil || isUnknownQuery || strings.ContainsAny(target, "/#") {
 		return Login{}, api.BadRequest("ssh login %q: write it as ssh://user@host:port", text)
 	}
 	if _, has := u.User.Password(); has {
 		return Login{}, api.BadRequest("ssh login at %q: leave the password out; ssh asks for it", u.Host)
 	}
-	l := Login{User: u.User.Username(), Host: u.Hostname(), Port: u.Port(), Sudo: sudo}
+	l := Login{User: u.User.Username(), Host: u.Hostname(), Port: u.Port(), Sudo: sudo, TLS: isTLS}
 	return l, l.Check()
 }
 
@@ -77,7 +83,9 @@ func (l Login) Endpoint() string {
 	if l.Port != "" {
 		text += ":" + l.Port
 	}
-	if l.Sudo {
+	if l.TLS {
+		text += "?" + api.StdioTLS
+	} else if l.Sudo {
 		text += "?sudo"
 	}
 	return "ssh://" + text

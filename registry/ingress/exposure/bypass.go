@@ -3,9 +3,9 @@ package exposure
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"strings"
 
+	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -72,31 +72,48 @@ func (t table) leadsAround(open, guarded route.Route) bool {
 	return serves(open) && serves(guarded)
 }
 
-// findDirectWays finds the ways to a port of the program that don't pass the ingress.
+// guardedPorts returns the ports of the program to which routes with a guard lead.
+func (u Unit) guardedPorts() (ports []uint16) {
+	for _, r := range u.Rules {
+		if r.Forwards() && isGuarded(r) {
+			ports = append(ports, u.portOf(r))
+		}
+	}
+	return ports
+}
+
+// findDirectWays finds the ways to a port of the program that don't pass the ingress. The machine closes
+// those that name no address.
 func (u Unit) findDirectWays(port uint16, add func(way, text string)) {
-	what := "its port"
-	if port != 0 {
-		what = fmt.Sprintf("port %d", port)
-	}
-	if u.OnMachine {
-		add("machine", fmt.Sprintf("%s listens on %s in its machine's network; put it on an overlay network, or let a firewall admit only the ingress machines", u.Name, what))
-		return
-	}
-	const fix = "an overlay network needs no published port"
-	if u.PublishesAll {
-		add("all", fmt.Sprintf("%s publishes all exposed ports; %s", u.Name, fix))
-	} else if u.PublishesMore {
-		add("variable", fmt.Sprintf("%s may publish %s through a variable; %s", u.Name, what, fix))
+	const fix = "a route needs no published port"
+	if u.PublishesMore && !u.PublishesAll {
+		add(variableWay, fmt.Sprintf("%s may publish its port at an address that a variable names; %s", u.Name, fix))
 	}
 	for _, p := range u.Published {
-		address, _ := netip.ParseAddr(p.Address) // none is all of the machine's
-		if port < p.Inside || port > p.InsideLast || address.Unmap().IsLoopback() {
+		isOther := port < p.Inside || port > p.InsideLast
+		if isOther || p.Address == "" || reachOf(p.Address) == Local {
 			continue
 		}
 		outside := "a free port"
 		if p.Fixed() {
 			outside = fmt.Sprintf("port %d", p.First+(port-p.Inside))
 		}
-		add("published "+p.Address, fmt.Sprintf("%s publishes %s as %s of %s; %s", u.Name, what, outside, cmp.Or(p.Address, "its machine"), fix))
+		add("published "+p.Address, fmt.Sprintf("%s publishes port %d as %s of %s; %s", u.Name, port, outside, p.Address, fix))
 	}
+}
+
+// variableWay is the way of a bypass that may not exist.
+const variableWay = "variable"
+
+// NewBypasses returns the certain ways around guards that a change adds, sorted. Both lists must have all
+// units of the hosts that the change concerns.
+func NewBypasses(before, after []Unit) (added []api.RouteEffect) {
+	known := tableOf(before).bypasses(before)
+	for b, text := range tableOf(after).bypasses(after) {
+		if known[b] == "" && b.way != variableWay {
+			added = append(added, api.RouteEffect{Kind: Bypass, Route: b.guarded.String(), Text: text})
+		}
+	}
+	sortEffects(added)
+	return added
 }

@@ -60,10 +60,14 @@ func Effects(before, after []Unit) (effects []api.RouteEffect) {
 	for _, h := range Handovers(before, after) {
 		add(Bypass, h.Guarded, h.String()+"; an ingress machine that is cut off would mix them up, so prefer an unused port")
 	}
+	sortEffects(effects)
+	return effects
+}
+
+func sortEffects(effects []api.RouteEffect) {
 	slices.SortFunc(effects, func(a, b api.RouteEffect) int {
 		return cmp.Or(cmp.Compare(a.Route, b.Route), cmp.Compare(a.Text, b.Text))
 	})
-	return effects
 }
 
 // opening says how the requests for r become public; empty: they don't.

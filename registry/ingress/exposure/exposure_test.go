@@ -137,34 +137,35 @@ func TestRoutesBecomePublic(t *testing.T) {
 func TestWaysAroundGuards(t *testing.T) {
 	const (
 		guarded   = "a.test password=p"
-		published = "a.test: u0 publishes port 80 as port 8080 of its machine"
-		onMachine = "a.test: u0 listens on port 80 in its machine's network"
+		published = "a.test: u0 publishes port 80 as port 8080 of 0.0.0.0"
 		same      = " leads to the same port and paths of u0"
 	)
 	check(t, Bypass, []change{
 		{"a member of a network", "", "Network=n.network;" + guarded, ""},
-		{"a published port", "", "PublishPort=8080:80;" + guarded, published},
-		{"beside a network", guarded, "Network=n.network; PublishPort=8080:80;" + guarded, published},
-		{"the guard comes later", "PublishPort=8080:80; a.test", "PublishPort=8080:80;" + guarded, published},
-		{"without a guard", "", "PublishPort=8080:80; a.test", ""},
+		{"the machine closes one without an address", "", "PublishPort=8080:80;" + guarded, ""},
+		{"a published port", "", "PublishPort=0.0.0.0:8080:80;" + guarded, published},
+		{"beside a network", guarded, "Network=n.network; PublishPort=0.0.0.0:8080:80;" + guarded, published},
+		{"the guard comes later", "PublishPort=0.0.0.0:8080:80; a.test", "PublishPort=0.0.0.0:8080:80;" + guarded, published},
+		{"without a guard", "", "PublishPort=0.0.0.0:8080:80; a.test", ""},
 		{"another port", "", "PublishPort=80:22;" + guarded, ""},
 		{"the public route's port", "", "PublishPort=80:80; b.test;" + guarded + " port=90", ""},
-		{"the route's own port", "", "PublishPort=99:90;" + guarded + " port=90", "a.test: u0 publishes port 90 as port 99 of its machine"},
-		{"the only port", "", "RoutePort=; PublishPort=8080:80;" + guarded, published},
-		{"in a range", "", "PublishPort=8078-8081:78-81;" + guarded, published},
+		{"the route's own port", "", "PublishPort=0.0.0.0:99:90;" + guarded + " port=90", "a.test: u0 publishes port 90 as port 99 of 0.0.0.0"},
+		{"the only port", "", "RoutePort=; PublishPort=0.0.0.0:8080:80;" + guarded, published},
+		{"in a range", "", "PublishPort=0.0.0.0:8078-8081:78-81;" + guarded, published},
 		{"UDP", "", "PublishPort=8080:80/udp;" + guarded, ""},
-		{"a free port", "", "PublishPort=80;" + guarded, "a.test: u0 publishes port 80 as a free port of its machine"},
+		{"a free port", "", "PublishPort=0.0.0.0::80;" + guarded, "a.test: u0 publishes port 80 as a free port of 0.0.0.0"},
 		{"on loopback", "", "PublishPort=127.0.0.1:8080:80; PublishPort=[::1]:8080:80;" + guarded, ""},
 		{"on one address", "", "PublishPort=192.0.2.1:8080:80;" + guarded, "a.test: u0 publishes port 80 as port 8080 of 192.0.2.1"},
-		{"then on all", "PublishPort=192.0.2.1:8080:80;" + guarded, "PublishPort=8080:80;" + guarded, published},
-		{"another password", "PublishPort=8080:80;" + guarded, "PublishPort=8080:80; a.test password=q", ""},
-		{"a further instance", "PublishPort=8080:80;" + guarded, "PublishPort=8080:80;" + guarded + "| PublishPort=8081:80;" + guarded, ""},
-		{"all ports", "", "PodmanArgs=--publish-all;" + guarded, "a.test: u0 publishes all exposed ports"},
-		{"a variable", "", "PublishPort=${PORT}:80;" + guarded, "a.test: u0 may publish port 80 through a variable"},
-		{"a pod", "", "pod; PublishPort=8080:80;" + guarded, strings.Replace(published, "u0", "u-pod", 1)},
-		{"the machine's network", "", "Network=host;" + guarded, onMachine},
-		{"with the image's port", "", "RoutePort=; Network=host;" + guarded, "a.test: u0 listens on its port in its machine's network"},
-		{"a plain service", "", "plain;" + guarded, onMachine},
+		{"then on all", "PublishPort=192.0.2.1:8080:80;" + guarded, "PublishPort=0.0.0.0:8080:80;" + guarded, published},
+		{"another password", "PublishPort=0.0.0.0:8080:80;" + guarded, "PublishPort=0.0.0.0:8080:80; a.test password=q", ""},
+		{"a further instance", "PublishPort=0.0.0.0:8080:80;" + guarded, "PublishPort=0.0.0.0:8080:80;" + guarded +
+			"| PublishPort=0.0.0.0:8081:80;" + guarded, ""},
+		{"all ports", "", "PodmanArgs=--publish-all;" + guarded, ""},
+		{"a variable", "", "PublishPort=${PORT}:80;" + guarded, "a.test: u0 may publish its port at an address that a variable names"},
+		{"a pod", "", "pod; PublishPort=0.0.0.0:8080:80;" + guarded, strings.Replace(published, "u0", "u-pod", 1)},
+		{"the machine's network", "", "Network=host;" + guarded, ""},
+		{"with the image's port", "", "RoutePort=; Network=host;" + guarded, ""},
+		{"a plain service", "", "plain;" + guarded, ""},
 		{"one that has joined a network", "", "plain; Network=joined.network;" + guarded, ""},
 		{"a guarded redirect", "", "plain;" + guarded + " redirect=b.test", ""},
 

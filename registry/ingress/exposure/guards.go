@@ -14,9 +14,7 @@ import (
 func EndedGuards(before, after []Unit) (ended []route.Rule) {
 	was := tableOf(before)
 	is := tableOf(after)
-	routes := slices.AppendSeq(slices.Collect(maps.Keys(was.rules)), maps.Keys(is.rules))
-	slices.SortFunc(routes, func(a, b route.Route) int { return cmp.Compare(a.String(), b.String()) })
-	for _, r := range slices.Compact(routes) {
+	for _, r := range routesOfBoth(was, is) {
 		old, _ := was.match(r)
 		now, isServed := is.match(r)
 		if lacks := lacking(old.Guards, now.Guards); isServed && now.Forwards() && !lacks.IsZero() {
@@ -24,6 +22,35 @@ func EndedGuards(before, after []Unit) (ended []route.Rule) {
 		}
 	}
 	return ended
+}
+
+func routesOfBoth(was, is table) []route.Route {
+	routes := slices.AppendSeq(slices.Collect(maps.Keys(was.rules)), maps.Keys(is.rules))
+	slices.SortFunc(routes, func(a, b route.Route) int { return cmp.Compare(a.String(), b.String()) })
+	return slices.Compact(routes)
+}
+
+// Tightens reports whether a proxy that misses a change would serve some request that the new rules refuse,
+// or answer it earlier than they do.
+func Tightens(before, after []Unit) bool {
+	was := tableOf(before)
+	is := tableOf(after)
+	for _, r := range routesOfBoth(was, is) {
+		old, wasServed := was.match(r)
+		now, isServed := is.match(r)
+		stays := wasServed && isServed
+		if stays && old.Forwards() && isTighter(old.Options, now.Options) {
+			return true
+		}
+	}
+	return len(Handovers(before, after)) > 0
+}
+
+func isTighter(old, now route.Options) bool {
+	refusesMore := old.Guards.And(now.Guards).String() != old.Guards.String()
+	waitsLonger := now.ConfirmAlways && !old.ConfirmAlways || now.ConfirmGet && !old.ConfirmGet
+	beginsToWait := now.Confirm && !old.Confirm || old.ConfirmNo && !now.ConfirmNo
+	return refusesMore || waitsLonger || beginsToWait
 }
 
 // lacking returns the guards of old for which now has none of the same kind.
@@ -43,15 +70,14 @@ func lacking(old, now route.Guards) (lacks route.Guards) {
 	return lacks
 }
 
-// NewlyPublic returns the routes that anybody can call after a change, and not before.
-func NewlyPublic(before, after []Unit) map[string]bool {
+// Reguarded returns the routes that are new after a change, or have other guards than before.
+func Reguarded(before, after []Unit) map[string]bool {
 	was := tableOf(before)
-	is := tableOf(after)
-	public := map[string]bool{}
-	for r, rule := range is.rules {
-		if old, had := was.rules[r]; isPublic(rule) && !(had && isPublic(old)) {
-			public[r.String()] = true
+	changed := map[string]bool{}
+	for r, rule := range tableOf(after).rules {
+		if old, had := was.rules[r]; !had || old.Guards.String() != rule.Guards.String() {
+			changed[r.String()] = true
 		}
 	}
-	return public
+	return changed
 }

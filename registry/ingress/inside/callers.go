@@ -12,8 +12,8 @@ import (
 )
 
 // A container calls the ingress from its own address on an ingress machine, and from its machine's
-// address elsewhere. Either may lie in a network that allow= has for the sake of an office. In a strict
-// cluster, such a caller is admitted only by a network that names it.
+// address elsewhere. Either may lie in a network that allow= has for the sake of an office. Such a caller
+// is admitted only by a network that names it.
 
 // The ranges from which containers get their addresses, unless their network has a subnet of its own.
 var (
@@ -102,29 +102,26 @@ func MachineAddresses(view registry.View) (all []netip.Addr) {
 	return slices.Compact(all)
 }
 
-// AllowDigest stands for a route with its allow= in registry.Strict.
+// AllowDigest stands for a route with its allow= in [registry.EarlierAllows].
 func AllowDigest(r route.Rule) uint64 {
 	sum := sha256.Sum256(fmt.Append(nil, r.Route, r.Allow))
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// Naming says which rules admit only the containers that they name. The zero value is that of a
-// cluster which is not strict.
-type Naming struct {
-	IsStrict bool
-	earlier  []uint64
-}
+// Naming says which rules admit only the containers that they name.
+type Naming struct{ earlier *registry.EarlierAllows }
 
 // NamingOf reads it from the registry.
 func NamingOf(view registry.View) Naming {
-	return Naming{registry.IsStrict(view), registry.Lookup[registry.Strict](view, registry.StrictKey).GetEarlierAllows()}
+	return Naming{registry.Lookup[registry.EarlierAllows](view, registry.EarlierAllowsKey)}
 }
 
-// Binds says whether a rule does. One that is as it was before the switch does not: it may have callers.
-func (n Naming) Binds(r route.Rule) bool {
-	if !n.IsStrict || len(r.Allow) == 0 {
+// Binds says whether a rule does. isClosed is [registry.IsClosed] for its file. A rule of another file may
+// have callers in the cluster.
+func (n Naming) Binds(r route.Rule, isClosed bool) bool {
+	if len(r.Allow) == 0 {
 		return false
 	}
-	_, isEarlier := slices.BinarySearch(n.earlier, AllowDigest(r))
-	return !isEarlier
+	_, isEarlier := slices.BinarySearch(n.earlier.GetDigests(), AllowDigest(r))
+	return isClosed || n.earlier != nil && !isEarlier
 }

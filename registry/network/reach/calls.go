@@ -16,10 +16,15 @@ type Report struct {
 	Untried []string `json:"untried,omitempty"`
 	// Containers says whether the machine has a container from which to send packets.
 	Containers bool `json:"containers,omitempty"`
+	// DeniesByDefault says that its firewall refuses the incoming connections for which it has no rule.
+	DeniesByDefault bool `json:"deniesByDefault,omitempty"`
 }
 
 // KindIncoming is the fault of a machine that accepts no connections from other machines.
 const KindIncoming = "incoming"
+
+// KindBackends is the fault of a machine whose units the proxies of others can't call encrypted.
+const KindBackends = "backends"
 
 // KindIngress is the fault of an ingress machine whose port 80 or 443 is closed.
 const KindIngress = "ingress"

@@ -50,15 +50,12 @@ func mayJoinAsWorker(p *status.Snapshot, request api.JoinRequest) error {
 	return cmp.Or(checkRemovedNames(p.View, request.Hostname), checkPins(p.View, request))
 }
 
-// checkRemovedNames refuses the host name of a removed machine in a strict cluster. Units may still name
+// checkRemovedNames refuses the host name of a removed machine. Units may still name
 // it, and would bring their secrets to the worker.
 func checkRemovedNames(view registry.View, hostname string) error {
-	if !registry.IsStrict(view) {
-		return nil
-	}
 	for _, mark := range status.RemovedMachines(view) {
 		if strings.EqualFold(mark.GetHostname(), hostname) {
-			return api.Refused("join: %s is the host name of a removed machine, which a strict cluster gives to no worker; "+
+			return api.Refused("join: %s is the host name of a removed machine, which no worker can have; "+
 				"set another host name with hostnamectl, or join with an ordinary token", hostname)
 		}
 	}

@@ -13,12 +13,9 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// checkAdditions refuses, in a strict cluster, a deployer's volume that would get the copies or backups
+// checkAdditions refuses a deployer's volume that would get the copies or backups
 // of an operator's group without a grant. It would take room on the standbys and in the repository.
 func (c *changeSet) checkAdditions(p *status.Snapshot, set string, steps []step) error {
-	if !registry.IsStrict(p.View) {
-		return nil
-	}
 	before := unitRecords{}
 	for name, u := range p.StoredUnits() {
 		if ownership.SetOf(p.View, name, u.Set) == set {
@@ -63,7 +60,7 @@ func lacksGrant(set string, g *registry.Grant, a forecast.Addition) (_ unit.Synt
 	}
 	return unit.SyntaxError{
 		File: "set " + set,
-		What: fmt.Sprintf("the volume %s would get the copies or backups of %s, which needs a grant in a strict cluster", a.Volume, a.Beside),
+		What: fmt.Sprintf("the volume %s would get the copies or backups of %s, which needs a grant", a.Volume, a.Beside),
 		Fix:  fmt.Sprintf("ask an operator to make this change, or an admin to run: clusterctl grant --set %s%s", set, flags),
 	}, flags != ""
 }

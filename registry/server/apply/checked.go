@@ -45,7 +45,6 @@ type CheckMode struct {
 	Dry      bool // nothing is written
 	Waits    bool // it supersedes nothing, and is checked again at its turn
 	Restores bool // it is a rollback
-	Keeps    bool // it is a rollback that keeps the present protections
 
 	DroppedGuards []api.DroppedGuard // as in its request
 }
@@ -59,7 +58,7 @@ func (h Applier) Check(r *handler.Request, p *status.Snapshot, a api.Apply, mode
 	want.isRelease = true
 	want.waits = mode.Waits
 	want.restoresRelease = mode.Restores
-	want.protections.keeps = mode.Keeps
+	want.protections.named = api.SubjectsIn(r.Header)
 	want.protections.facts.DroppedGuards = mode.DroppedGuards
 	if mode.Dry {
 		want.markDry(r.Caller)
@@ -99,9 +98,18 @@ func (c Checked) Unprotects() *api.Unprotection { return c.want.protections.ende
 
 // KeepsProtections reports whether a rollback gives a unit another text than its earlier one.
 func (c Checked) KeepsProtections(name unit.Name) bool {
-	_, keeps := c.want.protections.kept[name]
-	return keeps
+	return c.want.protections.kept[name].File != nil
 }
+
+// KeepSecrets returns the revisions that a unit gets in place of those of an earlier release, and notes
+// them for the plan.
+func (c Checked) KeepSecrets(view registry.View, name unit.Name, file string,
+	earlier map[string]uint64) map[string]uint64 {
+	return c.want.keepSecrets(view, name, unit.Hash(file), earlier)
+}
+
+// Tightens is as in [api.Applied].
+func (c Checked) Tightens() bool { return c.want != nil && c.want.protections.tightens }
 
 // DryRun returns the findings for a plan.
 func (c Checked) DryRun() *api.DryRun {

@@ -114,7 +114,7 @@ func (h Applier) Write(r *handler.Request, a api.Apply) (_ *api.Applied, err err
 	if err != nil {
 		return nil, err
 	}
-	want.protections.keeps = !unprotect.IsGiven(r.Header)
+	want.protections.named = api.SubjectsIn(r.Header)
 	results := map[unit.Name]*registry.Unit{}
 	defer func() {
 		if err != nil { // some units may have changed anyway
@@ -200,6 +200,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 	if err := want.admit(p.View, caller); err != nil {
 		return nil, err
 	}
+	want.public = h.newPublicImages(ctx, p)
 	want.keepProtections(p.View)
 	if err := want.checkOperations(p, caller); err != nil {
 		return nil, err
@@ -277,7 +278,7 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller handler.Ca
 	if err := rest.checkOwners(p, steps, caller); err != nil {
 		return nil, err
 	}
-	if err := rest.checkStrictPorts(p.View, steps); err != nil {
+	if err := rest.checkDatabasePorts(p.View, steps); err != nil {
 		return nil, err
 	}
 	want.rise, err = rest.checkFloor(p.View, steps)
@@ -354,7 +355,8 @@ func (h Applier) applied(ctx context.Context, want *changeSet, results map[unit.
 		u, r := &units[i], results[names[i]]
 		u.Known, u.Hash, u.Target, u.Generation = true, unit.Hash(r.GetFile()), status.TargetWords[r.GetTarget()], r.GetGeneration()
 	}
-	return &api.Applied{Units: units, Revision: max(revision, p.View.Revision()), Notes: want.notes}
+	return &api.Applied{Units: units, Revision: max(revision, p.View.Revision()), Notes: want.notes,
+		Tightens: want.protections.tightens}
 }
 
 // checkBundleSize refuses a text that comes with more than is allowed, judging by what was sent.

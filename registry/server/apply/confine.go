@@ -137,6 +137,11 @@ func (c *changeSet) confine(view registry.View, steps []step, caller handler.Cal
 		}
 	}
 	if ledger != nil {
+		private, unknown := c.public.judge(ledger)
+		refused = append(refused, private...)
+		if len(refused) == 0 && unknown != nil {
+			return unknown
+		}
 		c.noteOnce(ledger.FirstWarnings()...)
 	}
 	if len(refused) > 0 && !caller.IsDeployer() {
@@ -315,6 +320,7 @@ func (h Applier) verifyConfined(r *handler.Request, in api.ConfinedRequest) (*ap
 	}
 	out, ledger := &api.Confined{Set: set}, ownership.New(p.View, members)
 	ledger.AssumeSecrets(toSet(in.AssumeSecrets))
+	mayAskRegistries := r.Caller.IsDeployer() || r.Caller.Operates() // a viewer makes no machine contact a host
 	for _, m := range members {
 		old := registry.Lookup[registry.Unit](p.View, registry.UnitKey(m.Name))
 		mayMove := r.Caller.IsDeployer() && r.Caller.Sees(old.GetSet())
@@ -324,11 +330,19 @@ func (h Applier) verifyConfined(r *handler.Request, in api.ConfinedRequest) (*ap
 		if old.GetSet() == set && isFileOf(p.View, m.Name, unit.HashOf(m.Text)) && r.Caller.IsDeployer() {
 			continue // it stays as it is
 		}
-		for _, e := range ledger.Judge(m, seen.File) {
+		refused := ledger.Judge(m, seen.File)
+		if len(refused) == 0 && !m.Name.IsTemplate() && mayAskRegistries {
+			refused = ledger.JudgeImages(m, ownership.ImageUse{Pins: latestPins(p, m), Sets: r.Caller.Sets, Dry: true})
+		}
+		for _, e := range refused {
 			out.Refused = append(out.Refused, api.RefusedLine{Unit: m.Name, Line: e.Line, What: e.What, Fix: e.Fix})
 		}
 	}
-	for _, e := range ledger.JudgeGuards(set) {
+	private, unknown := h.newPublicImages(r.Context(), p).judge(ledger)
+	if len(out.Refused)+len(private) == 0 && unknown != nil {
+		return nil, unknown
+	}
+	for _, e := range append(private, ledger.JudgeGuards(set)...) {
 		out.Refused = append(out.Refused, api.RefusedLine{Unit: unit.Name(e.File), Line: e.Line, What: e.What, Fix: e.Fix})
 	}
 	out.Warnings = ledger.Warnings()

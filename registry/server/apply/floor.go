@@ -28,7 +28,7 @@ func (c *changeSet) checkFloor(view registry.View, steps []step) (version.Rise, 
 // isNewDefinition says whether a step brings a text that neither the unit nor its template has had.
 func (c *changeSet) isNewDefinition(view registry.View, s step) bool {
 	file := string(fileInForce(s.record))
-	if _, isRollback := c.protections.kept[s.name]; file == "" || isRollback {
+	if isRollback := c.protections.kept[s.name].File != nil; file == "" || isRollback {
 		return false
 	}
 	hasHad := func(u *registry.Unit) bool {

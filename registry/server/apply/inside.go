@@ -14,12 +14,8 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// noteUnnamed says which callers a new allow= of a strict cluster refuses, although it has their addresses.
+// noteUnnamed says which callers a new allow= refuses, although it has their addresses.
 func (c *changeSet) noteUnnamed(p *status.Snapshot, steps []step) {
-	naming := inside.NamingOf(p.View)
-	if !naming.IsStrict {
-		return
-	}
 	machines := sync.OnceValue(func() []netip.Addr { return inside.MachineAddresses(p.View) })
 	for _, s := range steps {
 		text := c.text(p.View, unit.Hash(s.record.GetFile()))
@@ -34,7 +30,7 @@ func (c *changeSet) noteUnnamed(p *status.Snapshot, steps []step) {
 		for _, line := range f.Frontend(s.name).Rules {
 			r := line.Value
 			isAlike := func(old route.Rule) bool { return inside.AllowDigest(old) == inside.AllowDigest(r) }
-			if !naming.Binds(r) || slices.ContainsFunc(had, isAlike) {
+			if len(r.Allow) == 0 || !registry.IsClosed(s.record, s.record.GetFile()) || slices.ContainsFunc(had, isAlike) {
 				continue
 			}
 			if unnamed := inside.Unnamed(r.Allow, machines()); len(unnamed) > 0 {
@@ -50,6 +46,6 @@ func unnamedNote(r route.Route, unnamed []string) string {
 	if len(unnamed) > shown {
 		list += ",…"
 	}
-	return fmt.Sprintf("in a strict cluster, allow= of %s refuses the cluster's own containers and machines; "+
+	return fmt.Sprintf("allow= of %s refuses the cluster's own containers and machines; "+
 		"to admit them, add their addresses to it: %s", r, list)
 }

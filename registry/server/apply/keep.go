@@ -18,11 +18,11 @@ import (
 // No machine's systemd checks such a text: it differs from an accepted one only in [X-Cluster], and a
 // rollback must work while machines are down.
 func (c *changeSet) keepProtections(view registry.View) {
-	if !c.protections.keeps {
+	if c.isRelease && !c.restoresRelease {
 		return
 	}
 	known := map[[2]unit.Hash]api.KeptProtection{} // the instances of a template must get one text
-	c.protections.kept = map[unit.Name]api.KeptProtection{}
+	clear(c.protections.kept)
 	for i, change := range c.Changes {
 		pair := [2]unit.Hash{c.earlierFile(view, change), ""}
 		if pair[0] != "" {
@@ -33,7 +33,7 @@ func (c *changeSet) keepProtections(view registry.View) {
 		}
 		kept, isKnown := known[pair]
 		if !isKnown {
-			kept.File, kept.Keeps = unprotect.Keep(change.Name, view.File(pair[1]), view.File(pair[0]))
+			kept = unprotect.Keep(change.Name, view.File(pair[1]), view.File(pair[0]), c.protections.named)
 			known[pair] = kept
 		}
 		if len(kept.Keeps) == 0 {
@@ -77,26 +77,56 @@ func presentFile(view registry.View, name unit.Name) unit.Hash {
 }
 
 // withKept returns the version that a rollback gives a unit, which is now old, in place of an earlier one.
-func (c *changeSet) withKept(name unit.Name, earlier *registry.UnitVersion, old *registry.Unit) *registry.UnitVersion {
-	kept, keeps := c.protections.kept[name]
-	if !keeps {
-		return earlier
-	}
+func (c *changeSet) withKept(
+	view registry.View, name unit.Name, earlier *registry.UnitVersion, old *registry.Unit,
+) *registry.UnitVersion {
 	v := proto.CloneOf(earlier)
-	v.File = string(unit.HashOf(kept.File))
-	secret := onlyForBackup(ownership.Member{Name: name, Text: kept.File})
-	if revision := old.GetSecrets()[secret]; revision != 0 && v.Secrets[secret] == 0 {
-		v.Secrets = maps.Collect(maps.All(v.Secrets))
-		v.Secrets[secret] = revision
+	if text := c.protections.kept[name].File; text != nil {
+		v.File = string(unit.HashOf(text))
+		secret := onlyForBackup(ownership.Member{Name: name, Text: text})
+		if revision := old.GetSecrets()[secret]; revision != 0 && v.Secrets[secret] == 0 {
+			v.Secrets = maps.Collect(maps.All(v.Secrets))
+			v.Secrets[secret] = revision
+		}
 	}
+	maps.Copy(v.Secrets, c.keepSecrets(view, name, unit.Hash(v.File), v.Secrets))
 	return v
+}
+
+// keepSecrets returns the revisions that a rollback gives a unit with this file, in place of earlier ones.
+func (c *changeSet) keepSecrets(
+	view registry.View, name unit.Name, file unit.Hash, earlier map[string]uint64,
+) map[string]uint64 {
+	revisions := unprotect.KeepSecrets(view, earlier, c.protections.named)
+	if len(revisions) > 0 {
+		c.protections.secrets[name] = keptSecrets{c.text(view, file), revisions}
+	}
+	return revisions
+}
+
+// keptSecrets are the result of keepSecrets for a unit with a text.
+type keptSecrets struct {
+	text      []byte
+	revisions map[string]uint64
 }
 
 // keptList returns the units that keep protections, sorted. One instance stands for those with its text.
 func (c *changeSet) keptList() (list []api.KeptProtection) {
+	all := maps.Clone(c.protections.kept)
+	for name, secrets := range c.protections.secrets {
+		kept := all[name]
+		kept.Unit = name
+		kept.File = secrets.text
+		kept.Secrets = secrets.revisions
+		for _, secret := range slices.Sorted(maps.Keys(secrets.revisions)) {
+			kept.Keeps = append(slices.Clip(kept.Keeps), "the present value of the secret "+secret)
+			kept.Subjects = kept.Subjects.With(secret)
+		}
+		all[name] = kept
+	}
 	listed := map[claimedFile]bool{}
-	for _, name := range slices.Sorted(maps.Keys(c.protections.kept)) {
-		kept := c.protections.kept[name]
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		kept := all[name]
 		if key := (claimedFile{name.Prefix(), unit.HashOf(kept.File)}); !listed[key] {
 			listed[key] = true
 			list = append(list, kept)

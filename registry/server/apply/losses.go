@@ -1,13 +1,10 @@
 package apply
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/unprotect"
@@ -17,12 +14,15 @@ import (
 
 // protections is what a change does to the protections of its units.
 type protections struct {
-	facts unprotect.Change // the checks of routes and of confirm= add theirs
-	ended *api.Unprotection
-	ports []api.PublicPort
-	// keeps says that each change with another file is a rollback that keeps the present protections.
-	keeps bool
-	kept  map[unit.Name]api.KeptProtection
+	facts    unprotect.Change // the checks of routes and of confirm= add theirs
+	ended    *api.Unprotection
+	ports    []api.PublicPort
+	tightens bool // see api.Applied
+
+	// A rollback keeps the present protections and secrets, except for those that its request has named.
+	named   api.Subjects
+	kept    map[unit.Name]api.KeptProtection
+	secrets map[unit.Name]keptSecrets
 }
 
 // LossesOf returns the protections that the changes would end, without their other checks.
@@ -60,11 +60,14 @@ func (c *changeSet) findLosses(p *status.Snapshot, steps []step, caller handler.
 		facts.Volumes.Before = files.placed(before.lasting())
 		facts.Volumes.After = files.placed(after.lasting())
 		facts.Volumes.Stored = storedVolumes(files.p)
+		facts.Volumes.Filled = files.p.FilledDirectories()
 	}
 	facts.Unloaded = files.changeOfUnloaded(steps)
-	c.protections.ended = unprotect.In(p.View, facts)
+	facts.Site = p.Site
+	c.protections.ended = unprotect.In(facts)
+	c.protections.tightens = unprotect.Tightens(facts)
 	if c.isDry() {
-		c.protections.ports = openedPorts(facts.Texts)
+		c.protections.ports = openedPorts(p, facts.Texts)
 	}
 }
 
@@ -124,6 +127,7 @@ func (c *changeSet) newTexts(view registry.View, steps []step) (texts []unprotec
 		before, after unit.Hash
 	}
 	seen := map[kind]bool{}
+	rollsBack := c.rolledBackUnits()
 	for _, s := range steps {
 		if fileInForce(s.record) == "" || s.name.IsTemplate() {
 			continue
@@ -132,28 +136,12 @@ func (c *changeSet) newTexts(view registry.View, steps []step) (texts []unprotec
 		k := kind{s.name.Prefix(), fileInForce(old), fileInForce(s.record)}
 		if k.before != k.after && !seen[k] {
 			seen[k] = true
-			texts = append(texts, unprotect.Text{Name: s.name, Before: c.text(view, k.before), After: c.text(view, k.after)})
+			texts = append(texts, unprotect.Text{
+				Name: s.name, Before: c.text(view, k.before), After: c.text(view, k.after),
+				WasClosed: registry.IsClosed(old, string(k.before)), IsClosed: registry.IsClosed(s.record, string(k.after)),
+				IsRollback: c.restoresRelease || rollsBack[s.name],
+			})
 		}
 	}
 	return texts
-}
-
-// openedPorts returns the ports that the units publish to all networks, and have not published so before.
-func openedPorts(texts []unprotect.Text) (opened []api.PublicPort) {
-	publicPorts := func(name unit.Name, text []byte) []string {
-		if !exposure.MayPublish(text) {
-			return nil
-		}
-		return exposure.PublicPorts(name, deploy.NewFile(name, "", text).Runs())
-	}
-	for _, t := range texts {
-		known := publicPorts(t.Name, t.Before)
-		for _, port := range publicPorts(t.Name, t.After) {
-			if !slices.Contains(known, port) {
-				text := fmt.Sprintf("%s of %s becomes public, whatever the machine's firewall says", port, t.Name)
-				opened = append(opened, api.PublicPort{Unit: t.Name, Port: port, Text: text})
-			}
-		}
-	}
-	return opened
 }

@@ -36,6 +36,8 @@ type changeSet struct {
 
 	references int // see refer
 
+	public *publicImages // set by prepare
+
 	protections     protections
 	restoresRelease bool // it is the rollback of a set
 
@@ -67,6 +69,8 @@ func checkApply(a api.Apply, changesMax int) (*changeSet, error) {
 	c := &changeSet{Apply: a, parsed: map[unit.Name]*unit.File{}, verifiedBy: map[unit.Hash]string{}, needs: map[unit.Hash]int{},
 		files: map[unit.Hash]*unit.File{}, perInstance: map[unit.Hash]bool{}, secretSizes: secrets.Sizes{},
 		images: map[unit.Hash]namedImages{}, renewed: map[unit.Name]bool{}, unpinnable: map[string]bool{}}
+	c.protections.kept = map[unit.Name]api.KeptProtection{}
+	c.protections.secrets = map[unit.Name]keptSecrets{}
 	seen := map[unit.Name]bool{}
 	for _, change := range a.Changes {
 		if err := c.checkChange(change); err != nil {
@@ -155,6 +159,7 @@ func (c *changeSet) plan(view registry.View, who string, now time.Time) ([]step,
 		steps = append(steps, s)
 	}
 	c.confirmByDefault(view, steps)
+	c.closeByDefault(view, steps)
 	return steps, nil
 }
 
@@ -211,9 +216,6 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 		return s, err
 	}
 	if err := c.resolveSecrets(p, change, old, next, &s); err != nil {
-		return s, err
-	}
-	if err := c.checkShortNames(p, change, old, next); err != nil {
 		return s, err
 	}
 	images = c.pinPushed(p, change, old, next, images, &s)

@@ -5,22 +5,20 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/run"
 )
 
 // namedImages are the images of a text.
 type namedImages struct {
-	pinnable []string // a version can pin their digests
-	others   []string // in command lines, or with Pull=never
-	newest   bool     // Pull=always
-	pulls    bool     // a machine that lacks one of the others asks an image registry
+	pinnable   []string // a version can pin their digests
+	inCommands []string // a version pins them only if they are pushed ones
+	local      []string // with Pull=never
+	newest     bool     // Pull=always
 }
 
 // imagesIn reads a text once for all units in which it means the same.
@@ -31,13 +29,21 @@ func (c *changeSet) imagesIn(view registry.View, name unit.Name, file unit.Hash)
 	}
 	text := c.text(view, file)
 	if loaded, err := container.Load(name, text); err == nil { // otherwise the unit doesn't run
-		named = namedImages{pinnable: loaded.Images, newest: loaded.Refresh, pulls: mayPull(name, loaded.File)}
-		named.others = slices.DeleteFunc(loaded.File.Images(name), func(image string) bool { return slices.Contains(loaded.Images, image) })
+		named = namedImages{pinnable: loaded.Images, newest: loaded.Refresh}
+		named.inCommands = without(container.CommandImages(name, text), named.pinnable)
+		named.local = without(loaded.File.Images(name), slices.Concat(named.pinnable, named.inCommands))
+		if len(named.pinnable) == 0 {
+			named.newest = slices.Contains(loaded.File.RunFlags("pull"), "always")
+		}
 	}
 	if !perInstance().Match(descriptionLine().ReplaceAll(text, nil)) {
 		c.images[file] = named
 	}
 	return named
+}
+
+func without(images, others []string) []string {
+	return slices.DeleteFunc(images, func(image string) bool { return slices.Contains(others, image) })
 }
 
 // pinPushed adds the digests of pushed images and pulled tags to those that a change brings. Machines know
@@ -55,7 +61,7 @@ func (c *changeSet) pinPushed(p *status.Snapshot, change api.Change, old, next *
 	named := c.imagesIn(p.View, change.Name, unit.Hash(next.File))
 	set := p.ImageSet(change.Name, cmp.Or(change.Set, next.Set), cmp.Or(old.GetFile(), next.File))
 	if newText || starts {
-		c.noteUnpinnable(p, change.Name, next.File, set, named.others)
+		c.noteUnpinnable(p, change.Name, next.File, set, named.local)
 	}
 	has := brought
 	if has == nil && c.sameOnMachine(p.View, old.GetFile(), next.File) {
@@ -63,9 +69,9 @@ func (c *changeSet) pinPushed(p *status.Snapshot, change api.Change, old, next *
 	}
 	pins := map[string]string{}
 	maps.Copy(pins, has)
-	for _, image := range named.pinnable {
+	for _, image := range slices.Concat(named.pinnable, named.inCommands) {
 		latest := p.LatestDigest(set, image, change.Name, old)
-		if latest == "" {
+		if latest == "" || slices.Contains(named.inCommands, image) && p.Pushed(set, image) == nil {
 			continue
 		}
 		s.pushed = append(s.pushed, image)
@@ -93,61 +99,12 @@ func (c *changeSet) templatesPins(p *status.Snapshot, name unit.Name, file strin
 	return registry.Pinned(p.Template(name))
 }
 
-// noteUnpinnable warns of the names of pushed images that a unit uses in vain, once for each text.
+// noteUnpinnable warns of the names of pushed images that a unit never pulls, once for each text.
 func (c *changeSet) noteUnpinnable(p *status.Snapshot, name unit.Name, file, set string, images []string) {
 	for _, image := range images {
 		if digest := p.Pushed(set, image).GetDigest(); digest != "" && !c.unpinnable[file+image] {
 			c.unpinnable[file+image] = true
-			c.notes = append(c.notes, fmt.Sprintf("%s: it doesn't get the pushed image %s by that name; use Image= in [Container] without Pull=never, or write %[2]s@%s", name, image, digest))
+			c.notes = append(c.notes, fmt.Sprintf("%s: it doesn't get the pushed image %s by that name; remove Pull=never or --pull=never, or write %[2]s@%s", name, image, digest))
 		}
 	}
-}
-
-// mayPull says whether some command of a unit may pull its image.
-func mayPull(name unit.Name, f *unit.File) bool {
-	never := slices.DeleteFunc(f.RunFlags("pull"), func(policy string) bool { return policy != "never" })
-	return len(f.Images(name)) > len(never)
-}
-
-// checkShortNames refuses a command that names a pushed image, and would get Docker Hub's image
-// of that name. A unit that is placed may keep its text, and go back to an earlier one. An image
-// that is in use by that name gets only the warning of noteUnpinnable.
-func (c *changeSet) checkShortNames(p *status.Snapshot, change api.Change, old, next *registry.Unit) error {
-	isNew := !hasHad(old, next.File) || isPlaced(next) && !isPlaced(old)
-	if !isNew || next.Target == registry.Target_GONE || !p.HasPushedOrPulled() {
-		return nil
-	}
-	named := c.imagesIn(p.View, change.Name, unit.Hash(next.File))
-	set := p.ImageSet(change.Name, cmp.Or(change.Set, next.Set), cmp.Or(old.GetFile(), next.File))
-	for _, image := range named.others {
-		ref, _ := run.ParseImage(image) // the others are valid names
-		isShort := ref.Registry == run.DefaultRegistry && !strings.Contains(image, run.DefaultRegistry+"/")
-		pushed := p.Pushed(set, image)
-		isMistaken := pushed != nil && isShort && named.pulls
-		if isMistaken && !c.pullsAlready(p.View, change.Name, image) {
-			return api.BadRequest("%s: in a command, %s is Docker Hub's image, not the pushed one; use Image= in [Container], or write %[2]s@%s, or %s for Docker Hub's",
-				change.Name, image, pushed.Digest, ref)
-		}
-	}
-	return nil
-}
-
-// pullsAlready says whether a unit, or an instance of its template, is placed with a command that
-// pulls an image. A change then brings no image that did not run before.
-func (c *changeSet) pullsAlready(view registry.View, name unit.Name, image string) bool {
-	family := registry.Single(registry.UnitKey(name))
-	if stem, _, hasInstances := strings.Cut(string(name), "@"); hasInstances {
-		family = registry.Prefix(registry.UnitsPrefix + stem + "@")
-	}
-	for rec := range view.Range(family) {
-		u, err := registry.Decode[registry.Unit](rec)
-		if err != nil || !isPlaced(u) {
-			continue
-		}
-		named := c.imagesIn(view, unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix)), unit.Hash(u.File))
-		if named.pulls && slices.Contains(named.others, image) {
-			return true
-		}
-	}
-	return false
 }

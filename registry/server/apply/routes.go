@@ -11,7 +11,6 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -26,6 +25,7 @@ type Applier struct {
 
 	IngressMachines IngressMachines
 	ImageVolumes    ImageVolumes
+	IsPublicImage   IsPublicImage
 }
 
 // Names knows by which names units are found.
@@ -78,7 +78,7 @@ func (h Applier) dryRun(r *handler.Request, a api.Apply) (*api.DryRun, error) {
 		return nil, err
 	}
 	want.markDry(r.Caller)
-	want.protections.keeps = !unprotect.IsGiven(r.Header)
+	want.protections.named = api.SubjectsIn(r.Header)
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return nil, &commitError{0, len(a.Changes), err}

@@ -35,7 +35,7 @@ func (c *changeSet) backTo(view registry.View, change *api.Change, old *registry
 	if _, there := view.Get(registry.FileKey(change.File)); !there {
 		return nil, api.Conflict("%s: the text of version %d is no longer in the registry; submit it from your own copy", change.Name, change.Version)
 	}
-	back := c.withKept(change.Name, kept[i], old)
+	back := c.withKept(view, change.Name, kept[i], old)
 	change.File = unit.Hash(back.GetFile())
 	return back, nil
 }

@@ -166,7 +166,7 @@ func (h handlers) request(r *handler.Request, change func(*registry.BackupSchedu
 func (h handlers) end(r *handler.Request, _ api.None) error {
 	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
 		_, isScheduled := p.View.Get(registry.BackupScheduleKey)
-		losses := unprotect.In(p.View, unprotect.Change{EndsClusterBackups: isScheduled})
+		losses := unprotect.In(unprotect.Change{EndsClusterBackups: isScheduled})
 		if err := unprotect.Check(r.Header, losses); err != nil {
 			return nil, nil, err
 		}

@@ -112,7 +112,7 @@ func (h handlers) machineExec(r *handler.Request, e api.Exec) error {
 // execAt runs a program on a machine, and writes the audit log first.
 func (h handlers) execAt(r *handler.Request, m registry.MachineID, name unit.Name, e api.Exec) error {
 	command := commandLine(e.Argv)
-	if len(e.Argv) > 1 && registry.IsStrict(h.Copy) { // viewers read the log, and arguments may be passwords
+	if len(e.Argv) > 1 { // viewers read the log, and arguments may be passwords
 		command = commandLine(e.Argv[:1]) + " ..."
 	}
 	about := []any{"machine", m, "command", command}

@@ -35,7 +35,7 @@ type Caller struct {
 	ID    pki.Identity
 	Local bool              // over the unix socket
 	UID   uint32            // when local
-	From  string            // the address; "local" when local
+	From  string            // the address; "local" on any unix socket
 	Cert  *x509.Certificate // nil when local
 	Sets  []string          // of a deployer
 	Web   bool              // a session of the published page; it has no Cert

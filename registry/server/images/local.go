@@ -43,6 +43,10 @@ func LocalRoutes(store Store) []handler.Route {
 			found, err := store.Volumes(r.Context(), in)
 			return &found, err
 		}),
+		handler.JSON(calls.LocalImageAccessCall, func(r *handler.Request, in api.ImageName) (*calls.ImageAccess, error) {
+			access, err := store.Access(r.Context(), in.Image)
+			return &access, err
+		}),
 		handler.Action(calls.LocalDiscardImagesCall, func(r *handler.Request, in calls.ImageNames) error {
 			return store.Discard(r.Context(), in.Images)
 		}),

@@ -23,6 +23,7 @@ type Store interface {
 	Give(ctx context.Context, to registry.MachineID, in api.ImageLayers, begin func() io.Writer) error
 	Lacking(layers []string) ([]string, error)
 	Volumes(ctx context.Context, in calls.LocalImageQuery) (api.ImageVolumes, error)
+	Access(ctx context.Context, image string) (calls.ImageAccess, error)
 	TryLogin(ctx context.Context, host, login string) error
 	Receive(ctx context.Context, in calls.ImageDelivery, parcel io.Reader) error
 	Discard(ctx context.Context, images []string) error

@@ -35,12 +35,12 @@ const (
 )
 
 // CopyRoutes are the calls between machines for copies of journals. copies is nil if this machine
-// keeps none. Without machinesRead, only control machines may see the lines of others.
-func CopyRoutes(e *handler.Env, copies Copies, machinesRead func() bool) []handler.Route {
+// keeps none. Only control machines may see the lines of others.
+func CopyRoutes(e *handler.Env, copies Copies) []handler.Route {
 	k := keeper{copies}
 	return []handler.Route{
 		handler.JSON(journals.KeepersCall, func(r *handler.Request, _ api.None) (*journals.Keepers, error) {
-			return keepersOf(e.Cached(), registry.MachineID(r.Caller.ID.Name), machinesRead()), nil
+			return keepersOf(e.Cached(), registry.MachineID(r.Caller.ID.Name)), nil
 		}),
 		handler.JSON(journals.KeepCall, k.keep),
 		handler.JSON(journals.ListCall, func(*handler.Request, api.None) (*journals.Copies, error) {
@@ -56,20 +56,17 @@ func CopyRoutes(e *handler.Env, copies Copies, machinesRead func() bool) []handl
 }
 
 // keepersOf returns the machines that may keep m's copy: those that follow it in the order of ids,
-// so that each machine keeps about one copy. A control machine's goes to another control machine,
-// because an ordinary one could alter the audit log.
-func keepersOf(p *status.Snapshot, m registry.MachineID, machinesRead bool) *journals.Keepers {
-	_, isMember := p.View.Get(registry.MemberKey(m))
+// so that the copies are spread. Only control machines keep any: root on an ordinary one could read
+// the lines of others, and alter the audit log.
+func keepersOf(p *status.Snapshot, m registry.MachineID) *journals.Keepers {
 	order := following(p.View, registry.MembersPrefix, m)
-	onlyMembers := len(order) > 0 && (isMember || !machinesRead)
-	if !onlyMembers {
+	if len(order) == 0 { // with an external etcd, control machines are no members
 		order = following(p.View, registry.MachinesPrefix, m)
 	}
 	named := []journals.Keeper{}
 	for _, k := range order {
 		info := p.Machine(k)
-		mayRead := machinesRead || info.Record.GetGate() != ""
-		if info.Reachable() && mayRead {
+		if info.Reachable() && info.Record.GetGate() != "" {
 			named = append(named, journals.Keeper{Machine: k, API: info.Record.GetApi()})
 		}
 		if len(named) == keepersNamed {

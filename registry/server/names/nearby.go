@@ -14,14 +14,12 @@ import (
 )
 
 const (
-	// applicationMax is how many names a set, or all units without a set, may have to be listed.
+	// applicationMax is how many names a set may have to be listed.
 	applicationMax = 100
 	// nearbyMax bounds one machine's list, well below what its name server can follow.
 	nearbyMax = 400
-	// noSet is the application of the units that are in no set, which any unit may call.
+	// noSet is the application of the units that are in no set. A machine gets no list of these.
 	noSet = ""
-	// setsOnly ends the key of a list for a machine that may not list the cluster's names.
-	setsOnly = "/sets"
 )
 
 // nearby answers [api.NearbyName]. A list is made again only when one of the machine's applications
@@ -44,24 +42,15 @@ func newNearby() nearby {
 }
 
 // nearbyKey is the name under which a machine's list is followed.
-func nearbyKey(m registry.MachineID, mayList bool) string {
-	if mayList {
-		return api.NearbyName + string(m)
-	}
-	return api.NearbyName + string(m) + setsOnly
-}
+func nearbyKey(m registry.MachineID) string { return api.NearbyName + string(m) }
 
 // cutNearbyKey undoes nearbyKey; false: it is another name.
-func cutNearbyKey(key string) (m registry.MachineID, mayList, ok bool) {
-	rest, ok := strings.CutPrefix(key, api.NearbyName)
-	id, restricted := strings.CutSuffix(rest, setsOnly)
-	return registry.MachineID(id), !restricted, ok
+func cutNearbyKey(key string) (m registry.MachineID, ok bool) {
+	id, ok := strings.CutPrefix(key, api.NearbyName)
+	return registry.MachineID(id), ok
 }
 
-func (d *Directory) touchNearby(m registry.MachineID) {
-	d.touch(nearbyKey(m, true))
-	d.touch(nearbyKey(m, false))
-}
+func (d *Directory) touchNearby(m registry.MachineID) { d.touch(nearbyKey(m)) }
 
 // noteMember is given a changed unit with its names before and after the change.
 func (d *Directory) noteMember(name unit.Name, called []string, view registry.View) {
@@ -132,7 +121,7 @@ func (d *Directory) applicationChanged(set string) {
 		return
 	}
 	for m, r := range d.nearby.machines {
-		if set == noSet || r.count[set] > 0 {
+		if r.count[set] > 0 {
 			d.touchNearby(m)
 		}
 	}
@@ -173,7 +162,7 @@ func (r *residents) update(m registry.MachineID, name unit.Name, view registry.V
 
 // findNearby fills in the answer for a name from nearbyKey.
 func (d *Directory) findNearby(found *api.NamedUnits, p *status.Snapshot) {
-	m, mayList, ok := cutNearbyKey(found.Name)
+	m, ok := cutNearbyKey(found.Name)
 	if !ok {
 		return
 	}
@@ -186,17 +175,15 @@ func (d *Directory) findNearby(found *api.NamedUnits, p *status.Snapshot) {
 		}
 	}
 	own := d.namesInFiles(r, p)
-	var ofSets, shared []string
+	var ofSets []string
 	for set := range r.count {
 		if set != noSet {
 			own = append(own, shortnames.ListPrefix+set)
 			ofSets = append(ofSets, d.namesOfSet(set, p)...)
 		}
 	}
-	if mayList && len(r.count) > 0 {
-		shared = d.namesOfSet(noSet, p)
-	}
-	found.Name, found.Aliases = api.NearbyName, mostNeeded(own, ofSets, shared)
+	found.Name = api.NearbyName
+	found.Aliases = mostNeeded(own, ofSets)
 }
 
 // mostNeeded returns up to nearbyMax names, sorted. It prefers those of the earlier groups.
@@ -253,7 +240,7 @@ func (d *Directory) namesOfSet(set string, p *status.Snapshot) []string {
 
 // forgetNearby is given a name that is no longer followed.
 func (d *Directory) forgetNearby(key string) {
-	if m, mayList, ok := cutNearbyKey(key); ok && d.names[nearbyKey(m, !mayList)] == nil {
+	if m, ok := cutNearbyKey(key); ok {
 		delete(d.nearby.machines, m)
 	}
 }

@@ -28,10 +28,10 @@ func (c cluster) assign(m registry.MachineID, name unit.Name) {
 }
 
 // followNearby returns a function that checks the next news of machine a's list; "-" is none.
-func (c cluster) followNearby(mayList bool) (f *follower, expect func(string)) {
+func (c cluster) followNearby() (f *follower, expect func(string)) {
 	see := func() *status.Snapshot { return status.New(c.copy.View(), nil, status.Health{}, time.Now()) }
 	f = newFollower()
-	c.follow(f, []string{nearbyKey("a", mayList)}, see)
+	c.follow(f, []string{nearbyKey("a")}, see)
 	return f, func(want string) {
 		c.Helper()
 		got := "-"
@@ -56,20 +56,18 @@ func TestNearbyNamesFollowTheMachinesUnits(t *testing.T) {
 		c.submitIn("blog", "wiki.service", "")
 		c.submitIn("", "mail.service", "")
 		c.submitIn("", "exporter.service", "[X-Cluster]\nGlobal=yes\n")
-		f, expect := c.followNearby(true)
+		f, expect := c.followNearby()
 		expect("")
 		c.assign("a", "web.service")
-		expect("db mail postgres set:shop web")
+		expect("db postgres set:shop web")
 		c.assign("b", "wiki.service")
 		c.submitIn("blog", "search.service", "")
 		if len(f.pending) > 0 {
 			t.Error("another machine's application causes work")
 		}
 		c.submitIn("shop", "postgres.service", "")
-		expect("mail postgres set:shop web")
+		expect("postgres set:shop web")
 		c.submitIn("blog", "web.service", "")
-		expect("mail search set:blog web wiki")
-		c.remove(registry.UnitKey("mail.service"))
 		expect("search set:blog web wiki")
 		c.remove(registry.AssignmentKey("a", "web.service"))
 		expect("")
@@ -79,7 +77,7 @@ func TestNearbyNamesFollowTheMachinesUnits(t *testing.T) {
 	})
 }
 
-func TestAMachineThatMayNotListGetsOnlyItsOwnApplications(t *testing.T) {
+func TestAMachineGetsOnlyItsOwnApplications(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := following(t, "other")
 		for _, name := range []unit.Name{"db.service", "cache.service", "payroll.service"} {
@@ -88,7 +86,7 @@ func TestAMachineThatMayNotListGetsOnlyItsOwnApplications(t *testing.T) {
 		c.submitIn("", "report.service", "[Unit]\nAfter=cache.service\n[X-Cluster]\nAfter=db.service\n")
 		c.submitIn("shop", "web.service", "")
 		c.assign("a", "web.service")
-		_, expect := c.followNearby(false)
+		_, expect := c.followNearby()
 		expect("set:shop web")
 		c.assign("a", "report.service")
 		expect("cache db report set:shop web")
@@ -98,21 +96,21 @@ func TestAMachineThatMayNotListGetsOnlyItsOwnApplications(t *testing.T) {
 func TestLargeNamesAndApplicationsAreNotNearby(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := following(t, "other")
-		c.submitIn("", "db.service", "")
+		c.submitIn("shop", "db.service", "")
 		c.assign("a", "db.service")
-		c.submitIn("", "web@.service", "")
+		c.submitIn("shop", "web@.service", "")
 		for i := range api.NearbyPlacesMax {
-			c.submitIn("", unit.Name(fmt.Sprintf("web@%d.service", i)), "")
+			c.submitIn("shop", unit.Name(fmt.Sprintf("web@%d.service", i)), "")
 		}
-		f, expect := c.followNearby(true)
-		expect("db web")
-		c.submitIn("", "web@more.service", "")
-		expect("db")
+		f, expect := c.followNearby()
+		expect("db set:shop web")
+		c.submitIn("shop", "web@more.service", "")
+		expect("db set:shop")
 		for i := range applicationMax + 1 {
-			c.submitIn("", unit.Name(fmt.Sprintf("job%d.service", i)), "")
+			c.submitIn("shop", unit.Name(fmt.Sprintf("job%d.service", i)), "")
 		}
 		expect("-")
-		if c.submitIn("", "last.service", ""); len(f.pending) > 0 {
+		if c.submitIn("shop", "last.service", ""); len(f.pending) > 0 {
 			t.Error("a new name in a large application causes work")
 		}
 	})
@@ -121,7 +119,7 @@ func TestLargeNamesAndApplicationsAreNotNearby(t *testing.T) {
 func TestAFullListKeepsTheMachinesOwnNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := following(t, "other")
-		for _, set := range []string{"", "b", "c", "d", "e"} {
+		for _, set := range []string{"", "a", "b", "c", "d", "e"} {
 			for i := range applicationMax - 1 {
 				c.submitIn(set, unit.Name(fmt.Sprintf("%sapp%d.service", set, i)), "")
 			}
@@ -130,7 +128,7 @@ func TestAFullListKeepsTheMachinesOwnNames(t *testing.T) {
 		c.submitIn("wiki", "wiki-db.service", "")
 		c.submitIn("wiki", "wiki-web.service", "[X-Cluster]\nAfter=wiki-db.service\n")
 		c.assign("a", "wiki-web.service")
-		found := api.NamedUnits{Name: nearbyKey("a", true)}
+		found := api.NamedUnits{Name: nearbyKey("a")}
 		c.findNearby(&found, status.New(c.copy.View(), nil, status.Health{}, time.Now()))
 		for name, want := range map[string]bool{"wiki-web": true, "wiki-db": true, "set:wiki": true, "app0": true, "app1": false} {
 			if slices.Contains(found.Aliases, name) != want {
@@ -148,14 +146,14 @@ func TestMachinesShareTheWorkForAnApplication(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := following(t, "other")
 		for i := range applicationMax {
-			c.submitIn("", unit.Name(fmt.Sprintf("app%d.service", i)), "")
+			c.submitIn("shop", unit.Name(fmt.Sprintf("app%d.service", i)), "")
 		}
 		p := status.New(c.copy.View(), status.NewFiles(), status.Health{}, time.Now())
-		if allocations := testing.AllocsPerRun(10, func() { c.namesOfSet(noSet, p) }); allocations >= applicationMax {
+		if allocations := testing.AllocsPerRun(10, func() { c.namesOfSet("shop", p) }); allocations >= applicationMax {
 			t.Errorf("each machine decodes all units again: %v allocations", allocations)
 		}
-		c.submitIn("", "app0.service", "[X-Cluster]\nGlobal=yes\n")
-		if slices.Contains(c.namesOfSet(noSet, status.New(c.copy.View(), nil, status.Health{}, time.Now())), "app0") {
+		c.submitIn("shop", "app0.service", "[X-Cluster]\nGlobal=yes\n")
+		if slices.Contains(c.namesOfSet("shop", status.New(c.copy.View(), nil, status.Health{}, time.Now())), "app0") {
 			t.Error("a unit that has become global is still listed")
 		}
 	})

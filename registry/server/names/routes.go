@@ -31,13 +31,12 @@ const (
 
 type handlers struct {
 	*handler.Env
-	directory    *Directory
-	machinesRead func() bool
+	directory *Directory
 }
 
-// Routes are the calls for names. Machines may list names only if machinesRead says so.
-func Routes(e *handler.Env, d *Directory, machinesRead func() bool) []handler.Route {
-	return []handler.Route{handler.Stream(api.NamesCall, handlers{e, d, machinesRead}.names)}
+// Routes are the calls for names.
+func Routes(e *handler.Env, d *Directory) []handler.Route {
+	return []handler.Route{handler.Stream(api.NamesCall, handlers{e, d}.names)}
 }
 
 // names answers where names lead.
@@ -50,8 +49,8 @@ func (h handlers) names(r *handler.Request, request api.NamesRequest) error {
 		return api.BadRequest("names: a name has 1 to %d characters", nameMax)
 	case request.Follow && len(request.Names) == 0 && request.Machine == "":
 		return api.BadRequest("follow names: none is given")
-	case lists && r.Caller.IsMachine() && !h.machinesRead():
-		return api.Refused("list names: with MachinesRead=no a machine may only ask for names that it knows: clusterctl names NAME")
+	case lists && r.Caller.IsMachine():
+		return api.Refused("list names: a machine may only ask for names that it knows: clusterctl names NAME")
 	}
 	p, err := h.snapshot(r.Context(), request.Follow)
 	if err != nil {
@@ -103,7 +102,7 @@ func (h handlers) bindNearby(r *handler.Request, names []string) {
 	}
 	for i, name := range names {
 		if strings.HasPrefix(strings.ToLower(name), api.NearbyName) {
-			names[i] = nearbyKey(m, h.machinesRead())
+			names[i] = nearbyKey(m)
 		}
 	}
 }

@@ -77,7 +77,8 @@ func TestAFollowerGetsBurstsOnceAndGossipAtABeat(t *testing.T) {
 		defer cancel()
 		w := &timeline{ResponseRecorder: httptest.NewRecorder(), began: time.Now()}
 		r := &handler.Request{Request: httptest.NewRequestWithContext(ctx, "POST", "/", nil), Writer: w}
-		err := handlers{&handler.Env{Registry: g}, c.Directory, func() bool { return true }}.names(r, api.NamesRequest{Names: []string{"api"}, Follow: true})
+		err := handlers{&handler.Env{Registry: g}, c.Directory}.names(r,
+			api.NamesRequest{Names: []string{"api"}, Follow: true})
 		if problem := w.Header().Get(api.TrailerProblem); err != nil || problem != "" {
 			t.Errorf("the stream ends with %v, %s", err, problem)
 		}
@@ -104,7 +105,7 @@ func TestAFollowerIsAnsweredSoonWithoutQuorum(t *testing.T) {
 		defer cancel()
 		w := &timeline{ResponseRecorder: httptest.NewRecorder(), began: time.Now()}
 		r := &handler.Request{Request: httptest.NewRequestWithContext(ctx, "POST", "/", nil), Writer: w}
-		h := handlers{&handler.Env{Registry: withoutQuorum{&gossiping{copy: c.copy}}}, c.Directory, func() bool { return true }}
+		h := handlers{&handler.Env{Registry: withoutQuorum{&gossiping{copy: c.copy}}}, c.Directory}
 		err := h.names(r, api.NamesRequest{Names: []string{"api"}, Follow: true})
 		if got := strings.Join(w.lines, "; "); err != nil || got != "500ms: 0 usable" {
 			t.Errorf("got %q, %v", got, err)
@@ -113,8 +114,8 @@ func TestAFollowerIsAnsweredSoonWithoutQuorum(t *testing.T) {
 }
 
 func TestAMachineGetsOnlyItsOwnNearbyNames(t *testing.T) {
-	h := handlers{Env: &handler.Env{Machine: "here"}, machinesRead: func() bool { return false }}
-	for want, caller := range map[string]pki.Identity{"nearby:here/sets": {}, "nearby:a/sets": {Role: pki.Machine, Name: "a"}} {
+	h := handlers{Env: &handler.Env{Machine: "here"}}
+	for want, caller := range map[string]pki.Identity{"nearby:here": {}, "nearby:a": {Role: pki.Machine, Name: "a"}} {
 		names := []string{"db", api.NearbyName, "NEARBY:other"}
 		if h.bindNearby(&handler.Request{Caller: handler.Caller{ID: caller}}, names); !slices.Equal(names, []string{"db", want, want}) {
 			t.Errorf("got %v, want %s", names, want)

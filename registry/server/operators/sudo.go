@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// clusterctl machine add writes one file for each user, and spells a dot in the name as %.
+	// machine add of release 0.5 wrote one file for each user, and spelled a dot in the name as %.
 	sudoersDir    = "/etc/sudoers.d"
 	sudoersPrefix = "zz-clusterd-"
 

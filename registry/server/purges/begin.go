@@ -167,7 +167,7 @@ func (h Purger) losses(p *status.Snapshot, caller handler.Caller, out proposal) 
 		return nil, nil
 	}
 	ofUnits, err := h.LossesOf(p, caller, releases.Destruction(out.units))
-	ofVolumes := unprotect.In(p.View, unprotect.Change{Deleted: out.volumes})
+	ofVolumes := unprotect.In(unprotect.Change{Deleted: out.volumes})
 	if err != nil || ofUnits == nil {
 		return ofVolumes, err
 	}

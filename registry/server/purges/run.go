@@ -68,7 +68,7 @@ func (h Purger) event(set, what string) {
 
 // request is for work whose author has agreed to its losses, and has passed the checks of their role.
 func request(ctx context.Context, who string) *handler.Request {
-	r := &handler.Request{Request: (&http.Request{Header: unprotect.Given()}).WithContext(ctx)}
+	r := &handler.Request{Request: (&http.Request{Header: unprotect.Checked()}).WithContext(ctx)}
 	r.Caller.ID = pki.Identity{Role: pki.Operator, Name: who}
 	return r
 }

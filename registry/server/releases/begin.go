@@ -21,7 +21,6 @@ import (
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -124,6 +123,7 @@ func (h handlers) commit(ctx context.Context, p plan) error {
 // answer describes the release that has begun or waits, and adds its units to the audit log.
 func (p plan) answer(r *handler.Request, set string, seen *scope.Scope) *api.Released {
 	out := &api.Released{Release: describe(set, p.Release, seen), Changes: []unit.Name{}, Notes: p.Notes}
+	out.Tightens = p.Tightens()
 	var changes []api.Change
 	for name, u := range sets.Units(p.Content) {
 		change := api.Change{Name: name}
@@ -236,7 +236,6 @@ func (h handlers) planDraft(r *handler.Request, d *draft, dry bool) (p plan, err
 	}
 	mode := apply.CheckMode{Dry: dry, Waits: d.waits, DroppedGuards: d.DroppedGuards}
 	mode.Restores = d.BackTo != 0
-	mode.Keeps = mode.Restores && !unprotect.IsGiven(r.Header)
 	p.Checked, err = h.Check(r, snapshot, request, mode)
 	if err != nil {
 		return p, err

@@ -19,7 +19,7 @@ func (d *draft) checkConsent(r *handler.Request, u *api.Unprotection) error {
 		return unprotect.Check(r.Header, u)
 	}
 	isNew := func(hash uint64) bool { return !slices.Contains(d.queued.GetShownLosses(), hash) }
-	if u.Strict && slices.ContainsFunc(agreedLosses(u), isNew) {
+	if slices.ContainsFunc(agreedLosses(u), isNew) {
 		return unprotect.Refusal(u)
 	}
 	return nil

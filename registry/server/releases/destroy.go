@@ -61,7 +61,7 @@ func (h handlers) checkDestroyAndConsent(r *handler.Request, set string) error {
 	if err := unprotect.Check(r.Header, losses); err != nil {
 		return err
 	}
-	r.Header.Set(api.HeaderUnprotect, api.UnprotectYes)
+	maps.Copy(r.Header, unprotect.Checked())
 	return nil
 }
 

@@ -152,8 +152,10 @@ func shareDigests(p *status.Snapshot, set string, content *registry.ReleaseConte
 			continue
 		}
 		want.Images = map[string]string{}
-		for _, image := range p.Files.About(p.View, unit.Hash(want.File), name).Images {
-			if known[image] != "" && p.PulledTag(set, image) != nil {
+		about := p.Files.About(p.View, unit.Hash(want.File), name)
+		for _, image := range about.Images {
+			// A command takes no digest of a pulled tag.
+			if known[image] != "" && p.PulledTag(set, image) != nil && !slices.Contains(about.CommandImages, image) {
 				want.Images[image] = known[image]
 			}
 		}
@@ -176,7 +178,9 @@ func (p *plan) restore(snapshot *status.Snapshot, name unit.Name, state, earlier
 		earlier.Version.File = file
 	}
 	state.ConfirmsByDefault = state.ConfirmsByDefault || earlier.ConfirmsByDefault // the unit may have been removed
+	state.ClosesByDefault = state.ClosesByDefault || earlier.ClosesByDefault
 	p.Notes = append(p.Notes, restore(snapshot, name, state, earlier)...)
+	maps.Copy(state.Version.Secrets, p.KeepSecrets(snapshot.View, name, file, state.Version.Secrets))
 	if keeps {
 		state.Version.File = file
 	}

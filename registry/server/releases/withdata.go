@@ -28,9 +28,7 @@ type Rollbacks struct{ Applier apply.Applier }
 func requestOf(ctx context.Context, o *registry.Operation) (*handler.Request, api.ReleaseRequest) {
 	caller := handler.Caller{ID: pki.Identity{Role: pki.Operator, Name: o.Who}, Operation: o.Id}
 	r := &handler.Request{Request: new(http.Request).WithContext(ctx), Caller: caller}
-	if o.Unprotect {
-		r.Header = unprotect.Given()
-	}
+	r.Header = http.Header{api.HeaderUnprotect: {o.Unprotected}}
 	return r, api.ReleaseRequest{BackTo: o.BackTo, Why: o.Why}
 }
 

@@ -25,7 +25,7 @@ func (h handlers) dryRunSetSecrets(r *handler.Request, given api.SecretValues) (
 	}
 	t, err := planValues(p, box, r.Caller, given, nil)
 	if err == nil {
-		err = t.checkConsent(r, p.View)
+		err = t.checkConsent(r)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("set secret %s: %w", strings.Join(namesOf(given), ", "), err)

@@ -44,7 +44,7 @@ func (h handlers) setSecrets(r *handler.Request, given api.SecretValues) (*api.S
 	var t transaction
 	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
 		t, err = planValues(p, box, r.Caller, given, nil)
-		return t.guards, t.ops, cmp.Or(err, t.checkConsent(r, p.View))
+		return t.guards, t.ops, cmp.Or(err, t.checkConsent(r))
 	}); err != nil {
 		return nil, fmt.Errorf("set secret %s: %w", all, err)
 	}
@@ -106,12 +106,13 @@ type transaction struct {
 	values []unprotect.Value
 }
 
-func (t transaction) checkConsent(r *handler.Request, view registry.View) error {
-	return unprotect.Check(r.Header, unprotect.In(view, unprotect.Change{Values: t.values}))
+func (t transaction) checkConsent(r *handler.Request) error {
+	return unprotect.Check(r.Header, unprotect.In(unprotect.Change{Values: t.values}))
 }
 
 // planValues says what has to be written to give secrets these values; nothing for those that
-// already have them. A secret in earlier goes back to that revision, which has the value.
+// already have them. earlier is nil unless the values are for a release. A secret in it goes back to that
+// revision, which has the value.
 func planValues(p *status.Snapshot, box *secret.Box, caller handler.Caller, given api.SecretValues, earlier map[string]uint64) (t transaction, err error) {
 	own := newOwnership(p, caller, given.Set)
 	growth := map[string]int{} // in bytes, by set
@@ -143,9 +144,11 @@ func planValues(p *status.Snapshot, box *secret.Box, caller handler.Caller, give
 			t.answer.Secrets = append(t.answer.Secrets, api.SecretResult{Name: v.Name, Revision: current})
 			continue
 		}
+		result := api.SecretResult{Name: v.Name, Changed: true, Tightens: lacksLine(v.Text, present)}
 		if revision := earlier[v.Name]; revision != 0 {
 			t.ops = append(t.ops, registry.Op{Key: key, Value: registry.Encode(backTo(old, revision, caller))})
-			t.answer.Secrets = append(t.answer.Secrets, api.SecretResult{Name: v.Name, Revision: revision, Changed: true})
+			result.Revision = revision
+			t.answer.Secrets = append(t.answer.Secrets, result)
 			continue
 		}
 		if err := own.checkPasswords(v); err != nil {
@@ -154,6 +157,9 @@ func planValues(p *status.Snapshot, box *secret.Box, caller handler.Caller, give
 		next, unneeded := nextRecord(p, box, v.Name, old, (registry.OpsMin-1)/len(given.Secrets)-2)
 		next.Who = caller.Author()
 		next.Set = owner
+		if earlier != nil {
+			next.ReleasedFrom = cmp.Or(old.GetReleasedFrom(), next.Revision)
+		}
 		next.Claimed = own.staysClaimed(old)
 		for _, revision := range unneeded {
 			t.ops = append(t.ops, registry.Op{Delete: registry.Single(registry.SealedKey(v.Name, revision))})
@@ -163,12 +169,27 @@ func planValues(p *status.Snapshot, box *secret.Box, caller handler.Caller, give
 		growth[owner] += len(registry.Encode(sealed)) - len(replaced.Value)
 		t.ops = append(t.ops, registry.Op{Key: key, Value: registry.Encode(next)},
 			registry.Op{Key: registry.SealedKey(v.Name, next.Revision), Value: registry.Encode(sealed)})
-		t.answer.Secrets = append(t.answer.Secrets, api.SecretResult{Name: v.Name, Revision: next.Revision, Changed: true})
+		result.Revision = next.Revision
+		t.answer.Secrets = append(t.answer.Secrets, result)
 	}
 	if err := t.checkRoom(p.View, caller, growth); err != nil {
 		return t, err
 	}
 	return t, checkUsers(p, given.Secrets)
+}
+
+// lacksLine reports whether a value lacks a line of an earlier one.
+func lacksLine(value, earlier []byte) bool {
+	has := map[string]bool{"": true}
+	for line := range strings.Lines(string(value)) {
+		has[strings.TrimSpace(line)] = true
+	}
+	for line := range strings.Lines(string(earlier)) {
+		if !has[strings.TrimSpace(line)] {
+			return true
+		}
+	}
+	return false
 }
 
 // nextRecord returns a secret's record with a new revision, and up to deletesMax revisions that

@@ -22,7 +22,7 @@ func (h handlers) storeSecrets(r *handler.Request, given api.SecretValues) (*api
 	var t transaction
 	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
 		t, err = h.planStore(p, r.Caller, given)
-		return t.guards, t.ops, cmp.Or(err, t.checkConsent(r, p.View))
+		return t.guards, t.ops, cmp.Or(err, t.checkConsent(r))
 	}); err != nil {
 		return nil, err
 	}

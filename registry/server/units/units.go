@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -69,7 +70,7 @@ func (h handlers) getFile(r *handler.Request) error {
 		}
 	}
 	if r.Caller.Withheld(view)[rec.Key] {
-		return api.Refused("file %s: it is bundled with a unit, and a strict cluster shows such files only to operators and to the set's deployers", hash.Short())
+		return api.Refused("file %s: it is bundled with a unit, and such files are shown only to operators and to the set's deployers", hash.Short())
 	}
 	_, _ = r.Content().Write(rec.Value) // an error means that the client is gone
 	return nil
@@ -165,7 +166,8 @@ func (h handlers) localStatus(r *handler.Request) error {
 		return err
 	}
 	out := r.Open()
-	out.End(h.Local.Status(r.Context(), name, out))
+	ask := func(w io.Writer) (int, error) { return h.Local.Status(r.Context(), name, w) }
+	out.End(statusFor(r.Caller, out, ask))
 	return nil
 }
 
@@ -216,7 +218,8 @@ func (h handlers) unitStatus(r *handler.Request) error {
 		if len(u.On) > 1 {
 			fmt.Fprintf(out, "%smachine %s %s (%s)\n", strings.Repeat("\n", min(i, 1)), at.Machine.Short(), at.Hostname, at.MachineIs)
 		}
-		code, err := h.statusOn(r.Context(), u, at.Machine, out)
+		ask := func(w io.Writer) (int, error) { return h.statusOn(r.Context(), u, at.Machine, w) }
+		code, err := statusFor(r.Caller, out, ask)
 		if err != nil && len(u.On) > 1 {
 			fmt.Fprintf(out, "%v\n", err)
 		}

@@ -77,7 +77,9 @@ func checkImporter(caller handler.Caller, in volumeop.Request) error {
 func (h handlers) firstStep(
 	r *handler.Request, p *status.Snapshot, o *registry.Operation, in volumeop.Request,
 ) (operation.Step, error) {
-	o.Unprotect = in.BackTo != 0 && unprotect.IsGiven(r.Header)
+	if in.BackTo != 0 {
+		o.Unprotected = string(api.SubjectsIn(r.Header))
+	}
 	if err := unprotect.Waive(r.Header, h.draft(r.Context(), p, o, in)); err != nil {
 		return operation.Step{}, err
 	}

@@ -343,6 +343,7 @@ func List(machines []api.Machine, units []api.Unit, now time.Time) []Problem {
 		if t, ok := OfOldSecrets(u); ok {
 			all = append(all, t)
 		}
+		all = append(all, ofOpenAccess(u)...)
 	}
 	var bad, others []Problem
 	for _, t := range all {

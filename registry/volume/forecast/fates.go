@@ -40,7 +40,8 @@ func Fates(c Change) (fates []Fate) {
 	return append(fates, abandonedDirectories(c)...)
 }
 
-// abandonedDirectories returns the fate of each StateDirectory= that is no volume, and loses its last unit.
+// abandonedDirectories returns the fate of each directory that loses its last unit: a StateDirectory= that
+// is no volume, or a host path with files.
 func abandonedDirectories(c Change) (fates []Fate) {
 	var kept []string
 	for _, u := range c.After {
@@ -51,7 +52,13 @@ func abandonedDirectories(c Change) (fates []Fate) {
 		kept = append(kept, stateDirectoriesOf(u, u.Volumes)...)
 	}
 	for _, u := range c.Before {
-		for _, path := range stateDirectoriesOf(u, u.possible) {
+		paths := stateDirectoriesOf(u, u.possible)
+		for _, d := range u.directories {
+			if path, _ := u.Name.Expand(d.path); c.Filled[path] && !slices.Contains(paths, path) {
+				paths = append(paths, path)
+			}
+		}
+		for _, path := range paths {
 			_, isVolume := c.Stored[unit.StateVolume(path)]
 			covers := func(dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
 			if !isVolume && !slices.ContainsFunc(kept, covers) {

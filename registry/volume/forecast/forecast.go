@@ -30,6 +30,8 @@ func Unprotects(e api.DataEffect) bool {
 
 // Change is the units before and after a change, and the data that the cluster has.
 type Change struct {
+	Filled map[string]bool // the directories in which some machine has seen files
+
 	Before, After []Unit
 	Stored        map[string]Stored // by volume
 	Pools         int               // how many machines can keep copies

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -72,6 +73,21 @@ func CommonNetworks(a, b []netip.Prefix) (common []netip.Prefix) {
 	}
 	slices.SortFunc(common, netip.Prefix.Compare)
 	return slices.Compact(common)
+}
+
+// And returns the guards that admit no caller whom newer refuses, and as few as they can whom g refuses.
+// A route has only one password= and one auth=, so those of newer replace g's.
+func (g Guards) And(newer Guards) Guards {
+	isAdmitted := func(p netip.Prefix) bool {
+		return slices.ContainsFunc(newer.Allow, func(q netip.Prefix) bool { return q.Bits() <= p.Bits() && q.Overlaps(p) })
+	}
+	isRefused := func(p netip.Prefix) bool { return !isAdmitted(p) }
+	if len(g.Allow) == 0 || slices.ContainsFunc(g.Allow, isRefused) {
+		g.Allow = CommonNetworks(g.Allow, newer.Allow)
+	}
+	g.Password = cmp.Or(newer.Password, g.Password)
+	g.Auth = cmp.Or(newer.Auth, g.Auth)
+	return g
 }
 
 func parseNetworks(list string) (all []netip.Prefix, err error) {

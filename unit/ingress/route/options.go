@@ -12,8 +12,9 @@ import (
 
 // Options are the NAME=VALUE words of a Route= line.
 type Options struct {
-	Port  uint16 // zero: RoutePort=, or its default; a TCP route has its own port instead
-	HTTPS bool   // backend=https
+	Port     uint16 // zero: RoutePort=, or its default; a TCP route has its own port instead
+	Loopback bool   // port=127.0.0.1:PORT
+	HTTPS    bool   // backend=https
 	Guards
 	Redirect           Host
 	ClusterCertificate bool // certificate=cluster
@@ -24,6 +25,9 @@ type Options struct {
 
 	ProxyProtocol ProxyProtocol
 }
+
+// loopback comes before the port of a program that listens only there.
+const loopback = "127.0.0.1:"
 
 // IsZero reports whether all options have their defaults.
 func (o Options) IsZero() bool { return o.String() == "" }
@@ -36,6 +40,9 @@ func (o Options) String() string {
 	var port, backend, certificate, sticky string
 	if o.Port != 0 {
 		port = strconv.Itoa(int(o.Port))
+	}
+	if o.Loopback {
+		port = loopback + port
 	}
 	if o.HTTPS {
 		backend = "https"
@@ -146,6 +153,7 @@ func (o *Options) set(name, value string) (err error) {
 	}
 	switch name {
 	case "port":
+		value, o.Loopback = strings.CutPrefix(value, loopback)
 		o.Port, err = parsePort(value)
 	case "backend":
 		o.HTTPS, err = value == "https", checkChoice(value, "http", "https")

@@ -7,6 +7,7 @@
 //
 // A service whose socket unit holds its routed ports has a backend also while it does not run.
 // Ports outside of overlay networks are opened in the machine's [Receiver] of encrypted calls.
+// Those behind a guard are closed to other hosts by its [Closer].
 //
 // Before the agent stops the unit, the hook waits for the requests that the proxies have sent to it.
 package routed

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/sockets"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/publish"
 )
@@ -17,7 +18,7 @@ import (
 // OnThisMachine is the Config of a real machine, whose containers are in dir.
 func OnThisMachine(address netip.Addr, dir *store.Dir, log *slog.Logger) Config {
 	c := &containers{dir: dir, ipv6: address.Is6(), log: log}
-	return Config{Address: address, Container: c.of, Listeners: ingress.Listeners}
+	return Config{Address: address, Container: c.of, Listeners: ingress.Listeners, IsOfOthers: sockets.IsOfOthers}
 }
 
 // containers finds the containers of units. It remembers their names, so that a restarted
@@ -87,6 +88,8 @@ func (cs *containers) read(u unit.Name, networks *network.Dir) (Container, bool)
 	if r == nil {
 		return c, stored.Unit == string(u) && stored.Network != "bridge"
 	}
+	c.ID = r.ID
+	c.SharesBridge = r.SharedHardware() != ""
 	for _, e := range r.Endpoints {
 		if e.Overlay {
 			c.Overlays = append(c.Overlays, unit.Network(e.Name))
@@ -94,10 +97,10 @@ func (cs *containers) read(u unit.Name, networks *network.Dir) (Container, bool)
 	}
 	for _, p := range r.Ports {
 		if address, ok := cs.outside(p); ok && p.Protocol == "tcp" {
-			c.Published = append(c.Published, Published{p.Inside, netip.AddrPortFrom(address, p.Port)})
+			c.Published = append(c.Published, Published{p.Inside, netip.AddrPortFrom(address, p.Port), p.Unaddressed})
 		}
 	}
-	// The record names a unit only on named networks.
+	// Not every record names a unit.
 	return c, cmp.Or(r.Unit, stored.Unit) == string(u) && !r.Pending
 }
 

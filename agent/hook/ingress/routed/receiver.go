@@ -1,8 +1,10 @@
 package routed
 
 import (
+	"errors"
 	"slices"
 
+	"github.com/clusterd/clusterd/agent/ingress/backends"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -13,36 +15,49 @@ type Receiver struct {
 	Install func() error
 	// SetPorts replaces the ports of a unit to which it connects the ingress. It must be quick.
 	SetPorts func(u unit.Name, ports []uint16) error
+	// SetTargets does the same for the ports that the machine's address lacks.
+	SetTargets func(u unit.Name, targets map[uint16]backends.Target) error
 }
 
-// installReceiver comes before the start of a unit that the ingress may call outside of overlay networks.
+// installReceiver comes before the start of a routed unit.
 func (h *Hook) installReceiver(f *file) {
 	if f == nil || h.Receiver.Install == nil || h.hasReceiver.Load() {
 		return
 	}
-	if l := f.text.Listening(f.name, f.options); !l.OnMachine && len(l.Published) == 0 && !l.PublishesMore {
-		return
-	}
 	if err := h.Receiver.Install(); err != nil {
-		h.env.Log.Warn("the ingress calls this machine's units unencrypted", "unit", f.name, "error", err)
+		h.env.Log.Warn("the ingress can't call this machine's units outside of overlay networks", "unit", f.name, "error", err)
 		return
 	}
 	h.hasReceiver.Store(true)
 }
 
 // relay opens the ports of a backend in the receiver, before a report invites calls. The lock is held.
-func (h *Hook) relay(u unit.Name, f found) found {
-	if b := f.backend; b.Port != 0 && b.Network == "" && h.hasReceiver.Load() {
-		b.Relayed = h.setRelayedPorts(u, portsOf(b))
+func (h *Hook) relay(r *run, f found) found {
+	b := f.backend
+	if b.Port == 0 || b.Network != "" || h.Receiver.Install == nil {
+		return f
+	}
+	var ports []uint16
+	targets := map[uint16]backends.Target{}
+	if b.ByUnit {
+		for _, w := range f.ways {
+			targets[w.inside] = w.target
+		}
+	} else {
+		ports = portsOf(b)
+	}
+	b.Relayed = h.hasReceiver.Load() && h.setRelayed(r.name, ports, targets)
+	if !b.Relayed {
+		return r.problem(Container{Name: f.container}, bindMax, "its machine takes no encrypted calls of the ingress; see journalctl -u clusterd -u clusterd-backends.socket there")
 	}
 	return f
 }
 
-func (h *Hook) setRelayedPorts(u unit.Name, ports []uint16) (done bool) {
-	if !h.hasReceiver.Load() {
+func (h *Hook) setRelayed(u unit.Name, ports []uint16, targets map[uint16]backends.Target) (done bool) {
+	if h.Receiver.Install == nil {
 		return false
 	}
-	err := h.Receiver.SetPorts(u, ports)
+	err := errors.Join(h.Receiver.SetPorts(u, ports), h.Receiver.SetTargets(u, targets))
 	if err != nil {
 		h.env.Log.Warn("ports for encrypted calls of the ingress not updated", "unit", u, "error", err)
 	}

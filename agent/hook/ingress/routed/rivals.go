@@ -37,7 +37,9 @@ func (h *Hook) judgeRivals(r *run, f found) found {
 // usesAnyOf returns one of some ports of the machine to which the run's routes lead, or are going to.
 func (r *run) usesAnyOf(ports []uint16) (uint16, bool) {
 	var own []uint16
-	if b := r.route.Backend; b.GetPort() != 0 && b.Network == "" {
+	b := r.route.Backend
+	isOfMachine := !b.GetByUnit() || r.onMachine
+	if b.GetPort() != 0 && b.Network == "" && isOfMachine {
 		own = portsOf(b)
 	}
 	own = append(own, r.machinePorts...)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"iter"
 	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/ingress/closed"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -38,9 +38,10 @@ type Config struct {
 	// Listeners returns the addresses at which a TCP port listens, in the network namespace of a
 	// process; pid 0 stands for the machine's.
 	Listeners func(pid int, port uint16) []netip.Addr
-	// ListensOnMachine is called when [Hook.PlainPorts] gains a port. It must not block.
-	ListensOnMachine func()
-	Receiver         Receiver
+	// IsOfOthers says that only other programs than a unit listen on a TCP port of the machine.
+	IsOfOthers func(port uint16, u unit.Name) bool
+	Receiver   Receiver
+	Closer     Closer
 }
 
 // Hook reports the backends of units, and drains them. Make it with New.
@@ -51,12 +52,15 @@ type Hook struct {
 	controls Controls
 	wake     chan struct{}
 
+	closedChanged chan struct{}
+
 	hasReceiver atomic.Bool // it is installed
 
 	mu      sync.Mutex
 	files   map[unit.Name]*file     // the latest of the units with Route=
 	sockets map[unit.Name][]uint16  // the TCP ports of socket units
 	starts  map[unit.Name]unit.Name // the service of each socket unit
+	access  map[unit.Name]access    // of the routed units whose assignments are known
 	runs    map[unit.Name]*run      // the latest of the units that had Route= at their start
 }
 
@@ -69,7 +73,8 @@ type run struct {
 	active    time.Time // since when; zero: it is starting
 	next      time.Time // when it is looked at again; zero: it isn't
 	route     hook.Route
-	onMachine bool // see found
+	onMachine bool           // see found
+	ways      map[uint16]way // likewise
 }
 
 var (
@@ -83,7 +88,7 @@ func New(env hook.Env, c Config, controls Controls) *Hook {
 	return &Hook{
 		Config: c, env: env, controls: controls, wake: make(chan struct{}, 1),
 		files: map[unit.Name]*file{}, sockets: map[unit.Name][]uint16{}, runs: map[unit.Name]*run{},
-		starts: map[unit.Name]unit.Name{},
+		starts: map[unit.Name]unit.Name{}, access: map[unit.Name]access{}, closedChanged: make(chan struct{}, 1),
 	}
 }
 
@@ -101,21 +106,46 @@ func (*Hook) ReportFirst(context.Context) {}
 func (*Hook) ReportAgain() {}
 
 // Notify follows the units that come and go.
-func (h *Hook) Notify(_ context.Context, e hook.Event, u hook.Unit) error {
+func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 	switch e {
 	case hook.Writing:
 		h.note(u)
+		h.noteAccess(u)
+		return h.closeAhead(u.Name)
+	case hook.Starting:
+		h.noteAccess(u)
+		return h.closeAhead(u.Name)
+	case hook.Done: // a guard can change without a new file
+		h.noteAccess(u)
+	case hook.Stopped:
+		if ctx.Err() == nil && h.SocketOf(u.Name) == "" { // after an interrupted stop, the unit may run on
+			h.setClosed(u.Name, closed.Ports{})
+		}
 	case hook.Gone:
+		h.setClosed(u.Name, closed.Ports{})
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if h.files[u.Name] != nil { // its run may have ended while no clusterd ran
-			h.setRelayedPorts(u.Name, nil)
+			h.setRelayed(u.Name, nil, nil)
 		}
 		delete(h.files, u.Name)
+		delete(h.access, u.Name)
 		delete(h.sockets, u.Name)
 		delete(h.starts, u.Name)
 	}
 	return nil
+}
+
+func (h *Hook) noteAccess(u hook.Unit) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.files[u.Name] == nil {
+		return
+	}
+	h.access[u.Name] = access{u.ClosesPorts, u.GuardedPorts}
+	if r := h.runs[u.Name]; r != nil && r.file == h.files[u.Name] {
+		h.closeBehind(r)
+	}
 }
 
 func (h *Hook) note(u hook.Unit) {
@@ -141,6 +171,13 @@ func (h *Hook) Expose(u unit.Name, now hook.Run) (hook.Route, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now.Starting = now.Starting && !now.Wakes // the socket keeps the connections meanwhile
+	// No step tells of it if an earlier clusterd has started the unit, or a kept guard is dropped.
+	assigned := access{now.ClosesPorts, now.GuardedPorts}
+	known, isKnown := h.access[u]
+	learnsAccess := now.IsAssigned && h.files[u] != nil && (!isKnown || known != assigned)
+	if learnsAccess {
+		h.access[u] = assigned
+	}
 	r := h.runs[u]
 	if r == nil || r.isOver(now, h.files[u]) {
 		if h.files[u] == nil {
@@ -157,8 +194,11 @@ func (h *Hook) Expose(u unit.Name, now hook.Run) (hook.Route, bool) {
 	}
 	if !now.Starting && r.active.IsZero() {
 		r.active = time.Now()
-		r.settle(h.relay(u, h.judgeRivals(r, h.find(r.file, h.sockets[r.socket]))))
+		r.settle(h.relay(r, h.judgeRivals(r, h.find(r.file, h.socketPortsOf(r.file), h.access[u].isClosed))))
+		h.closeBehind(r)
 		hook.Signal(h.wake)
+	} else if learnsAccess {
+		h.closeBehind(r)
 	}
 	route := r.route
 	if now.Wakes && route.Backend.Port != 0 {
@@ -183,33 +223,9 @@ func (h *Hook) Listens(u unit.Name) bool {
 		h.mu.Unlock()
 		return false
 	}
-	ports := h.sockets[r.socket]
+	ports := h.socketPortsOf(r.file)
 	h.mu.Unlock()
-	quiet := h.Config
-	quiet.ListensOnMachine = nil
-	return quiet.find(r.file, ports).backend.Port != 0
-}
-
-// MachinePorts lists the routed ports that the machine's firewall must admit.
-func (h *Hook) MachinePorts() []uint16 {
-	return h.portsOf(func(r *run) bool { return r.onMachine })
-}
-
-// PlainPorts returns the ports at which the ingress calls units outside of overlay networks.
-func (h *Hook) PlainPorts() []uint16 {
-	return h.portsOf(func(r *run) bool { return r.route.Backend.GetPort() != 0 && r.route.Backend.Network == "" })
-}
-
-func (h *Hook) portsOf(counts func(*run) bool) (ports []uint16) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, r := range h.runs {
-		if counts(r) {
-			ports = append(ports, portsOf(r.route.Backend)...)
-		}
-	}
-	slices.Sort(ports)
-	return slices.Compact(ports)
+	return h.find(r.file, ports, false).backend.Port != 0
 }
 
 // Ended forgets a unit's run.
@@ -221,7 +237,7 @@ func (h *Hook) Ended(u unit.Name) {
 
 func (h *Hook) forgetRun(u unit.Name) {
 	if h.runs[u] != nil {
-		h.setRelayedPorts(u, nil)
+		h.setRelayed(u, nil, nil)
 	}
 	delete(h.runs, u)
 }
@@ -242,11 +258,15 @@ func (r *run) settle(f found) (changed bool) {
 	changed = f.container != r.route.Container || !proto.Equal(f.backend, r.route.Backend)
 	r.route = hook.Route{Container: f.container, Backend: f.backend}
 	r.onMachine = f.onMachine
+	r.ways = f.ways
 	return changed
 }
 
 // Run looks at the runs that don't listen yet, until ctx ends.
 func (h *Hook) Run(ctx context.Context) {
+	var closing sync.WaitGroup
+	defer closing.Wait()
+	closing.Go(func() { h.keepClosed(ctx) })
 	for {
 		due, next := h.due()
 		for u, r := range due {
@@ -289,13 +309,16 @@ func (h *Hook) due() (due map[unit.Name]*run, next time.Time) {
 // lookAgain doesn't hold the lock meanwhile, for which the agent's loop would wait.
 func (h *Hook) lookAgain(r *run) (changed bool) {
 	h.mu.Lock()
-	ports := h.sockets[r.socket]
+	ports := h.socketPortsOf(r.file)
+	isClosed := h.access[r.name].isClosed
 	h.mu.Unlock()
-	f := h.find(r.file, ports)
+	f := h.find(r.file, ports, isClosed)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.runs[r.name] == r {
-		f = h.relay(r.name, h.judgeRivals(r, f))
+	if h.runs[r.name] != r {
+		return r.settle(f)
 	}
-	return r.settle(f)
+	changed = r.settle(h.relay(r, h.judgeRivals(r, f)))
+	h.closeBehind(r)
+	return changed
 }

@@ -82,6 +82,10 @@ func (m *machine) backend() string {
 		return "none"
 	case b.Draining:
 		return "draining"
+	case b.ByUnit && len(b.Ports) > 0:
+		return fmt.Sprint(b.Port, b.Ports, " by unit")
+	case b.ByUnit:
+		return fmt.Sprint(b.Port, " by unit")
 	case len(b.Ports) > 0:
 		return strings.TrimSpace(fmt.Sprint(b.Port, b.Ports, " ", b.Network))
 	default:
@@ -108,7 +112,7 @@ func (m *machine) reported(after time.Duration) string {
 func TestBackend(t *testing.T) {
 	const image = "[Container]\nImage=web\n"
 	published := func(outside string) *Container {
-		return &Container{PID: 7, Published: []Published{{80, netip.MustParseAddrPort(outside)}}}
+		return &Container{PID: 7, ID: "c1", Published: []Published{{Inside: 80, Outside: netip.MustParseAddrPort(outside)}}}
 	}
 	for _, c := range []struct {
 		name, file    string
@@ -126,14 +130,13 @@ func TestBackend(t *testing.T) {
 		{"an image with two ports", image + "Network=host\n" + route, &Container{PID: 7, Exposed: []uint16{80, 90}}, "7 0.0.0.0:90", "0 Route= needs one port"},
 		{"a bridge is no overlay", image + "Network=a.network\nPublishPort=8080:80\n" + route, published("0.0.0.0:8080"), "7 0.0.0.0:80", "8080"},
 		{"a port that nsrun chose", image + "PublishPort=80\n" + route, published("0.0.0.0:32768"), "7 0.0.0.0:80", "32768"},
-		{"published elsewhere", image + "PublishPort=192.0.2.2:8080:80\n" + route, published("192.0.2.2:8080"), "7 0.0.0.0:80", "0 the container's port 80 is not published at"},
+		{"published elsewhere", image + "PublishPort=192.0.2.2:8080:80\n" + route, published("192.0.2.2:8080"),
+			"7 0.0.0.0:80", "80 by unit"},
 		{"loopback in a container", image + "PublishPort=80\n" + route, published("0.0.0.0:32768"), "7 127.0.0.1:80", "0 the program listens on port 80 only at 127.0.0.1"},
 		{"the machine's network", image + "Network=host\n" + route + "RoutePort=80\n", &Container{PID: 7}, "7 0.0.0.0:80", "80"},
 		{"compose: another port", plain + ofCompose, nil, "0 0.0.0.0:81", "0 nothing listens on port 80; set x-cluster.RoutePort to"},
 		{"compose: two ports", image + "Network=host\n" + route + ofCompose, &Container{PID: 7, Exposed: []uint16{80, 90}}, "7 0.0.0.0:90",
 			"0 a route needs one port, and its image names several, such as 80 and 90; add the one on which the program serves HTTP, as in x-cluster: {RoutePort: 80}"},
-		{"compose: published elsewhere", image + "PublishPort=192.0.2.2:8080:80\n" + route + ofCompose, published("192.0.2.2:8080"), "7 0.0.0.0:80",
-			`0 the container's port 80 is not published at the machine's address 192.0.2.1; add ports: ["8080:80"],`},
 		{"no container", image + "PublishPort=80\n" + route, nil, "0 0.0.0.0:80", "0 its container doesn't run"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -40,3 +40,16 @@ func (f *file) isServedAt(ports []uint16) bool {
 		return err != nil || !slices.Contains(ports, b.Port)
 	})
 }
+
+// socketPortsOf returns the ports that socket units hold for a service. The lock is held.
+func (h *Hook) socketPortsOf(f *file) (ports []uint16) {
+	if f.socket != "" || f.contained {
+		return h.sockets[f.socket]
+	}
+	for socket, started := range h.starts {
+		if started == f.name {
+			ports = append(ports, h.sockets[socket]...)
+		}
+	}
+	return ports
+}

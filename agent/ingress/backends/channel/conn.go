@@ -15,10 +15,6 @@ import (
 // OpenMax bounds the opening of a connection, for which systemd may have to start both services.
 const OpenMax = 10 * time.Second
 
-// ErrNoPath says that one of the two services can't be connected to, as behind a firewall. A
-// failed handshake is another error, and so is a program that refuses the connection.
-var ErrNoPath = errors.New("no encrypted path")
-
 // Conn is the proxy's connection to a program.
 type Conn struct {
 	net.Conn // to the service on the proxy's machine
@@ -35,7 +31,7 @@ func Dial(ctx context.Context, socket string, to Destination) (*Conn, error) {
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNoPath, err)
+		return nil, fmt.Errorf("no encrypted path: %w", err)
 	}
 	c := &Conn{Conn: conn, frames: bufio.NewReader(conn)}
 	keep := context.AfterFunc(ctx, func() { conn.Close() })
@@ -85,7 +81,7 @@ func (c *Conn) nextFrame() error {
 	case Open:
 		return nil
 	case NoAnswer:
-		return fmt.Errorf("%w: %s", ErrNoPath, payload)
+		return fmt.Errorf("no encrypted path: %s", payload)
 	case End:
 		if length == 8 {
 			c.acked.Store(new(binary.BigEndian.Uint64(payload)))

@@ -7,17 +7,18 @@ import (
 	"strings"
 )
 
-const lineBytesMax = 256
+const lineBytesMax = 512
 
 // Destination is a routed port of a machine.
 type Destination struct {
 	Machine string // its ID, which its certificate must have
 	Address netip.AddrPort
+	Unit    string // whose port it is; empty: it is a port of the machine
 }
 
 // Send writes the first line of a connection.
 func (d Destination) Send(to io.Writer) error {
-	_, err := fmt.Fprintf(to, "%s %s\n", d.Machine, d.Address)
+	_, err := fmt.Fprintln(to, strings.TrimSpace(fmt.Sprintf("%s %s %s", d.Machine, d.Address, d.Unit)))
 	return err
 }
 
@@ -33,9 +34,10 @@ func ReadDestination(from io.Reader) (Destination, error) {
 		}
 	}
 	machine, text, _ := strings.Cut(string(line), " ")
+	text, unit, _ := strings.Cut(text, " ")
 	address, err := netip.ParseAddrPort(text)
 	if err != nil {
 		return Destination{}, fmt.Errorf("read the destination: %w", err)
 	}
-	return Destination{machine, address}, nil
+	return Destination{machine, address, unit}, nil
 }

@@ -166,7 +166,7 @@ func (g *Guard) checkOrigin(client netip.Addr, find FindOrigin) *Denial {
 		return nil
 	}
 	denied := deny(ByAddress, http.StatusForbidden, "this address is not allowed")
-	denied.detail = fmt.Sprintf("the caller is inside this strict cluster; to admit it, add %s to allow=", origin.Network)
+	denied.detail = fmt.Sprintf("the caller is inside this cluster; to admit it, add %s to allow=", origin.Network)
 	return denied
 }
 

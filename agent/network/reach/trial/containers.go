@@ -43,11 +43,12 @@ func NetworksInUse() string {
 	return fmt.Sprint(used, slices.Sorted(maps.Keys(farGateways())), err)
 }
 
-// publishedPorts returns those that are published at an address.
-func publishedPorts(live []network.Record, at netip.Addr) (all []string) {
+// publishedPorts returns those that are published at an address, and obey no firewall.
+func publishedPorts(live []network.Record, at netip.Addr, hasFirewall bool) (all []string) {
 	for _, r := range live {
 		for _, f := range r.Ports {
-			if f.ByIPv4() && f.Address.String() == at.String() {
+			obeys := hasFirewall && f.Unaddressed && !network.SystemPorts.IsOpen(r.Unit)
+			if !obeys && f.ByIPv4() && f.Address.String() == at.String() {
 				all = append(all, fmt.Sprintf("%d/%s", f.Port, f.Protocol))
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/clusterd/clusterd/agent/network/bridge"
 	"github.com/clusterd/clusterd/agent/network/firewall/active"
 )
 
@@ -19,19 +20,22 @@ func measure(ctx context.Context, o Order, witness Witness) results {
 	if o.Address.Is6() && !r.alone {
 		r.portFilters, portsErr = active.At(ctx, active.Input, true)
 	}
+	denies, deniesErr := bridge.DeniesByDefault()
+	r.deniesByDefault = denies || deniesErr != nil
 	r.rulesErr = errors.Join(inputErr, forwardErr, portsErr)
 	state, live, err := liveContainers()
 	r.skip("the paths of containers", err)
-	r.published, r.unplugged = publishedPorts(live, netip.IPv4Unspecified()), unplugged(live)
+	r.published = publishedPorts(live, netip.IPv4Unspecified(), len(r.input) > 0)
+	r.unplugged = unplugged(live)
 	if o.Private.IsValid() {
-		r.atAnnounced = publishedPorts(live, o.Address)
+		r.atAnnounced = publishedPorts(live, o.Address, false)
 	}
 
 	if r.alone {
 		witness = nil
-		o.Address = o.ArrivesAt()           // the visitor passes no NAT
-		o.Routed, r.order.Routed = nil, nil // the only proxy is on this side of the firewall
-		o.Backends = nil
+		o.Address = o.ArrivesAt() // the visitor passes no NAT
+		o.Backends = nil          // the only proxy is on this side of the firewall
+		r.order.Backends = nil
 	}
 	if r.alone && len(r.input)+len(r.forward) > 0 { // only a firewall of this machine could stop the visitor
 		v, err := newVisitor()
@@ -47,7 +51,7 @@ func measure(ctx context.Context, o Order, witness Witness) results {
 	var trying sync.WaitGroup
 	trying.Go(func() { r.paths = tryContainers(ctx, state, live, o.Peer) })
 	if witness != nil {
-		ports := slices.Concat(o.Cluster, o.Ingress, o.Routed, o.Backends, o.PublicTCP, o.GuardedTCP)
+		ports := slices.Concat(o.Cluster, o.Ingress, o.Backends, o.PublicTCP, o.GuardedTCP)
 		r.closed, r.lostOnTheWay, err = closedPorts(o.Address, o.ArrivesAt(), ports, witness)
 		r.portsTried = err == nil
 		if explained := o.LosesLarge || r.hasWrongAddress(); !explained {

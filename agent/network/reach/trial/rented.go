@@ -65,9 +65,4 @@ func (r results) reportInternet(out *reach.Report) {
 			What: fmt.Sprintf("other hosts can't reach the ports that are published at %s, which NAT translates: %s", o.Address, phrase.SomeOf(r.atAnnounced)),
 			Fix:  fmt.Sprintf("publish them without an address, or at %s", o.Private)})
 	}
-	if isPlain := len(o.Plain) > 0 && !r.encrypts(); isPlain && o.isPublic() && !r.alone {
-		out.Warnings = append(out.Warnings, api.PathFault{Kind: "plain",
-			What: fmt.Sprintf("the proxies of other machines call routed units at the public address %s, outside of the encrypted tunnel: %s", o.Address, portList(o.Plain)),
-			Fix:  "open 7428/tcp between the machines, or put these units on an overlay network"})
-	}
 }

@@ -53,7 +53,8 @@ func TestTheProvidersFirewallIsToldFromTheMachines(t *testing.T) {
 
 func TestResultsOfRentedServers(t *testing.T) {
 	ports := []firewall.Port{{Number: 7421, Protocol: "tcp"}, {Number: 7424, Protocol: "tcp"}, {Number: 7424, Protocol: "udp"}}
-	ufw, web, db := firewall.Filters{{Program: firewall.UFW}}, []firewall.Port{{Number: 8080, Protocol: "tcp"}}, []string{"5432/tcp"}
+	ufw := firewall.Filters{{Program: firewall.UFW}}
+	db := []string{"5432/tcp"}
 	forgotten, translated := Order{Address: private, SeenAs: public}, Order{Address: public, Private: private}
 	for _, row := range []struct {
 		name      string
@@ -76,10 +77,6 @@ func TestResultsOfRentedServers(t *testing.T) {
 		{"published at the public address", results{order: translated, atAnnounced: db}, "or at 192.168.0.2}] []", "incoming"},
 		{"published on the internet", results{order: translated, published: db}, "[] [{published published ports are open at the public address 203.0.113.5", "ufw"},
 		{"published at home", results{order: Order{Address: private}, published: db}, "[] []", "{"},
-		{"plain HTTP on the internet", results{order: Order{Address: public, Plain: web}}, "[] [{plain", "ufw"},
-		{"plain HTTP on a single machine", results{alone: true, order: Order{Address: public, Plain: web}}, "[] []", "{"},
-		{"plain HTTP at home", results{order: Order{Address: private, Plain: web}}, "[] []", "{"},
-		{"plain HTTP in a VPN", results{order: Order{Address: netip.MustParseAddr("100.64.0.5"), Plain: web}}, "[] []", "{"},
 	} {
 		r := row.results
 		r.order.Cluster, r.portFilters, r.portsTried = ports, ufw, !r.order.Unknown

@@ -27,9 +27,10 @@ type results struct {
 	unplugged    []string // cables of containers
 	untried      []string
 
-	input, forward firewall.Filters // for IPv4
-	portFilters    firewall.Filters // for the family of the machine's address
-	rulesErr       error
+	input, forward  firewall.Filters // for IPv4
+	portFilters     firewall.Filters // for the family of the machine's address
+	rulesErr        error
+	deniesByDefault bool
 }
 
 func (r *results) skip(what string, why error) {
@@ -41,7 +42,7 @@ func (r *results) skip(what string, why error) {
 // report puts the results in words. It does no I/O. Deployers see the faults, so these name no
 // unit and no network.
 func (r results) report() reach.Report {
-	out := reach.Report{Untried: r.untried, Containers: len(r.paths) > 0}
+	out := reach.Report{Untried: r.untried, Containers: len(r.paths) > 0, DeniesByDefault: r.deniesByDefault}
 	if r.hasWrongAddress() {
 		out.Faults = append(out.Faults, r.wrongAddress())
 	} else if r.portsTried {
@@ -67,19 +68,7 @@ func (r results) report() reach.Report {
 	return out
 }
 
-// encrypts says whether the proxies of other machines reach the port for encrypted calls.
-func (r results) encrypts() bool {
-	return len(r.order.Backends) > 0 && !slices.Contains(r.closed, r.order.Backends[0])
-}
-
 func (r results) reportPorts(out *reach.Report) {
-	routed := r.order.Routed
-	if backends := r.order.Backends; r.encrypts() {
-		routed = backends // the units' own ports need not be open
-	} else if len(backends) > 0 && !r.alone {
-		out.Warnings = append(out.Warnings, api.PathFault{Kind: "backends", Fix: r.fixFor(backends),
-			What: "the proxies of other machines get no answer at " + portList(backends) + ", so they can't encrypt their calls"})
-	}
 	for _, group := range []struct {
 		kind, callers string
 		ports         []firewall.Port
@@ -89,7 +78,7 @@ func (r results) reportPorts(out *reach.Report) {
 		{reach.KindIngress, "visitors of the ingress", r.order.Ingress, true},
 		{kindTCP, "callers of TCP routes", r.order.PublicTCP, true},
 		{kindTCP, "callers of TCP routes", r.order.GuardedTCP, false},
-		{"routed", "the proxies of other machines", routed, true},
+		{reach.KindBackends, "the proxies of other machines", r.order.Backends, true},
 	} {
 		closed := slices.DeleteFunc(slices.Clone(group.ports), func(p firewall.Port) bool { return !slices.Contains(r.closed, p) })
 		f := api.PathFault{Kind: group.kind, What: group.callers + " can't reach " + portList(closed), Fix: r.fixFor(closed)}

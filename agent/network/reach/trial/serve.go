@@ -28,10 +28,8 @@ type Order struct {
 	Address          netip.Addr // this machine's
 	Private          netip.Addr // what NAT translates Address to; zero: nothing
 	Cluster, Ingress []firewall.Port
-	Routed           []firewall.Port // of units that listen on the machine itself
 	Peer             netip.AddrPort  // a TCP port of another machine; zero: the cluster has no other
-	Plain            []firewall.Port // at which the proxies of other machines call units, outside of the tunnel
-	Backends         []firewall.Port // at which they make these calls encrypted, if it is open
+	Backends         []firewall.Port // at which the proxies of other machines call units, outside of the tunnel
 
 	// These are the ports of TCP routes. A firewall may admit only the callers of a guarded one.
 	PublicTCP, GuardedTCP []firewall.Port

@@ -54,6 +54,8 @@ type Service struct {
 type Project struct {
 	Services []Service
 	Declared declare.List
+	// EntryMiddlewares are those that the proxy gives to all routers of an entry point.
+	EntryMiddlewares map[string][]string
 	// SecretName names the secret for the users of a middleware or a site.
 	SecretName func(of string) string
 	// ReadFile reads a file by its path in the proxy's container.

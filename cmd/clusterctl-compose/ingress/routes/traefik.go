@@ -177,8 +177,17 @@ func (t traefikService) entryPoints(w Wish, key string) Wish {
 	if value, given := t.values[key]; given {
 		entries, written = strings.Split(value, ","), t.written[key]
 	}
+	var applied []string
 	for _, entry := range entries {
-		switch entry = strings.TrimSpace(entry); {
+		entry = strings.TrimSpace(entry)
+		for _, names := range t.EntryMiddlewares[strings.ToLower(entry)] {
+			if !slices.Contains(applied, names) && t.Declared.Meaning(declare.EntryPoint, entry) == "" {
+				applied = append(applied, names)
+				c := chain{middlewares: t.middlewares, key: written, open: map[string]bool{}}
+				w = c.applyAll(w, names)
+			}
+		}
+		switch {
 		case entry == "":
 			w = w.blockedUntil(written, emptyName, "set the variable")
 		case slices.Contains(usual, entry) && cmp.Or(t.Declared.Meaning(declare.EntryPoint, entry), declare.Harmless) == declare.Harmless:

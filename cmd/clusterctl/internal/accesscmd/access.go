@@ -80,7 +80,7 @@ func newOperatorList(p *cli.Program) *cobra.Command {
 		Short:   "List the certificates of people, with their roles",
 		Long: `List the certificates of people, with their roles, including expired ones. A certificate without
 a role is listed once it is used. SERIAL is shown on a terminal, and with
---output wide. Notes name the sudo rules of machine add, and this computer's backups of upgrades.`,
+--output wide. Notes name the sudo rules of 0.5's machine add, and this computer's backups of upgrades.`,
 		Example: "  clusterctl operator list",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}

@@ -37,7 +37,7 @@ func (f *Flags) Sites(ctx context.Context, p *cli.Program, client *api.Client, v
 		if err != nil {
 			p.Warn("it is not known whether the routes work: " + err.Error())
 		}
-		down := outagesOf(list.Sites, verb, units)
+		down := errors.Join(outagesOf(list.Sites, verb, units), unreached(list.Problems, verb, units))
 		if down == nil || time.Now().After(end) || !backoff.Sleep(ctx, time.Second) {
 			return down
 		}
@@ -54,6 +54,17 @@ func outagesOf(sites []ingress.Site, verb string, units []unit.Name) error {
 		what, next := attention.DescribeOutage(site)
 		const format = "%s: the units run, but %s is down: %s; see %s\nnothing was rolled back; for that, give the unit a health check, or run clusterctl rollback"
 		errs = append(errs, cli.Failure(api.ExitFailed, format, verb, site.Name, what, next))
+	}
+	return errors.Join(errs...)
+}
+
+// unreached returns an error for each instance of some units that the ingress can't call.
+func unreached(problems []ingress.Problem, verb string, units []unit.Name) error {
+	var errs []error
+	for _, p := range problems {
+		if slices.Contains(units, p.Unit) {
+			errs = append(errs, cli.Failure(api.ExitFailed, "%s: %s runs, but %s; %s", verb, p.Unit, p.Text, p.Fix))
+		}
 	}
 	return errors.Join(errs...)
 }

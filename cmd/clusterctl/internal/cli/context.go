@@ -84,23 +84,16 @@ func (p *Program) Context() (c contexts.Context, found bool, err error) {
 	return c, len(c.Configured()) > 0, err
 }
 
-// DialLogin returns a client for one machine, of any cluster. It stays open until Close.
-func (p *Program) DialLogin(l logins.Login) (*api.Client, error) {
-	return p.connect([]string{l.Endpoint()}, api.Options{}, nil)
-}
-
-// SaveContext records the logins of a cluster's machines, in the context that the cluster has or in
-// a new one. [Program.Client] uses that context from then on, and first tries the machines of control.
-func (p *Program) SaveContext(
-	name, cluster string, machines map[registry.MachineID]logins.Login, control []registry.MachineID,
-) error {
-	c := contexts.Context{Name: name, Cluster: cluster, Logins: machines}
-	if has := p.contextOf(cluster); has != "" {
+// SaveContext records c, with the logins of a cluster's machines, in the context that the cluster has or
+// in a new one. [Program.Client] uses that context from then on, and first tries the machines of control.
+func (p *Program) SaveContext(c contexts.Context, control []registry.MachineID) error {
+	name := c.Name
+	if has := p.contextOf(c.Cluster); has != "" {
 		c.Name = has
 	}
 	err := p.AddContext(c)
 	if errors.Is(err, contexts.ErrTaken) { // the machine that gave the name was reinstalled
-		c.Name = fmt.Sprintf("%s-%.8s", name, cluster)
+		c.Name = fmt.Sprintf("%s-%.8s", name, c.Cluster)
 		err = p.AddContext(c)
 	}
 	if err == nil {

@@ -137,7 +137,7 @@ func (p *Program) dial() (*api.Client, error) {
 		}
 		config = credentials.ClientTLS()
 		if p.tracker == nil { // once in a command
-			p.warnOfExpiry(credentials.Certificate(), c.Endpoints)
+			p.warnOfExpiry(credentials.Certificate(), c)
 		}
 	}
 	t := p.newTracker(c, isStored)

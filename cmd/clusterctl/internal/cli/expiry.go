@@ -3,23 +3,33 @@ package cli
 import (
 	"context"
 	"crypto/x509"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/contexts"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/keptbackup"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/expiry"
 )
 
-// warnOfExpiry warns if the certificate with which endpoints are called ends soon. The cluster refuses one
-// that has ended, with the same advice.
-func (p *Program) warnOfExpiry(cert *x509.Certificate, endpoints []string) {
-	isUsed := slices.ContainsFunc(endpoints, func(e string) bool { return strings.HasPrefix(e, "https://") })
+// warnOfExpiry warns if the certificate with which a context's endpoints are called ends soon. The cluster
+// refuses one that has ended, with the same advice; but it can't know that machine add renews its own.
+func (p *Program) warnOfExpiry(cert *x509.Certificate, c contexts.Context) {
 	now := time.Now()
 	own, isPerson := expiry.OfCertificate(cert)
-	endsSoon := isPerson && own.IsDue(now) && !own.IsExpired(now)
-	if isUsed && endsSoon {
+	if !isPerson || !own.IsDue(now) {
+		return
+	}
+	store := p.Contexts()
+	order := c.Order(store.Recall(c)) // control machines first
+	if i := slices.IndexFunc(order, api.IsTLSOverSSH); i >= 0 && store.OwnsCredentials(c) {
+		p.Warn(fmt.Sprintf("the certificate of %s %s; to renew it: %s", own.Name, own.End(now), api.CertificateCommand(order[i])))
+		return
+	}
+	usesTLS := func(e string) bool { return strings.HasPrefix(e, "https://") || api.IsTLSOverSSH(e) }
+	if slices.ContainsFunc(order, usesTLS) && !own.IsExpired(now) {
 		p.Warn(own.Message(now))
 	}
 }

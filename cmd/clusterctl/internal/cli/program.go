@@ -30,7 +30,6 @@ type Program struct {
 	closeSaved     func()                    // ends the engine that answers for --snapshot
 	Quiet, Debug   bool
 	LateFailure    error        // the result of a command that returns nil, if a deferred check has set it
-	WasStrict      bool         // the cluster has said so before a change that may concern guards
 	Project        ProjectFlags // of clusterctl compose
 	Report         *Report      // nil without --output json
 

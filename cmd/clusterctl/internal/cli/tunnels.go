@@ -70,7 +70,7 @@ type pinnedTunnel struct {
 }
 
 func (t pinnedTunnel) Open(ctx context.Context) error {
-	if t.cluster == "" {
+	if t.cluster == "" || api.IsTLSOverSSH(t.endpoint) { // the CA names the cluster
 		return t.Tunnel.Open(ctx)
 	}
 	client, err := api.DialWith(t.endpoint, api.Options{Cluster: t.cluster, Tunnel: func(string, api.SSHCommand) api.Tunnel { return t.Tunnel }})

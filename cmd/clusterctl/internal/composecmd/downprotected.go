@@ -7,7 +7,6 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/volumecmd"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/strict"
 	"github.com/clusterd/clusterd/registry/unprotect"
 )
 
@@ -25,10 +24,7 @@ func (c *command) protect(ctx context.Context, d *deployed, services []string, v
 			return nil
 		})
 	}
-	losses, err := d.lossesOfDown(ctx, services, doomed)
-	if err != nil {
-		return err
-	}
+	losses := d.lossesOfDown(ctx, services, doomed)
 	var backedUp []string
 	if !volumes.allowNoBackup {
 		backedUp = volumecmd.WithBackups(doomed)
@@ -48,9 +44,7 @@ func (c *command) protect(ctx context.Context, d *deployed, services []string, v
 }
 
 // lossesOfDown returns the protections that end with some services and volumes; nil if none does.
-func (d *deployed) lossesOfDown(
-	ctx context.Context, services []string, doomed []api.Volume,
-) (*api.Unprotection, error) {
+func (d *deployed) lossesOfDown(ctx context.Context, services []string, doomed []api.Volume) *api.Unprotection {
 	var request api.Apply
 	for _, u := range d.unitsOf(d.withRest(services)) {
 		request.Changes = append(request.Changes, api.Change{Name: u.Name, Target: api.TargetGone})
@@ -63,17 +57,13 @@ func (d *deployed) lossesOfDown(
 	}
 	deletions := unprotect.Judge(unprotect.Change{Deleted: doomed})
 	if len(deletions) == 0 {
-		return found, nil
+		return found
 	}
 	if found == nil {
-		isStrict, err := strict.Is(ctx, d.client)
-		if err != nil {
-			return nil, fmt.Errorf("%s%w", d.prefix, err)
-		}
-		found = &api.Unprotection{Strict: isStrict}
+		found = &api.Unprotection{}
 	}
 	found.Losses = append(found.Losses, deletions...)
-	return found, nil
+	return found
 }
 
 // backUpLast stops the services, and backs up the volumes that are about to be deleted. After a failure

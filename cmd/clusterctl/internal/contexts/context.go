@@ -21,7 +21,7 @@ type Context struct {
 	Name          string
 	Cluster       string // the cluster's ID; empty: that of the first answer
 	Endpoints     []string
-	Cert, Key, CA string                              // files, for https endpoints
+	Cert, Key, CA string                              // files, for https endpoints and ?tls
 	Logins        map[registry.MachineID]logins.Login // of the machines that were added from this computer
 }
 

@@ -105,6 +105,7 @@ func (c Context) LoginsOf(machine logins.Machine, m Memory) (all []logins.Login)
 	if recorded, err := logins.Parse(machine.Login); err == nil {
 		modelRecorded, err := logins.Parse(at.Login)
 		sharesAccounts := err == nil && modelRecorded.User == model.User
+		recorded.TLS = model.TLS // a certificate works wherever its user can log in
 		if sharesAccounts || !hasModel {
 			all = append(all, recorded)
 		}

@@ -37,6 +37,11 @@ func TestOrder(t *testing.T) {
 		context: three,
 		want:    "root@a root@b ada@c?sudo",
 	}, {
+		name:     "a certificate serves on the machines that others have added",
+		context:  "Machine=m1 ada@a?tls",
+		machines: "m1 control ssh://ada@a?sudo; m2 control ssh://ada@b?sudo; m3 control ssh://root@c",
+		want:     "ada@a?tls ada@b?tls root@c?tls ada@10.0.0.2?tls ada@c?tls ada@10.0.0.3?tls",
+	}, {
 		name:     "the last one first",
 		context:  three,
 		answers:  "ssh://root@b=m2",

@@ -113,7 +113,10 @@ func (s Store) Save(c Context) error {
 		if _, err := parse(s.file(c.Name), text); err != nil {
 			return err
 		}
-		return replace(s.file(c.Name), text)
+		if err := replace(s.file(c.Name), text); err != nil {
+			return err
+		}
+		return s.dropUnusedCredentials(was)
 	})
 }
 
@@ -129,7 +132,7 @@ func (s Store) Remove(name string) error {
 				return err
 			}
 		}
-		return errors.Join(atomicfile.Remove(s.file(name)), s.Forget(c))
+		return errors.Join(atomicfile.Remove(s.file(name)), s.Forget(c), s.dropUnusedCredentials(c))
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/contexts"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -16,8 +17,8 @@ import (
 
 // Cluster is the client's cluster. If the request has none, the first call is Connect.
 type Cluster interface {
-	// Connect adds members to the client's configuration, and uses it.
-	Connect(ctx context.Context, id string, members []*Machine) error
+	// Connect adds members to the client's configuration, and uses it. credentials may be nil.
+	Connect(ctx context.Context, id string, members []*Machine, credentials *contexts.Credentials) error
 	Machines(ctx context.Context) ([]api.Machine, error)
 	Token(ctx context.Context, ttl time.Duration, worker bool) (string, error)
 	// Starting names what is not up yet on a member: its proxy, a network or a tunnel.
@@ -34,6 +35,7 @@ type Progress interface {
 }
 
 // Apply runs each phase on all machines in parallel, and stops after a phase that has failed.
+// It follows [Plan.TryPaths].
 func (p *Plan) Apply(ctx context.Context, cluster Cluster, progress Progress) error {
 	phase := func(changes []*change, steps func(*change) []step) error {
 		return runPhase(ctx, progress, changes, steps)
@@ -43,19 +45,22 @@ func (p *Plan) Apply(ctx context.Context, cluster Cluster, progress Progress) er
 	if err := phase(p.changes, func(c *change) []step { return c.prepare }); err != nil {
 		return err
 	}
+	if err := p.tryPaths(ctx, cluster, progress, afterFirewall); err != nil {
+		return err
+	}
 	if p.Restore != nil {
 		if err := p.readBackup(ctx, progress); err != nil {
 			return err
 		}
 	}
-	if err := phase(p.entering(), func(c *change) []step { return []step{p.reachStep(c, cluster), p.beginStep(c)} }); err != nil {
+	if err := phase(p.entering(), func(c *change) []step { return []step{p.beginStep(c)} }); err != nil {
 		return err
 	}
 	if err := phase(p.where(isFirst), membership); err != nil {
 		return err
 	}
 	if p.Cluster == "" {
-		if err := p.connectFirst(ctx, cluster, p.where(isFirst)); err != nil {
+		if err := p.connectFirst(ctx, cluster, progress, p.where(isFirst)); err != nil {
 			return err
 		}
 	}
@@ -76,7 +81,7 @@ func (p *Plan) Apply(ctx context.Context, cluster Cluster, progress Progress) er
 	if err := phase(started, func(c *change) []step { return []step{networksStep(c, cluster)} }); err != nil && ctx.Err() == nil {
 		progress.Warn(err.Error())
 	}
-	return cmp.Or(ctx.Err(), cluster.Connect(ctx, p.cluster, p.Machines))
+	return cmp.Or(ctx.Err(), p.connect(ctx, cluster, progress, p.Machines))
 }
 
 func (p *Plan) where(keep func(*change) bool) []*change {
@@ -86,7 +91,7 @@ func (p *Plan) where(keep func(*change) bool) []*change {
 func (p *Plan) entering() []*change { return p.where(func(c *change) bool { return c.enters }) }
 
 // connectFirst gives the client its cluster, through the control machines.
-func (p *Plan) connectFirst(ctx context.Context, cluster Cluster, members []*change) error {
+func (p *Plan) connectFirst(ctx context.Context, cluster Cluster, progress Progress, members []*change) error {
 	if p.founder != nil {
 		facts, err := sshhost.Probe(ctx, p.founder.Shell)
 		if err != nil {
@@ -100,7 +105,7 @@ func (p *Plan) connectFirst(ctx context.Context, cluster Cluster, members []*cha
 			control = append(control, c.Machine)
 		}
 	}
-	return cluster.Connect(ctx, p.cluster, control)
+	return p.connect(ctx, cluster, progress, control)
 }
 
 func finishSteps(c *change, cluster Cluster) []step {
@@ -109,7 +114,7 @@ func finishSteps(c *change, cluster Cluster) []step {
 	}
 	return []step{
 		{text: "wait for its first heartbeat", run: func(ctx context.Context) error { return awaitAlive(ctx, cluster, c.MachineID) }},
-		scriptStep(c.Machine, "clean up", "rm -f "+foundingDropIn+" "+pendingFile+"; rmdir /etc/clusterd/clusterd.conf.d || true"),
+		scriptStep(c.Machine, "clean up", "rm -f "+pendingFile),
 	}
 }
 

@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
-	"net/netip"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +13,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/exitcause"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/contexts"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
 	"github.com/clusterd/clusterd/cmd/siterestore"
 	"github.com/clusterd/clusterd/registry"
@@ -37,6 +35,8 @@ type world struct {
 	upAt     time.Time // of the networks
 	restores bool
 	finished int // restores that have got to their volumes
+
+	hasCertificate, addsWorkers, keepsFirewall bool
 
 	// fuse counts down before and after each effect. At 0, the command is interrupted.
 	fuse      int
@@ -71,6 +71,11 @@ func (w *world) add(names string) error {
 		agree := func(context.Context, siterestore.Backup) error { return nil }
 		r = Request{Packages: r.Packages, Restore: &Restore{Agree: agree}}
 	}
+	r.Worker = w.addsWorkers
+	r.KeepFirewall = w.keepsFirewall
+	if !w.hasCertificate {
+		r.Operator = "ann-laptop"
+	}
 	for name := range strings.SplitSeq(names, "") {
 		m := fresh(name)
 		m.Shell, m.Login.SudoPassword = w.servers[name], true
@@ -81,6 +86,9 @@ func (w *world) add(names string) error {
 	}
 	p, err := NewPlan(r)
 	if err != nil {
+		return err
+	}
+	if err := p.TryPaths(ctx, w, w); err != nil {
 		return err
 	}
 	err = p.Apply(ctx, w, w)
@@ -148,8 +156,12 @@ func (s *server) interpret(script, stdin string) (string, error) {
 		delete(s.has, "lacks")
 	case is("ufw allow"):
 		s.has["open"] = ""
-	case is("visudo"):
-		s.has["granted"] = ""
+	case is("clusterd operator"):
+		if _, control := s.has["control"]; control {
+			return "Y2VydA==\na2V5\nY2E=", nil
+		}
+	case is("--get-zone-of-interface"):
+		return "filter ufw", nil
 	case is("/dev/tcp"):
 		return s.world.Run(s.t.Context(), "", script)
 	case is(pendingFile + ".new"):
@@ -164,7 +176,7 @@ func (s *server) interpret(script, stdin string) (string, error) {
 		s.cluster = strings.TrimPrefix(stdin, "secret ")
 	case is(startScript) && s.cluster != "":
 		s.has["service"] = "active"
-	case is("rm -f " + foundingDropIn):
+	case is("rm -f " + pendingFile):
 		delete(s.has, "pending")
 	default:
 		s.t.Errorf("%s can't run: %s", s.name, script)
@@ -181,8 +193,15 @@ func (s *server) describe() string {
 	return text
 }
 
-func (w *world) Connect(ctx context.Context, id string, members []*Machine) error {
+func (w *world) Connect(ctx context.Context, id string, members []*Machine, credentials *contexts.Credentials) error {
 	return w.effect(ctx, func() {
+		if credentials != nil && w.hasCertificate {
+			w.t.Error("the client gets a second certificate")
+		}
+		if credentials == nil && !w.hasCertificate {
+			w.t.Error("the client connects without a certificate")
+		}
+		w.hasCertificate = true
 		w.context = id
 		for _, m := range members {
 			w.logins[m.Hostname] = true
@@ -232,7 +251,7 @@ func (w *world) finishes(names, after string) {
 	}
 	for name, s := range w.servers {
 		has := strings.TrimPrefix(strings.Join(slices.Sorted(maps.Keys(s.has)), " "), "control ")
-		if s.cluster != w.context || has != "granted installed open service" {
+		if s.cluster != w.context || has != "installed open service" {
 			w.t.Fatalf("%s: add %s: %s is in cluster %q, and has: %s", after, names, name, s.cluster, has)
 		}
 	}
@@ -314,7 +333,6 @@ func TestAFailedStepIsNamedAndRepeated(t *testing.T) {
 	for script, want := range map[string]string{
 		"sha256sum":     "b: install clusterd 0.6.1: broken",
 		"ufw allow":     "b: open in ufw: ",
-		"visudo":        "b: let ",
 		"clusterd join": "b: join the cluster at 192.0.2.2: broken",
 		startScript:     "b: start clusterd, also at each boot: broken",
 	} {
@@ -351,41 +369,39 @@ func TestAWrongClockChangesNoMachine(t *testing.T) {
 }
 
 func TestNoMachineJoinsOverAClosedPath(t *testing.T) {
-	for _, c := range []struct{ before, names, closed, from string }{
-		{"", "ab", "192.0.2.2:7423", "a"},
-		{"a", "b", "192.0.2.1:7422", "b"},
-		{"a", "b", "192.0.2.2:7421", "a"},
+	for _, c := range []struct {
+		name, before, adds, closed, from string
+		worker, keepFirewall, installs   bool
+	}{
+		{name: "a firewall is opened first", adds: "ab", closed: "192.0.2.2:7423", from: "a", installs: true},
+		{name: "no step opens it", adds: "ab", closed: "192.0.2.2:7428", from: "a", keepFirewall: true},
+		{name: "a member's gate", before: "a", adds: "b", closed: "192.0.2.1:7422", from: "b"},
+		{name: "an ordinary member", before: "ac", adds: "b", closed: "192.0.2.3:7428", from: "b"},
+		{name: "the way back", before: "a", adds: "b", closed: "192.0.2.2:7421", from: "a", installs: true},
+		{name: "a worker", before: "a", adds: "b", closed: "192.0.2.2:7428", from: "a", worker: true, installs: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			if c.before != "" {
 				_ = w.add(c.before)
 			}
+			created := w.created
 			w.closed = c.closed
-			want := c.from + " gets no answer from " + c.closed + "; open 7421/tcp"
-			if err := w.add(c.names); !strings.Contains(fmt.Sprint(err), want) || w.servers["b"].cluster != "" || w.created != len(c.before) {
-				t.Errorf("%v: got %v, and %d clusters", c, err, w.created)
+			w.addsWorkers = c.worker
+			w.keepsFirewall = c.keepFirewall
+			want := c.from + " gets no answer from " + c.closed + "\nopen 7421/tcp"
+			err := w.add(c.adds)
+			if !strings.Contains(fmt.Sprint(err), want) || w.servers["b"].cluster != "" || w.created != created {
+				t.Errorf("%s: got %v, and %d clusters", c.name, err, w.created)
+			}
+			if _, installs := w.servers["b"].has["installed"]; installs != c.installs {
+				t.Errorf("%s: b has %v", c.name, w.servers["b"].has)
 			}
 			w.closed = ""
+			w.addsWorkers = false
+			w.keepsFirewall = false
 			w.finishes("cba", want)
 		})
-	}
-}
-
-func TestAPathIsOpenWithAndWithoutAListener(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	conn, err := net.Dial("tcp", l.Addr().String()) // its own port is ours, and has no listener
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	to := []netip.AddrPort{netip.MustParseAddrPort(l.Addr().String()), netip.MustParseAddrPort(conn.LocalAddr().String())}
-	if out, err := exec.Command("sh", "-ec", reachScript(to)).CombinedOutput(); err != nil || len(out) > 0 {
-		t.Errorf("got %q, %v", out, err)
 	}
 }
 

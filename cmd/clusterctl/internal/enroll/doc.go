@@ -1,6 +1,7 @@
 // Package enroll turns machines that ssh reaches into members of a cluster.
 //
-// [Inspect] reads a machine, [NewPlan] decides without I/O, and [Plan.Apply] runs the steps.
+// [Inspect] reads a machine, [NewPlan] decides without I/O, [Plan.TryPaths] checks the network, and
+// [Plan.Apply] runs the steps.
 // All progress is kept on the machines, so a new plan finishes an interrupted one. Before a
 // cluster is created, each machine notes which one creates it; no later plan chooses another.
 //

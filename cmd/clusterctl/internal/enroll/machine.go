@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/network/firewall"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/portcheck"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -22,11 +23,14 @@ type Machine struct {
 	Login  sshhost.Login
 	Dialed []netip.AddrPort // what the target resolves to on this computer
 
+	// TakesCertificate is set by the plan: the client can't use sudo there, and can show a certificate instead.
+	TakesCertificate bool
+
 	sshhost.Facts
 	clockOffset   time.Duration      // from this computer's clock, in either direction
 	control       bool               // it has the cluster's keys, and more than a copy of the registry
 	uninstalled   bool               // systemd has no clusterd.service
-	granted       bool               // the user has our rule for sudo
+	granted       bool               // the user has the rule of sudoersFile
 	unfinished    bool               // an earlier plan was interrupted
 	founder       registry.MachineID // chosen by that plan to create the cluster
 	founderTarget string
@@ -61,7 +65,8 @@ if systemctl -q is-active firewalld.service; then
 			$1 == "rule" && / accept/ { $1 = $1; print $0 " in the zone " zone }'
 	}
 	rules | grep -vxF -e "$(rules --permanent)" | sed 's/^/unsaved /'
-fi` + filtersScript + `true`
+fi
+port=7421` + portcheck.FiltersScript + `true`
 
 // Inspect fills in the rest of each machine's fields, and changes nothing there.
 func Inspect(ctx context.Context, r Request, progress Progress) error {
@@ -116,7 +121,7 @@ func (m *Machine) inspect(ctx context.Context, members []api.Machine) (err error
 		case "source":
 			m.toMember, _ = netip.ParseAddr(value)
 		case "filter":
-			m.filters = append(m.filters, parseFilter(value))
+			m.filters = append(m.filters, portcheck.ParseFilter(value))
 		case "unsaved":
 			m.unsavedRules = append(m.unsavedRules, value)
 		}

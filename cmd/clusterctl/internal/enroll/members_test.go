@@ -37,30 +37,49 @@ func TestAMemberThatTakesNoUnitsIsNamed(t *testing.T) {
 	}
 }
 
-// No client asks a worker for the API.
-func TestAWorkerGetsNoRuleForSudo(t *testing.T) {
+func TestWhoGetsACertificate(t *testing.T) {
+	const sure = "sudo asks for a password\n"
+	const perhaps = "only if this becomes a control machine"
+	control := func(s *scene, version string) {
+		member(s.a, "c1", version)
+		s.a.control = true
+		s.Machines = s.Machines[:1]
+	}
 	for _, c := range []struct {
 		name    string
 		arrange func(*scene)
-		want    bool
+		want    string // empty: no certificate
 	}{
-		{"a new machine", func(s *scene) { s.client("c") }, true},
-		{"a new worker", func(s *scene) { s.client("c"); s.Worker = true }, false},
-		{"a worker, named again", func(s *scene) {
+		{"a new cluster", func(*scene) {}, sure},
+		{"sudo asks for no password", func(s *scene) { s.a.Login.SudoPassword = false }, ""},
+		{"the client has one", func(s *scene) { s.Operator = "" }, ""},
+		{"a second laptop", func(s *scene) { control(s, "0.6.1") }, sure},
+		{"a renewal", func(s *scene) {
 			s.client("a")
-			member(s.a, "c1", "0.6.1")
-			s.Listed[0].Choice = api.Worker
-		}, false},
-		{"a member beside a new worker", func(s *scene) {
-			s.client("a")
-			member(s.a, "c1", "0.6.1")
+			control(s, "0.6.1")
+		}, sure},
+		{"a new machine", func(s *scene) { s.client("c") }, perhaps},
+		{"a new worker", func(s *scene) {
+			s.client("c")
 			s.Worker = true
-		}, true},
+		}, ""},
+		{"a member without the keys", func(s *scene) {
+			s.client("a")
+			member(s.a, "c1", "0.6.1")
+		}, ""},
+		{"0.5 with its rule", func(s *scene) {
+			control(s, "0.5.0")
+			s.a.granted = true
+		}, ""},
+		{"0.5 without it", func(s *scene) { control(s, "0.5.0") }, "refused: a: its sudo asks for a password"},
 	} {
 		s := newScene()
+		s.Operator = "ann-laptop"
 		s.a.Login.SudoPassword = true
-		if c.arrange(s); strings.Contains(s.outcome(), "sudoers") != c.want {
-			t.Errorf("%s: got %s", c.name, s.outcome())
+		c.arrange(s)
+		got := s.outcome()
+		if !strings.Contains(got, c.want) || strings.Contains(got, "certificate") != (c.want != "") {
+			t.Errorf("%s: got %s", c.name, got)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/network/firewall"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/contexts"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
 	"github.com/clusterd/clusterd/cmd/siterestore"
 	"github.com/clusterd/clusterd/registry/api"
@@ -26,6 +27,7 @@ type Request struct {
 	Worker       bool
 	KeepFirewall bool
 	Restore      *Restore // nil: a new cluster is empty
+	Operator     string   // the name for a certificate, if sudo asks for a password; empty: the client needs none
 }
 
 // Plan is the changes that make all machines of a request members of one cluster.
@@ -38,6 +40,9 @@ type Plan struct {
 	changes  []*change
 	refusals []error
 	backup   siterestore.Backup // once Apply has read it
+
+	issuers     []*change             // may make the client's certificate
+	credentials *contexts.Credentials // once one of them has
 }
 
 // change is the plan for one machine.
@@ -61,11 +66,13 @@ func NewPlan(r Request) (*Plan, error) {
 		c := p.planMachine(m)
 		p.checkDistinct(c)
 		p.checkRestore(m)
+		p.checkPreviousAccess(c)
 		p.changes = append(p.changes, c)
 	}
 	for _, c := range p.entering() {
 		p.checkCanCall(c)
 	}
+	p.issuers = p.chooseIssuers()
 	return p, errors.Join(p.refusals...)
 }
 
@@ -143,10 +150,7 @@ func (p *Plan) planMachine(m *Machine) *change {
 			c.prepare = p.planReinstall(m, record)
 		}
 	}
-	isWorker := record.Choice == api.Worker || c.enters && p.Worker // no client asks it for the API
-	if m.Login.SudoPassword && !m.granted && !isWorker {
-		c.prepare = append(c.prepare, grantStep(m))
-	}
+	m.TakesCertificate = m.Login.SudoPassword && !p.staysAtPrevious(c)
 	return c
 }
 
@@ -244,8 +248,17 @@ func (p *Plan) Creates() bool { return p.founder != nil && p.Restore == nil }
 
 // ChangesMachines is false if all that is left is to write the client's configuration.
 func (p *Plan) ChangesMachines() bool {
-	hasSteps := func(c *change) bool { return len(c.prepare)+len(p.membership(c, nil)) > 0 }
+	hasSteps := func(c *change) bool { return len(p.shownSteps(c)) > 0 }
 	return slices.ContainsFunc(p.changes, hasSteps) || p.isRestoring()
+}
+
+// shownSteps are the changes of a machine that the user agrees to.
+func (p *Plan) shownSteps(c *change) []step {
+	steps := slices.Concat(c.prepare, p.membership(c, nil))
+	if slices.Contains(p.issuers, c) {
+		steps = append(steps, p.certificateStep(c))
+	}
+	return steps
 }
 
 // String lists each machine with its changes.
@@ -253,7 +266,7 @@ func (p *Plan) String() string {
 	var b strings.Builder
 	for _, c := range p.changes {
 		fmt.Fprintf(&b, "%s: %s, %s, %s\n", c.Target, c.Hostname, c.System, c.Arch)
-		steps := slices.Concat(c.prepare, p.membership(c, nil))
+		steps := p.shownSteps(c)
 		for _, s := range steps {
 			fmt.Fprintf(&b, "  %s\n", s.text)
 		}

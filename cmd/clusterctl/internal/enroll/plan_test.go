@@ -75,16 +75,17 @@ func TestThePlanShowsEveryChange(t *testing.T) {
 	s := newScene()
 	s.Members, s.a.Firewalls, s.a.Lacks = 5, []string{"ufw"}, []string{"btrfs-progs", "restic"}
 	s.b.Login.User, s.b.Login.SudoPassword, s.b.Installed = "ann", true, "0.3.0"
+	s.Operator = "ann-laptop"
 	wire(s.b, "192.0.2.2:22", "10.0.0.2:22", "10.0.0.2/24")
 	const want = `a: a, Debian, amd64
   install clusterd 0.6.1
   install btrfs-progs, restic from the system's repositories
   open in ufw: 7421/tcp 7422/tcp 7423/tcp 7424/tcp 7424/udp 7425/udp 7427/tcp 7428/tcp 80/tcp 443/tcp
-  create the cluster at 192.0.2.1, with MachinesRead=no and Members=5
+  create the cluster at 192.0.2.1, with Members=5
   start clusterd, also at each boot
+  make the admin certificate ann-laptop for this computer, since sudo asks for a password
 b: b, Debian, amd64
   install clusterd 0.6.1 in place of 0.3.0
-  let ann run sudo clusterctl dial-stdio without a password, in /etc/sudoers.d; this gives root access to the cluster
   join the cluster at 192.0.2.2 (NAT to 10.0.0.2)
   start clusterd, also at each boot
 b may get the cluster's keys and a copy of its registry, with all secrets; --worker prevents that
@@ -213,7 +214,8 @@ func TestPlans(t *testing.T) {
 			member(s.a, "c1", "0.6.1")
 			member(s.b, "c1", "")
 			s.Packages, s.b.control, s.b.Login.SudoPassword, s.a.FreeBytes = nil, true, true, 0
-		}, "a: no b: let", ""},
+			s.Operator = "ann-laptop"
+		}, "a: no b: make", ""},
 	} {
 		s := newScene()
 		c.arrange(s)

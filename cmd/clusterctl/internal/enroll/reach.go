@@ -2,67 +2,108 @@ package enroll
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
-	"strings"
 
 	"github.com/clusterd/clusterd/agent/network/firewall"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/portcheck"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-// reachScript prints the addresses at which a TCP connection gets no answer in some seconds. A
-// refusal is an answer, so paths are measured before anything listens, and before a machine's
-// address is in its certificates.
-func reachScript(to []netip.AddrPort) string {
-	script := `try() { said=$(LC_ALL=C timeout 8 bash -c ': </dev/tcp/$0/$1' "$1" "$2" 2>&1) || case $said in *refused*) ;; *) echo "$3" ;; esac; }` + "\n"
-	for _, a := range to {
-		script += fmt.Sprintf("try %s %d %s &\n", sshhost.Quote(a.Addr().String()), a.Port(), sshhost.Quote(a.String()))
-	}
-	return script + "wait"
+// moment says when a path is tried.
+type moment int
+
+const (
+	beforeChanges moment = iota
+	afterFirewall        // the plan opens the firewall at its end, with the package's files
+)
+
+// TryPaths tries the paths between the machines that no step of the plan has to open. It changes nothing.
+func (p *Plan) TryPaths(ctx context.Context, cluster Cluster, progress Progress) error {
+	return p.tryPaths(ctx, cluster, progress, beforeChanges)
 }
 
-// ports are the machine's TCP ports that a membership depends on. doctor tries the others later.
-func (p *Plan) ports(c *change) (all []netip.AddrPort) {
+func (p *Plan) tryPaths(ctx context.Context, cluster Cluster, progress Progress, when moment) error {
+	paths := p.paths(cluster)[when]
+	if len(paths) == 0 {
+		return nil
+	}
+	for _, c := range p.entering() {
+		progress.Step(c.Machine, "try the paths to the other machines")
+		defer progress.Step(c.Machine, "")
+	}
+	err := portcheck.Try(ctx, paths, firewall.Cluster().Ports)
+	if _, isClosed := errors.AsType[*portcheck.ClosedError](err); isClosed {
+		return fmt.Errorf("%w\nor choose other addresses with --address", err)
+	}
+	return err
+}
+
+// neededPorts are the TCP ports of a new machine that its membership and the ingress depend on. doctor
+// tries the others later.
+func (p *Plan) neededPorts() []firewall.Port {
 	needed := firewall.Cluster().Ports[:4] // the API, the gate, etcd and gossip
 	if p.Worker {
 		needed = needed[:1]
 	}
-	for _, port := range needed {
-		all = append(all, netip.AddrPortFrom(c.address.public, port.Number))
-	}
-	return all
+	return append(needed, firewall.Port{Number: ingress.BackendsPort, Protocol: "tcp"})
 }
 
-// reachStep tries the paths to the control machines and to the next few new machines, and the
-// path back from one control machine.
-func (p *Plan) reachStep(c *change, cluster Cluster) step {
+// paths lead from each new machine to the live members and to the next few new machines, and back from
+// the control machines.
+func (p *Plan) paths(cluster Cluster) map[moment][]portcheck.Path {
 	const peersMax = 4
-	var to []netip.AddrPort
 	entering := p.entering()
-	for i := 1; i < min(len(entering), peersMax+1); i++ {
-		to = append(to, p.ports(entering[(slices.Index(entering, c)+i)%len(entering)])...)
+	var ends []*portcheck.Machine
+	for _, c := range entering {
+		ends = append(ends, portcheck.OverSSH(c.Hostname, c.Shell))
 	}
-	control := slices.DeleteFunc(slices.Clone(p.Listed), func(m api.Machine) bool { return m.Gate == "" || m.State != api.StateAlive })
-	for _, m := range control {
-		for _, text := range []string{m.API, m.Gate} {
-			if a, err := netip.ParseAddrPort(text); err == nil {
-				to = append(to, a)
+	paths := map[moment][]portcheck.Path{}
+	toNew := func(from *portcheck.Machine, i int) {
+		when := beforeChanges
+		if !p.KeepFirewall && len(entering[i].Firewalls) > 0 {
+			when = afterFirewall
+		}
+		for _, port := range p.neededPorts() {
+			address := netip.AddrPortFrom(entering[i].address.public, port.Number)
+			paths[when] = append(paths[when], portcheck.Path{From: from, To: ends[i], Address: address})
+		}
+	}
+	for i, end := range ends {
+		for next := 1; next < min(len(ends), peersMax+1); next++ {
+			toNew(end, (i+next)%len(ends))
+		}
+	}
+	for _, m := range p.Listed {
+		if m.State != api.StateAlive {
+			continue
+		}
+		run := func(ctx context.Context, script string) (string, error) { return cluster.Run(ctx, m.ID, script) }
+		member := &portcheck.Machine{Name: m.Hostname, Run: run}
+		for i, end := range ends {
+			for _, address := range calledAt(m) {
+				path := portcheck.Path{From: end, To: member, Address: address}
+				paths[beforeChanges] = append(paths[beforeChanges], path)
+			}
+			if m.Gate != "" {
+				toNew(member, i)
 			}
 		}
 	}
-	return step{text: "try the paths to the other machines", run: func(ctx context.Context) error {
-		from := c.Hostname
-		closed, err := c.Shell.Run(ctx, reachScript(to), nil)
-		if err == nil && closed == "" && len(control) > 0 {
-			from = control[0].Hostname
-			closed, err = cluster.Run(ctx, control[0].ID, reachScript(p.ports(c)))
+	return paths
+}
+
+// calledAt returns the addresses of a member that a new machine must reach.
+func calledAt(m api.Machine) (all []netip.AddrPort) {
+	for _, text := range []string{m.API, m.Gate} {
+		if address, err := netip.ParseAddrPort(text); err == nil && m.Gate != "" {
+			all = append(all, address)
 		}
-		if err != nil || closed == "" {
-			return err
-		}
-		return fmt.Errorf("%s gets no answer from %s; open %s between the machines, in your provider's firewall and in their own, or choose other addresses with --address",
-			from, strings.Join(slices.Sorted(strings.FieldsSeq(closed)), " "), portList(firewall.Cluster()))
-	}}
+	}
+	if ip := addressOf(m); ip.IsValid() {
+		all = append(all, netip.AddrPortFrom(ip, ingress.BackendsPort))
+	}
+	return all
 }

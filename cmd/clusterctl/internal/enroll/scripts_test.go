@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -140,38 +140,21 @@ func TestOneRefusedRuleFailsTheStep(t *testing.T) {
 	}
 }
 
-func TestEachUserGetsARuleThatSudoReads(t *testing.T) {
-	c, s := withShell(t, "a")
-	s.Program("visudo", `grep -q NOPASSWD "$2"`)
-	for user, name := range map[string]string{"ann.lee": "ann%lee", "ann_lee": "ann_lee", "ann lee@example.org": "ann lee@example%org"} {
-		s.Env = []string{"SUDO_USER=" + user}
-		file := "/etc/sudoers.d/zz-clusterd-" + name
-		path := s.Path(file)
-		if inspected(t, s).granted {
-			t.Errorf("%s has a rule at first", user)
+func TestTheCertificateLeavesNoKeyBehind(t *testing.T) {
+	const writes = `echo cert >"$2.crt"; echo key >"$2.key"; echo ca >"$2-ca.crt"`
+	for program, want := range map[string]string{writes: "<nil>", writes + "; echo broken >&2; exit 1": "broken"} {
+		c, s := withShell(t, "a")
+		p := &Plan{Request: Request{Operator: "ann-laptop"}, founder: c.Machine}
+		s.Write("/var/lib/clusterd/pki/"+pki.CAKey, "")
+		s.Program("clusterd", program)
+		err := p.certificateStep(c).run(t.Context())
+		left, _ := filepath.Glob(s.Path("/run/") + "/clusterd-operator*")
+		if fmt.Sprint(err) != want || len(left) > 0 || !strings.Contains(s.Calls(), "operator ann-laptop --role admin") {
+			t.Errorf("got %v after %q, and %v is left", err, s.Calls(), left)
 		}
-		succeed(t, grantStep(c.Machine), grantStep(c.Machine))
-		if got, want := s.Read(file), `"`+user+`" ALL=(root) NOPASSWD: /usr/bin/clusterctl dial-stdio`+"\n"; got != want {
-			t.Errorf("got %q, want %q", got, want)
+		if err == nil && fmt.Sprintf("%q", *p.credentials) != `{"cert\n" "key\n" "ca\n"}` {
+			t.Errorf("got %q", *p.credentials)
 		}
-		if info, err := os.Stat(path); err != nil || info.Mode() != 0o440 {
-			t.Errorf("%s: %v, %v", file, info, err)
-		}
-		if !inspected(t, s).granted {
-			t.Errorf("the rule of %s is not found", user)
-		}
-	}
-}
-
-// One wrong file there can lock every user out of sudo.
-func TestARuleThatVisudoRefusesIsNotInstalled(t *testing.T) {
-	c, s := withShell(t, "a")
-	s.Env = []string{"SUDO_USER=ann"}
-	s.Program("visudo", "echo syntax error; exit 1")
-	dir := s.Path("/etc/sudoers.d/")
-	err := grantStep(c.Machine).run(t.Context())
-	if left, _ := os.ReadDir(dir); fmt.Sprint(err) != "syntax error" || len(left) > 0 {
-		t.Errorf("got %v, and %v is left", err, left)
 	}
 }
 
@@ -187,7 +170,7 @@ func TestTheFounderIsKnownUntilItsFirstHeartbeat(t *testing.T) {
 		t.Errorf("before init: %+v", m)
 	}
 	succeed(t, p.initStep(c))
-	const want = "clusterd init --address 10.0.0.1 --announce-address 192.0.2.1 --members 5\n[Clusterd]\nMachinesRead=no\n# ours\n"
+	const want = "clusterd init --address 10.0.0.1 --announce-address 192.0.2.1 --members 5\n# ours\n"
 	if !strings.Contains(s.Calls(), want) {
 		t.Errorf("got %q, want %q", s.Calls(), want)
 	}
@@ -195,8 +178,8 @@ func TestTheFounderIsKnownUntilItsFirstHeartbeat(t *testing.T) {
 	if m := inspected(t, s); m.unfinished || !m.control {
 		t.Errorf("at the end: %+v", m)
 	}
-	if s.Read(foundingDropIn) != "" || s.Read(ownDropIn) == "" {
-		t.Error("not exactly the administrator's drop-in is left")
+	if s.Read(ownDropIn) == "" {
+		t.Error("the administrator's drop-in is gone")
 	}
 }
 

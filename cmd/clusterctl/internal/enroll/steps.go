@@ -10,7 +10,6 @@ import (
 	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/network/firewall"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
-	"github.com/clusterd/clusterd/registry/api"
 )
 
 // step is one change of a machine. It may be interrupted, and repeated.
@@ -92,18 +91,6 @@ func firewallStep(c *change, program string) step {
 	return scriptStep(c.Machine, "open in "+program+": "+portList(services...), script)
 }
 
-// sudoersFile is a word of sh. sudo skips files with a dot in their name, and the last rule wins.
-const sudoersFile = `"/etc/sudoers.d/zz-clusterd-$(printf %s "$SUDO_USER" | tr . %)"`
-
-// grantStep lets later commands reach the API, which can't answer sudo's question.
-func grantStep(m *Machine) step {
-	const command = "clusterctl " + api.StdioCommand
-	text := fmt.Sprintf("let %s run sudo %s without a password, in /etc/sudoers.d; this gives root access to the cluster", m.Login.User, command)
-	return scriptStep(m, text, `file=`+sudoersFile+`; trap 'rm -f "$file.new"' EXIT
-printf '"%s" ALL=(root) NOPASSWD: /usr/bin/`+command+`\n' "$SUDO_USER" >"$file.new"
-chmod 440 "$file.new"; visudo -cf "$file.new" >&2; sync "$file.new"; mv "$file.new" "$file"`)
-}
-
 func (p *Plan) beginStep(c *change) step {
 	note := ""
 	for _, m := range p.Machines {
@@ -149,19 +136,14 @@ func (a address) flags() string {
 	return flags
 }
 
-// foundingDropIn is needed until the first start has stored its setting in the registry. After that
-// it would only hide the administrator's changes to clusterd.conf.
-const foundingDropIn = "/etc/clusterd/clusterd.conf.d/50-machine-add.conf"
-
 func (p *Plan) initStep(c *change) step {
-	text, flags := fmt.Sprintf("create the cluster at %s, with MachinesRead=no", c.address), c.address.flags()
+	text := fmt.Sprintf("create the cluster at %s", c.address)
+	flags := c.address.flags()
 	if p.Members != 0 {
-		text += fmt.Sprint(" and Members=", p.Members)
+		text += fmt.Sprint(", with Members=", p.Members)
 		flags += fmt.Sprint(" --members ", p.Members)
 	}
-	return scriptStep(c.Machine, text, `file=`+foundingDropIn+`; mkdir -p "${file%/*}"
-printf '[Clusterd]\nMachinesRead=no\n' >$file; sync -f $file
-clusterd init`+flags)
+	return scriptStep(c.Machine, text, "clusterd init"+flags)
 }
 
 // tokenTTL covers a slow join, and the difference between two control machines' clocks. A token

@@ -1,7 +1,5 @@
 package enroll
 
-import "slices"
-
 // Summary is what a plan does to one machine, for scripts.
 type Summary struct {
 	Target   string   `json:"target"`
@@ -14,7 +12,7 @@ func (p *Plan) Summaries() []Summary {
 	var all []Summary
 	for _, c := range p.changes {
 		summary := Summary{Target: c.Target.String(), Hostname: c.Hostname, Steps: []string{}}
-		for _, s := range slices.Concat(c.prepare, p.membership(c, nil)) {
+		for _, s := range p.shownSteps(c) {
 			summary.Steps = append(summary.Steps, s.text)
 		}
 		all = append(all, summary)

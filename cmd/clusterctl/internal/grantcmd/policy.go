@@ -21,7 +21,7 @@ func addPolicyFlags(cmd *cobra.Command, p *grant.Policy) {
 	flags.BoolVar(&p.Isolated, "isolate", false, "refuse what would let its deployers reach beyond the set")
 	flags.BoolVar(&p.NoControlMachines, "no-control-machines", false, "keep its units off control machines")
 	flags.BoolVar(&p.MayUnprotect, "may-unprotect", false, "let its deployers end or reduce copies, backups and guards")
-	flags.StringArrayVar(&p.RunImages, "run-image", nil, "allow the images that match this `pattern`, as in 'registry.example/shop/*'; may be repeated")
+	flags.StringArrayVar(&p.RunImages, "run-image", nil, "allow the private images that match this `pattern`, as in 'registry.example/shop/*'; may be repeated")
 	flags.StringArrayVar(&p.BackupSecrets, "backup", nil, "allow Backup= to the repository in this `secret`, which deployers can't read; may be repeated")
 	flags.StringArrayVar(&p.ExternalVolumes, "external-volume", nil,
 		"allow mounting this `volume` as an external one, which other sets may mount too; may be repeated")

@@ -1,7 +1,6 @@
 package ingresscmd
 
 import (
-	"context"
 	"fmt"
 	"strings"
 
@@ -9,7 +8,6 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/strict"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -26,12 +24,12 @@ that admits machines and people.
 
 A client that trusts the root accepts the cluster's certificates for any host name. With --domains,
 an admin makes a new root that is valid only for those domains and the names below them. Give it
-to clients in place of the old root, which keeps working. A strict cluster prints a root for all
-names only with an empty --domains=.
+to clients in place of the old root, which keeps working. A root for all names is printed
+only with an empty --domains=.
 
 The root's key follows from the cluster's keys, and stays when those are replaced. With --replace,
 an admin then gives it a new key. Clients that have only the old root reject the sites at once.`,
-		Example: "  clusterctl ingress ca >ingress-ca.pem",
+		Example: "  clusterctl ingress ca --domains internal,example.org >ingress-ca.pem",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	domains := cmd.Flags().StringSlice("domains", nil, "make a new root for only these domains, such as internal,example.org; empty: for all")
@@ -48,8 +46,9 @@ an admin then gives it a new key. Clients that have only the old root reject the
 		if err == nil && cmd.Flags().Changed("domains") {
 			authority, err = ingress.LimitAuthorityCall.Do(cmd.Context(), client, ingress.Domains{Domains: *domains})
 		}
-		if err == nil && !cmd.Flags().Changed("domains") && !*replace {
-			err = checkLimited(cmd.Context(), client, authority)
+		isChosen := cmd.Flags().Changed("domains") || *replace
+		if err == nil && !isChosen && len(authority.Domains) == 0 {
+			err = api.Refused("the root is valid for any host name; an admin limits it with --domains example.org, or prints it as it is with --domains=")
 		}
 		if err != nil {
 			return fmt.Errorf("ingress ca: %w", err)
@@ -66,18 +65,6 @@ an admin then gives it a new key. Clients that have only the old root reject the
 		return nil
 	})
 	return cmd
-}
-
-// checkLimited keeps a strict cluster's root from clients until an admin has limited it to domains.
-func checkLimited(ctx context.Context, client *api.Client, authority ingress.Authority) error {
-	if len(authority.Domains) > 0 {
-		return nil
-	}
-	isStrict, err := strict.Is(ctx, client)
-	if err != nil || !isStrict {
-		return err
-	}
-	return api.Refused("the root is valid for any host name, and the cluster is strict; an admin limits it with --domains example.org, or prints it as it is with --domains=")
 }
 
 func newRetry(p *cli.Program) *cobra.Command {

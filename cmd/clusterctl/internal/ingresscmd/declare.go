@@ -138,9 +138,6 @@ func newDeclarations(p *cli.Program) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("ingress declarations: %w", err)
 		}
-		if list.Strict && list.Meaning(declare.Publish, "") == "" {
-			p.Note("clusterctl: note: the cluster is strict, so labels publish a new route only on request; see clusterctl help labels")
-		}
 		return output.PrintList(p.Stdout, flags, declarationColumns, list.Declarations, list)
 	})
 	return cmd

@@ -67,10 +67,10 @@ func (a *addition) run(ctx context.Context, args []string) error {
 	}
 	cluster := &addedCluster{p: a.Program}
 	unanswered := cluster.describe(ctx, &a.request)
-	mayBeStopped := cluster.id != "" && api.ExitCode(unanswered) == api.ExitNoAnswer
-	if unanswered != nil && !mayBeStopped {
+	if unanswered != nil && !cluster.mayReconnect(unanswered) {
 		return fmt.Errorf("machine add: %w", unanswered)
 	}
+	a.request.Operator = cluster.describeCertificate(ctx)
 	if err := cluster.checkWritable(); err != nil {
 		return err
 	}
@@ -88,12 +88,15 @@ func (a *addition) run(ctx context.Context, args []string) error {
 	if err := enroll.Inspect(ctx, a.request, progress); err != nil {
 		return fmt.Errorf("%w\nmachine add: nothing is changed", err)
 	}
-	if mayBeStopped && !enroll.CanReconnect(cluster.id, a.request.Machines) {
+	if unanswered != nil && !enroll.CanReconnect(cluster.id, a.request.Machines) {
 		return fmt.Errorf("machine add: %w", unanswered)
 	}
 	plan, err := enroll.NewPlan(a.request)
 	if err != nil {
 		return cli.Failure(api.ExitRefused, "%v\nmachine add: nothing is changed", err)
+	}
+	if err := plan.TryPaths(ctx, cluster, progress); err != nil {
+		return fmt.Errorf("%w\nmachine add: nothing is changed", err)
 	}
 	if err := a.agree(ctx, plan); err != nil {
 		return err
@@ -119,11 +122,6 @@ func (a *addition) apply(ctx context.Context, plan *enroll.Plan, cluster *addedC
 		return cli.Failure(api.ExitRefused, "%v\nmachine add: nothing is restored", err)
 	case err != nil:
 		return fmt.Errorf("%w\nmachine add: not finished; run the command again to continue", err)
-	}
-	if plan.Creates() {
-		if err := a.offerStrict(ctx, cluster.client); err != nil {
-			return fmt.Errorf("%w\nmachine add: the cluster is created, but not strict; repeat: clusterctl machine strict on", err)
-		}
 	}
 	if err := plan.TryContainers(ctx, cluster, progress); err != nil {
 		return fmt.Errorf("%w\nmachine add: the machines are members, but not all can run containers; see clusterctl doctor", err)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
@@ -28,6 +27,8 @@ type addedCluster struct {
 	// byOtherMeans says that a flag, a file or the local socket names it. No context is written then.
 	byOtherMeans bool
 	id           string // as its context has it; empty: unknown
+	// hasCertificate says that its context has one.
+	hasCertificate bool
 }
 
 // describe puts the client's cluster into a request. A cluster that doesn't answer is an error,
@@ -58,6 +59,13 @@ func (c *addedCluster) describe(ctx context.Context, r *enroll.Request) error {
 	return upgradecmd.CheckReleases(r.Listed)
 }
 
+// mayReconnect reports whether root on a control machine may cure an error of describe: the cluster is
+// stopped, it refuses the client's certificate or sudo, or the certificate's files are lost.
+func (c *addedCluster) mayReconnect(err error) bool {
+	isCurable := slices.Contains([]int{api.ExitNoAnswer, api.ExitRefused, api.ExitUsage}, api.ExitCode(err))
+	return c.id != "" && c.client == nil && isCurable
+}
+
 // checkWritable finds out early whether Connect can save the context.
 func (c *addedCluster) checkWritable() error {
 	if c.byOtherMeans {
@@ -66,10 +74,15 @@ func (c *addedCluster) checkWritable() error {
 	return cli.ContextError("machine add", c.p.Contexts().CheckWritable())
 }
 
-func (c *addedCluster) Connect(ctx context.Context, id string, members []*enroll.Machine) (err error) {
+func (c *addedCluster) Connect(
+	ctx context.Context, id string, members []*enroll.Machine, credentials *contexts.Credentials,
+) (err error) {
+	c.hasCertificate = c.hasCertificate || credentials != nil
 	all := map[registry.MachineID]logins.Login{}
 	for _, m := range members {
-		all[m.MachineID] = m.Target.Login(m.Login.Sudo)
+		login := m.Target.Login(m.Login.Sudo)
+		login.TLS = m.TakesCertificate && c.hasCertificate
+		all[m.MachineID] = login
 	}
 	if c.client != nil {
 		c.record(ctx, all)
@@ -85,7 +98,13 @@ func (c *addedCluster) Connect(ctx context.Context, id string, members []*enroll
 	if c.client == nil { // the first call has only control machines
 		control = slices.Sorted(maps.Keys(all))
 	}
-	if err := c.p.SaveContext(cmp.Or(c.name, name), id, all, control); err != nil {
+	saved := contexts.Context{Name: cmp.Or(c.name, name), Cluster: id, Logins: all}
+	if credentials != nil {
+		if saved, err = c.p.Contexts().SaveCredentials(saved, *credentials); err != nil {
+			return cli.ContextError("save the certificate", err)
+		}
+	}
+	if err := c.p.SaveContext(saved, control); err != nil {
 		return err
 	}
 	if c.client, err = c.p.Client(); err == nil {
@@ -122,14 +141,5 @@ func (c *addedCluster) Token(ctx context.Context, ttl time.Duration, forWorker b
 }
 
 func (c *addedCluster) Run(ctx context.Context, on registry.MachineID, script string) (string, error) {
-	session, err := c.client.ExecOn(ctx, on, api.Exec{Argv: []string{"sh", "-ec", script}})
-	if err != nil {
-		return "", err
-	}
-	var out strings.Builder
-	exit, said, err := remote.Capture(ctx, session, nil, &out)
-	if err == nil && exit != 0 {
-		err = fmt.Errorf("exit code %d on %s: %s", exit, on.Short(), said)
-	}
-	return strings.TrimSpace(out.String()), err
+	return remote.RunScript(ctx, c.client, on, script)
 }

@@ -37,7 +37,7 @@ func NewMachine(p *cli.Program) *cobra.Command {
 		newMachineRestore(p),
 		newMachineSet(p), newMachineUnset(p), newMachineReset(p),
 		newMachinePromote(p), newMachineDemote(p), newMachineReboot(p), newMachineConfirmDead(p), newMachineRemove(p),
-		newMachineStrict(p), newMachineRotateKeys(p),
+		newMachineRotateKeys(p),
 	} {
 		cmd.AddCommand(cli.With(cli.TakesReason, changing))
 	}

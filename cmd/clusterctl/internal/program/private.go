@@ -1,22 +1,14 @@
 package program
 
 import (
-	"context"
 	"io/fs"
 	"slices"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 )
 
 // A machine installs a program once for all its units, whose users may differ, so all users can read it.
-
-// Exposure says what sending private files would do, and how to avoid that.
-func Exposure(private []string) (what, fix string) {
-	return "every user of the unit's machines will be able to read " + phrase.SomeOf(private),
-		"move confidential data to a secret, and allow the rest with chmod o+rX"
-}
 
 // notePrivate lists a file that other users can't read here, or a directory that they can't enter. The
 // program's own directory does not count, like those above it: temporary directories are always private.
@@ -29,9 +21,9 @@ func (p *Program) notePrivate(name string, info fs.FileInfo) {
 	}
 }
 
-// checkPrivate stops the upload of private files by accident. Programs that the cluster has already
+// CheckPrivate stops the upload of private files by accident. Programs that the cluster has already
 // pass, so that an unchanged application can be applied again.
-func checkPrivate(ctx context.Context, p *cli.Program, client *api.Client, programs []*Program, has []api.Image) error {
+func CheckPrivate(programs []*Program, has []api.Image) error {
 	var private []string
 	seen := map[string]bool{} // the instances of a template have the same programs
 	for _, program := range programs {
@@ -43,6 +35,6 @@ func checkPrivate(ctx context.Context, p *cli.Program, client *api.Client, progr
 	if len(private) == 0 {
 		return nil
 	}
-	what, fix := Exposure(private)
-	return p.CheckHazard(ctx, client, cli.Hazard{What: what, Fix: fix, Question: "Some files are private. Upload them?"})
+	const format = "every user of the unit's machines would be able to read %s; move confidential data to a secret, and allow the rest with chmod o+rX"
+	return api.Refused(format, phrase.SomeOf(private))
 }

@@ -40,7 +40,7 @@ func Plan(ctx context.Context, p *cli.Program, client *api.Client, programs []*P
 	if err != nil {
 		return u, err
 	}
-	if err := checkPrivate(ctx, p, client, programs, has.Images); err != nil {
+	if err := CheckPrivate(programs, has.Images); err != nil {
 		return u, err
 	}
 	for _, program := range programs {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -192,17 +193,20 @@ func connectStdio(p *cli.Program, in io.Reader, conn interface {
 // NewDialStdio is what ssh runs on the machine of an ssh:// endpoint.
 func NewDialStdio(p *cli.Program) *cobra.Command {
 	return &cobra.Command{
-		Use:     api.StdioCommand,
-		Short:   "Connect standard input and output with clusterd's socket, for ssh:// endpoints",
-		Example: "  clusterctl --endpoint ssh://root@m1 list-units    # runs it there",
-		Hidden:  true,
-		Args:    cli.CheckArgs(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Use:       api.StdioCommand + " [" + api.StdioTLS + "]",
+		Short:     "Connect standard input and output with clusterd's socket, for ssh:// endpoints",
+		Example:   "  clusterctl --endpoint ssh://root@m1 list-units    # runs it there",
+		Hidden:    true,
+		ValidArgs: []string{api.StdioTLS},
+		Args:      cli.CheckArgs(cobra.MatchAll(cobra.MaximumNArgs(1), cobra.OnlyValidArgs)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			isTLS := len(args) > 0
+			dial := func() (net.Conn, error) { return dialSocket(cmd.Context(), p, isTLS) }
 			in := bufio.NewReader(os.Stdin)
 			if sshmux.IsOffered(in) {
-				return sshmux.Serve(in, p.Stdout, func() (net.Conn, error) { return dialSocket(cmd.Context(), p) })
+				return sshmux.Serve(in, p.Stdout, dial)
 			}
-			conn, err := dialSocket(cmd.Context(), p)
+			conn, err := dialSocket(cmd.Context(), p, isTLS)
 			if err != nil {
 				return err
 			}
@@ -212,8 +216,8 @@ func NewDialStdio(p *cli.Program) *cobra.Command {
 	}
 }
 
-// dialSocket connects to the first socket that clusterctl would use here.
-func dialSocket(ctx context.Context, p *cli.Program) (*net.UnixConn, error) {
+// dialSocket connects to the first socket that clusterctl would use here, or to the TLS socket beside it.
+func dialSocket(ctx context.Context, p *cli.Program, isTLS bool) (*net.UnixConn, error) {
 	c, err := p.Resolve()
 	if err != nil {
 		return nil, err
@@ -223,6 +227,9 @@ func dialSocket(ctx context.Context, p *cli.Program) (*net.UnixConn, error) {
 		path, isSocket := strings.CutPrefix(strings.TrimSpace(name), "unix://")
 		if !isSocket {
 			continue
+		}
+		if isTLS {
+			path = filepath.Join(filepath.Dir(path), api.TLSSocket)
 		}
 		conn, failed := new(net.Dialer).DialContext(ctx, "unix", path)
 		if failed == nil {

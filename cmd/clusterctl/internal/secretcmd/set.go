@@ -71,9 +71,6 @@ A machine tries the secret of a backup repository; a failure is a warning.` + se
 		if *dry {
 			return planSecrets(cmd.Context(), p, client, values)
 		}
-		if err := wait.BeforeGuards(cmd.Context(), p, client); err != nil {
-			return fmt.Errorf("secret set: %w", err)
-		}
 		result, err := client.SetSecrets(cmd.Context(), values)
 		if err != nil {
 			return fmt.Errorf("secret set: %w", err)
@@ -140,7 +137,7 @@ func secretSet(ctx context.Context, p *cli.Program, client *api.Client, set api.
 		p.Note("clusterctl: note: %s", note)
 	}
 	repositoriesWork := len(set.Repositories) > 0 && p.TryRepositories(ctx, client, set.Repositories)
-	defer wait.Guards(ctx, p, client, output.Map(set.Secrets, func(s api.SecretResult) string { return s.Name })...)
+	defer wait.Passwords(ctx, p, client, set.Secrets)
 	if len(goals) == 0 || wait.NoBlock {
 		return nil
 	}

@@ -70,9 +70,6 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 	if err := c.reportRollback(ctx, present, to); err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
-	if err := c.Wait.BeforeGuards(ctx, c.Program, c.Client); err != nil {
-		return fmt.Errorf("rollback: %w", err)
-	}
 	if c.Data != nil {
 		return c.rollBackWithData(ctx, set, present, to, text)
 	}
@@ -108,7 +105,9 @@ func (c Change) awaitRelease(ctx context.Context, released api.Released) error {
 	for _, note := range append(OtherNotes(released.Notes, c.shown), undone) {
 		c.Note("clusterctl: note: %s", note)
 	}
-	defer c.Wait.Guards(ctx, c.Program, c.Client)
+	if released.Tightens {
+		defer c.Wait.Guards(ctx, c.Program, c.Client)
+	}
 	return c.Wait.Release(ctx, c.Program, c.Client, "rollback", await.Release{Released: released, Set: c.Set})
 }
 

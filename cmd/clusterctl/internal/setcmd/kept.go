@@ -2,13 +2,14 @@ package setcmd
 
 import (
 	"context"
+	"maps"
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // ExceptProtections ends the answer to a rollback that would only have ended protections.
-const ExceptProtections = ", except for its protections; to end those, add --unprotect"
+const ExceptProtections = ", except for its protections"
 
 func exceptFor(kept []api.KeptProtection) string {
 	if len(kept) == 0 {
@@ -39,6 +40,8 @@ func (c content) keep(kept []api.KeptProtection) texts {
 		for name, u := range c {
 			if u.File == earlier && name.Prefix() == k.Unit.Prefix() {
 				u.File = hash
+				u.Secrets = maps.Clone(u.Secrets)
+				maps.Copy(u.Secrets, k.Secrets)
 				c[name] = u
 			}
 		}

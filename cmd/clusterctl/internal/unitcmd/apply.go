@@ -150,9 +150,6 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 	if err := a.checkTakeover(ctx, target, o.args); err != nil {
 		return err
 	}
-	if err := a.checkUnread(ctx); err != nil {
-		return err
-	}
 	upload, err := program.Plan(ctx, a.p, a.client, a.programs, o.dry)
 	if err != nil {
 		return fmt.Errorf("apply: %w", err)
@@ -624,8 +621,8 @@ func (a *application) update(wait *await.Flags) update {
 	u := update{p: a.p, client: a.client, verb: "apply", wait: wait, replaced: map[unit.Name]unit.Hash{}}
 	u.routed = a.routedUnits()
 	u.confirming = a.confirmingUnits()
+	u.secrets = a.provision.Changed
 	for _, s := range a.plan {
-		u.mayHaveGuard = u.mayHaveGuard || s.Text != nil && await.MayHaveGuard(s.Text.Bytes)
 		if s.Change.Replace {
 			u.replaced[s.Name] = s.Before
 		}

@@ -2,30 +2,26 @@ package unitcmd
 
 import (
 	"context"
-	"fmt"
+	"errors"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagevolumes"
+	"github.com/clusterd/clusterd/registry/api"
 )
 
-// checkArchitectures warns of images for other processors. One that no machine of its unit can run is a hazard.
+// checkArchitectures warns of images for other processors, and refuses those that no machine of their
+// unit can run.
 func (a *application) checkArchitectures(ctx context.Context) error {
 	pulled := map[string]string{}
 	for _, t := range a.pulled {
 		pulled[t.Name] = t.Digest
 	}
-	var hazard cli.Hazard
+	var refusals []error
 	for _, m := range imagevolumes.Misfits(ctx, a.imageCluster, a.plan, pulled) {
-		a.p.WarnEach([]string{m.What + "; " + m.Fix})
 		if m.IsTotal {
-			hazard = cli.Hazard{What: m.What, Fix: m.Fix, Question: "An image is for another architecture. Go on?"}
+			refusals = append(refusals, api.Refused("apply: %s; %s", m.What, m.Fix))
+		} else {
+			a.p.WarnEach([]string{m.What + "; " + m.Fix})
 		}
 	}
-	if hazard.What == "" {
-		return nil
-	}
-	if err := a.p.CheckHazard(ctx, a.client, hazard); err != nil {
-		return fmt.Errorf("apply: %w", err)
-	}
-	return nil
+	return errors.Join(refusals...)
 }

@@ -29,7 +29,9 @@ func (a *application) readProject(ctx context.Context) (deploy.Set, error) {
 	if err != nil {
 		return deploy.Set{}, err
 	}
-	c.Project.Warnings = append(c.Project.Warnings, provision.EditWarnings(ctx, a.client, c.Project.Needs.Sent)...)
+	warnings, errs := provision.Edits(ctx, a.client, c.Project.Needs.Sent)
+	c.Project.Warnings = append(c.Project.Warnings, warnings...)
+	c.Project.Errors = append(c.Project.Errors, errs...)
 	isNamed := a.isSetNamed || a.env.As == "" && c.Request.Name != ""
 	return deploy.Set{Name: c.Project.Name, Renamed: a.env.As != "", Named: isNamed}, c.Report(a.p)
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setorigin"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -30,17 +29,8 @@ func (a *application) checkRenamedSet(ctx context.Context, set deploy.Set, here 
 	}
 	_, keep := a.setAdvice(deploy.Set{Name: former})
 	_, begin := a.setAdvice(set)
-	const what = "the new set %s starts without the data of the set %s (%s), which came from the same files"
-	hazard := cli.Hazard{
-		What:     fmt.Sprintf(what, set.Name, former, phrase.SomeOf(volumes)),
-		Fix:      fmt.Sprintf("to go on with that set, restore its name or use %s; for a second set, use %s", keep, begin),
-		Question: "The set may have been renamed. Start with new volumes?",
-	}
-	a.p.Warn(hazard.What + "; " + hazard.Fix)
-	if err := a.p.CheckHazard(ctx, a.client, hazard); err != nil {
-		return fmt.Errorf("apply: %w", err)
-	}
-	return nil
+	const format = "apply: the new set %s would start without the data of the set %s (%s), which came from the same files; to go on with that set, restore its name or use %s; for a second set, use %s"
+	return api.Refused(format, set.Name, former, phrase.SomeOf(volumes), keep, begin)
 }
 
 // createsVolumes also counts a volume that a seed fills, since that lacks all later writes.

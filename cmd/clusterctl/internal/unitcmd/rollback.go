@@ -34,7 +34,7 @@ If you name several units, each gets its previous version. A second rollback goe
 
 The command shows the differences, and stores the result as a new version. A unit that
 runs is changed as with start --replace. It keeps its present guards, confirm=, Copies= and
-Backup=, and gets no lower DataMax=, unless you give --unprotect.
+Backup=, and gets no lower DataMax=, unless --unprotect names them.
 
 With --set, the whole set goes back to a release that proved good: the one whose number
 you give, or the previous one. Jobs are neither run nor undone. With --data, volumes that have
@@ -237,7 +237,6 @@ func rollBack(
 	if err != nil {
 		return err
 	}
-	u.mayHaveGuard = true // the request has no texts to look at
 	u.accepted = func(applied api.Applied) []deploy.Goal { return rollbackGoals(p, applied, texts) }
 	return u.send(ctx, request)
 }

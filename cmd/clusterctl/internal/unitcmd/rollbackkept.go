@@ -3,6 +3,7 @@ package unitcmd
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
@@ -15,12 +16,12 @@ import (
 // keptTexts asks the cluster which protections units keep in a rollback, once for instances that are alike.
 type keptTexts struct {
 	client *api.Client
-	known  map[[2]unit.Hash][]api.KeptProtection
+	known  map[string][]api.KeptProtection
 	byUnit map[unit.Name][]byte // the texts that showRollback has found
 }
 
 func newKeptTexts(client *api.Client) keptTexts {
-	return keptTexts{client, map[[2]unit.Hash][]api.KeptProtection{}, map[unit.Name][]byte{}}
+	return keptTexts{client, map[string][]api.KeptProtection{}, map[unit.Name][]byte{}}
 }
 
 // inEffect returns a rollback's request as the cluster will carry it out, for the report.
@@ -38,8 +39,9 @@ func (k keptTexts) inEffect(request api.Apply) api.Apply {
 
 // of returns the version that a unit would really get for an earlier one, and what it keeps.
 func (k keptTexts) of(ctx context.Context, present, to versionOf) (versionOf, []api.KeptProtection) {
-	pair := [2]unit.Hash{present.Hash, to.Hash}
-	if _, isKnown := k.known[pair]; !isKnown && present.Hash != to.Hash {
+	pair := fmt.Sprint(present.Hash, to.Hash, to.Secrets)
+	differs := present.Hash != to.Hash || !maps.Equal(present.Secrets, to.Secrets)
+	if _, isKnown := k.known[pair]; !isKnown && differs {
 		// The rollback itself reports a refusal.
 		checked, _ := k.client.DryRunApply(ctx, api.Apply{Changes: []api.Change{backTo(to)}})
 		k.known[pair] = checked.Kept
@@ -47,6 +49,8 @@ func (k keptTexts) of(ctx context.Context, present, to versionOf) (versionOf, []
 	kept := k.known[pair]
 	if len(kept) > 0 {
 		to.Hash = unit.HashOf(kept[0].File)
+		to.Secrets = maps.Clone(to.Secrets)
+		maps.Copy(to.Secrets, kept[0].Secrets)
 	}
 	return to, kept
 }

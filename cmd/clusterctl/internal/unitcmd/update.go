@@ -34,7 +34,7 @@ type update struct {
 	routed, confirming []unit.Name
 	// warnsOfSites makes a site that is down a warning, for the commands whose exit code ignores that.
 	warnsOfSites bool
-	mayHaveGuard bool
+	secrets      []api.SecretResult // that the command has stored before
 	watches      await.Watches
 	// accepted prints what the cluster's answer says, and returns what to wait for.
 	accepted func(api.Applied) []deploy.Goal
@@ -42,9 +42,6 @@ type update struct {
 
 // send carries out a request, which may have no changes.
 func (u update) send(ctx context.Context, request api.Apply) error {
-	if err := u.beforeGuards(ctx); err != nil {
-		return err
-	}
 	var applied api.Applied
 	if len(request.Changes) > 0 {
 		var err error
@@ -55,7 +52,7 @@ func (u update) send(ctx context.Context, request api.Apply) error {
 		}
 		unitreport.RecordChanges(u.p)
 	}
-	defer u.awaitGuards(ctx)
+	defer u.awaitGuards(ctx, applied.Tightens)
 	goals := u.accepted(applied)
 	for i, g := range goals {
 		goals[i].Replaces = u.replaced[g.Name]
@@ -107,9 +104,6 @@ func (u update) noteNotAwaited(applied api.Applied) bool {
 
 // release carries out the next release of the set that r names.
 func (u update) release(ctx context.Context, request api.ReleaseRequest, r await.Release) error {
-	if err := u.beforeGuards(ctx); err != nil {
-		return err
-	}
 	for _, part := range request.Split() {
 		if err := api.StoreFilesCall.At(r.Set).Send(ctx, u.client, part); err != nil {
 			return fmt.Errorf("%s: %w; nothing was changed", u.verb, err)
@@ -119,7 +113,7 @@ func (u update) release(ctx context.Context, request api.ReleaseRequest, r await
 	if err != nil {
 		return fmt.Errorf("%s: %w", u.verb, explainVersionSkew(ctx, u.client, err))
 	}
-	defer u.awaitGuards(ctx)
+	defer u.awaitGuards(ctx, released.Tightens)
 	slices.Sort(released.Changes)
 	r.Released = released
 	r.Others = slices.DeleteFunc(u.accepted(api.Applied{Notes: released.Notes}), func(g deploy.Goal) bool {
@@ -132,19 +126,11 @@ func (u update) release(ctx context.Context, request api.ReleaseRequest, r await
 	return u.wait.Release(ctx, u.p, u.client, u.verb, r)
 }
 
-func (u update) beforeGuards(ctx context.Context) error {
-	if !u.mayHaveGuard {
-		return nil
-	}
-	if err := u.wait.BeforeGuards(ctx, u.p, u.client); err != nil {
-		return fmt.Errorf("%s: %w", u.verb, err)
-	}
-	return nil
-}
-
-func (u update) awaitGuards(ctx context.Context) {
-	if u.mayHaveGuard {
+func (u update) awaitGuards(ctx context.Context, tightens bool) {
+	if tightens {
 		u.wait.Guards(ctx, u.p, u.client)
+	} else {
+		u.wait.Passwords(ctx, u.p, u.client, u.secrets)
 	}
 }
 
@@ -153,7 +139,6 @@ func newUpdate(
 	ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply, wait *await.Flags,
 ) (update, error) {
 	u := update{p: p, client: client, verb: verb, wait: wait, warnsOfSites: true, replaced: map[unit.Name]unit.Hash{}}
-	u.mayHaveGuard = slices.ContainsFunc(slices.Collect(maps.Values(request.Files)), await.MayHaveGuard)
 	replaces := slices.ContainsFunc(request.Changes, func(c api.Change) bool { return c.Replace })
 	if !replaces && p.Report == nil {
 		return u, nil

@@ -30,7 +30,7 @@ import (
 type finding struct {
 	Text    string `json:"text"` // file:line: what; fix
 	Warning bool   `json:"warning,omitempty"`
-	Refused bool   `json:"refused,omitempty"` // the line is correct, but a deployer may not use it
+	Refused bool   `json:"refused,omitempty"` // the line is correct, but the cluster would refuse it
 }
 
 // verified is what verify found in one file.
@@ -57,8 +57,9 @@ First they are checked as with submit. Then systemd-analyze verify checks them o
 machine of the cluster, unless --offline is given. A program or another unit that this
 machine doesn't have is only a warning. The exit code is 2 if a file has an error.
 
-For a deployer, and with --set, each line that a deployer may not use is named, and the
-exit code is 5: see clusterctl help grants.
+The exit code is 5 if the cluster would refuse a correct file: for a database's port without an
+address, or for a protection that it ends, unless --unprotect names that. For a deployer, and
+with --set, the same goes for each line that a deployer may not use: see clusterctl help grants.
 
 A compose file has one result, whose findings name its keys.
 
@@ -128,6 +129,7 @@ With -, files come from standard input, as with submit.`,
 				return err
 			}
 		}
+		verifyAccess(cmd.Context(), p, *offline, env, files, results)
 		if env.Compose.IsFound() {
 			results = asProject(&env.Compose, results)
 			if *format == "" && results[0].OK {

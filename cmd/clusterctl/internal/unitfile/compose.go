@@ -54,6 +54,7 @@ func (c *Compose) Find(p *cli.Program, verb string, args []string, set, as strin
 	if len(found.Files) == 0 && len(c.Request.Profiles)+len(c.Request.EnvFiles) > 0 {
 		return cli.UsageError("%s: --profile and --env-file are for compose files, and none is read; take them out", verb)
 	}
+	c.Request.IsDirectory = !slices.ContainsFunc(args, compose.IsFile)
 	if c.Request.Files, c.Request.Name, c.Request.Separate = found.Files, cmp.Or(as, set), as != ""; len(c.Request.EnvFiles) == 0 {
 		c.Request.EnvFiles = found.EnvFiles
 	}

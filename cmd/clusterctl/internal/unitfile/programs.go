@@ -110,7 +110,4 @@ func (d *Source) warnOfProgram(n container.BundledFile, p *program.Program) {
 	if len(p.LeftOut) > 0 {
 		warn("left out, as files of version control or of an editor: "+phrase.SomeOf(p.LeftOut), "rename one that the service needs")
 	}
-	if len(p.Private) > 0 {
-		warn(program.Exposure(p.Private))
-	}
 }

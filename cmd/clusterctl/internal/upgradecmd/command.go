@@ -99,6 +99,9 @@ func (o options) execute(ctx context.Context, p *cli.Program, args []string) err
 	if err != nil {
 		return unchanged(cmp.Or(ctx.Err(), fmt.Errorf("fix this, or name only other machines:\n%w", err)))
 	}
+	if err := tryIngressPaths(ctx, client, all, plan); err != nil {
+		return unchanged(cmp.Or(ctx.Err(), err))
+	}
 	u := upgrade{Program: p, options: o,
 		health: func(ctx context.Context) (health, error) { return readHealth(ctx, client) },
 		backUp: func(ctx context.Context) error { return backupcmd.SaveBelow(ctx, p, o.backupDir, recipients) },

@@ -20,19 +20,26 @@ import (
 )
 
 // NewRollback builds the command rollback, whose flag --data restores volumes.
-func NewRollback(p *cli.Program) *cobra.Command { return unitcmd.NewRollback(p, rollBackData) }
+func NewRollback(p *cli.Program) *cobra.Command {
+	var leaveOut []string
+	cmd := unitcmd.NewRollback(p, func(ctx context.Context, r setcmd.DataRollback) error {
+		return rollBackData(ctx, dataRollback{DataRollback: r, leaveOut: leaveOut})
+	})
+	cmd.Flags().StringSliceVar(&leaveOut, "leave-out", nil, "with --data: the `volumes` without a snapshot, which keep their present data")
+	return cmd
+}
 
 // dataRollback is the restores of rollback --data, one for each snapshot.
 type dataRollback struct {
 	setcmd.DataRollback
+	leaveOut []string
 	restores []api.VolumeRestore
 	notes    []string // about the snapshots that the plan has chosen
 }
 
 // rollBackData has the cluster stop the volumes' units, restore the volumes, and only then begin the
 // release, so that no unit runs with the data of another release.
-func rollBackData(ctx context.Context, r setcmd.DataRollback) error {
-	m := dataRollback{DataRollback: r}
+func rollBackData(ctx context.Context, m dataRollback) error {
 	if err := m.plan(ctx); err != nil {
 		return err
 	}
@@ -63,7 +70,7 @@ func (m *dataRollback) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var snapshots []string
+	var snapshots, lacking []string
 	for _, v := range all {
 		// A holder knows only the units that have run there. Without any, the release's snapshot tells.
 		isOwn := slices.ContainsFunc(v.Units, func(name unit.Name) bool { return slices.Contains(m.Units, name) })
@@ -83,7 +90,7 @@ func (m *dataRollback) plan(ctx context.Context) error {
 		case err != nil:
 			m.Note("clusterctl: warning: the unused volume %s stays as it is: its snapshots are not known; see clusterctl volume snapshots %[1]s", v.Name)
 		case !found && isOwn:
-			m.Note("clusterctl: warning: volume %s stays as it is: it has no snapshot from the end of release %d", v.Name, m.To)
+			lacking = append(lacking, v.Name)
 		}
 		if !found {
 			continue
@@ -101,6 +108,10 @@ func (m *dataRollback) plan(ctx context.Context) error {
 	}
 	if len(m.restores) == 0 {
 		return cli.Failure(api.ExitFailed, "rollback --set %s: no volume has a snapshot from the end of release %d; leave --data out, and see clusterctl help snapshots", m.Set, m.To)
+	}
+	if slices.ContainsFunc(lacking, func(name string) bool { return !slices.Contains(m.leaveOut, name) }) {
+		const format = "rollback --set %s: %s would keep the present data, for lack of a snapshot from the end of release %d; to accept that, add%s"
+		return api.Refused(format, m.Set, strings.Join(lacking, ", "), m.To, leaveOutFlag(lacking))
 	}
 	for _, restore := range m.restores {
 		if _, err := api.PlanVolumeRestoreCall.At(restore.Volumes[0]).Do(ctx, m.Client, restore); err != nil {

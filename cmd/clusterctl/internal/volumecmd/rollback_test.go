@@ -29,7 +29,8 @@ func TestWhichVolumesARollbackRestores(t *testing.T) {
 		{"unless it was merged since", "rows", own, taken("t", "next"), "[rows][wal]", false},
 		{"another dataset has its own step", "wal", own, taken("s", "next"), "[rows][wal]", false},
 		{"the volume of another set stays", "rows", others, taken("s", "next"), "[rows]", false},
-		{"so does a later one", "wal", own, taken("s", "later"), "[rows]", true},
+		{"one without a snapshot is not left as it is", "wal", own, taken("s", "later"), "refused", false},
+		{"except on request", "wal", own, taken("s", "left out"), "[rows]", false},
 		{"a silent machine may have the snapshot", "wal", own, silent, "refused", false},
 		{"the holder has changed since its unit was removed", "wal", nil, taken("s", "next"), "[rows][wal]", false},
 		{"or since it was renamed", "rows", nil, taken("s", "next"), "[rows wal]", false},
@@ -45,6 +46,9 @@ func TestWhichVolumesARollbackRestores(t *testing.T) {
 			return map[string]api.VolumeSnapshots{"rows": taken("s", "next"), "wal": tt.snapshots}[volume]
 		})
 		m := dataRollback{DataRollback: setcmd.DataRollback{Change: setcmd.Change{Program: c.program, Client: c.client}, Next: "next", Units: own}}
+		if tt.name == "except on request" {
+			m.leaveOut = []string{"wal"}
+		}
 		got, err := "", m.plan(t.Context())
 		for _, r := range m.restores {
 			got += fmt.Sprint(r.Volumes)

@@ -35,7 +35,6 @@ type Config struct {
 	SocketGroup     string            // its members may do anything through the local socket; empty: root's group
 	SocketPublic    bool              // everybody else on this machine may look
 	SharesImages    bool              // Peers=: images of registries are exchanged with other machines
-	MachinesRead    string            // "yes": root of other machines may look, too; "no"; empty: as when the cluster was created
 	Metadata        map[string]string // this machine's own metadata
 	Members         int               // how many etcd members init asks for: 1, 3 or 5
 	MachineLease    time.Duration     // how long a silent machine counts as there

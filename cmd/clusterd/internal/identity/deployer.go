@@ -7,28 +7,24 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
-	"github.com/clusterd/clusterd/registry/calls/strict"
 )
 
-// DescribeSets says how a strict cluster restricts the sets of a new deployer, and where it can't.
+// DescribeSets says how the sets of a new deployer are restricted, and where they can't be.
 func DescribeSets(ctx context.Context, socket string, sets []string) (notes []string) {
 	if len(sets) == 0 {
 		return nil
 	}
 	var list grant.List
 	// RegisterOperator has reported a cluster that doesn't answer.
-	_ = askLocal(ctx, socket, func(ctx context.Context, client *api.Client) error {
-		state, err := strict.GetCall.Do(ctx, client, api.None{})
-		if err == nil && state.Strict {
-			list, err = grant.ListCall.Do(ctx, client, api.None{})
-		}
+	_ = askLocal(ctx, socket, func(ctx context.Context, client *api.Client) (err error) {
+		list, err = grant.ListCall.Do(ctx, client, api.None{})
 		return err
 	})
 	for _, g := range list.Grants {
 		if !g.Isolated || !slices.Contains(sets, g.Set) {
 			continue
 		}
-		notes = append(notes, fmt.Sprintf("the set %s is isolated, so it runs only images that are pushed for it or granted with --run-image; "+
+		notes = append(notes, fmt.Sprintf("the set %s is isolated, so it runs only images that are public, pushed for it, or granted with --run-image; "+
 			"see clusterctl grant list --set %[1]s --output wide", g.Set))
 		if !g.NoControlMachines {
 			notes = append(notes, fmt.Sprintf("the set %s may run on control machines, which have the cluster's keys; "+

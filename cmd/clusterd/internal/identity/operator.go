@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/strict"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -110,16 +109,6 @@ func RegisterOperator(ctx context.Context, socket string, cert []byte) error {
 	return askLocal(ctx, socket, func(ctx context.Context, client *api.Client) error {
 		return client.NoteOperator(ctx, api.OperatorMade{Certificate: cert})
 	})
-}
-
-// IsStrict asks the local clusterd whether the cluster is strict. Without an answer it returns false,
-// because a certificate may be needed to repair the cluster.
-func IsStrict(ctx context.Context, socket string) (isStrict bool) {
-	_ = askLocal(ctx, socket, func(ctx context.Context, client *api.Client) (err error) {
-		isStrict, err = strict.Is(ctx, client)
-		return err
-	})
-	return isStrict
 }
 
 // Instructions says how to use the files that [WriteOperator] has written on the machine id.

@@ -71,18 +71,12 @@ func (h History) Last() (api.Operator, bool) {
 }
 
 // Complete fills in the role and the sets that the command line has left out, and says whether they are
-// those of an earlier certificate. A name of which nothing is known becomes an admin.
+// those of an earlier certificate. A name of which nothing is known gets no role.
 func (h History) Complete(o Operator) (_ Operator, isKept bool) {
 	last, hasLast := h.Last()
-	switch {
-	case o.Role != "":
-	case hasLast:
+	if o.Role == "" && hasLast {
 		o.Role = pki.Role(last.Role)
 		isKept = true
-	case len(h.Listed) > 0: // it was revoked before any of its certificates was listed
-		o.Role = pki.Viewer
-	default:
-		o.Role = pki.Admin
 	}
 	if o.Role == pki.Deployer && len(o.Sets) == 0 && len(last.Sets) > 0 {
 		o.Sets = last.Sets

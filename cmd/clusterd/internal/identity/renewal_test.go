@@ -23,7 +23,7 @@ func TestRenewalKeepsTheRights(t *testing.T) {
 		given   Operator
 		want    string
 	}{
-		{"a new name", of(), Operator{}, "admin []"},
+		{"a new name", of(), Operator{}, " []"},
 		{"an expired deployer", of(deployer), Operator{}, "deployer [shop]"},
 		{"with its role", of(deployer), Operator{Role: pki.Deployer}, "deployer [shop]"},
 		{"with other sets", of(deployer), Operator{Sets: []string{"blog"}}, "deployer [blog]"},
@@ -33,8 +33,8 @@ func TestRenewalKeepsTheRights(t *testing.T) {
 		{"a mistake that was revoked", of(had("admin", "revoked"), deployer), Operator{}, "deployer [shop]"},
 		{"a revoked viewer", of(had("viewer", "revoked")), Operator{}, "viewer []"},
 		{"a revoked admin", of(had("admin", "revoked")), Operator{}, "admin []"},
-		{"a revoked name", of(had("", "revoked")), Operator{}, "viewer []"},
-		{"without the registry", silent, Operator{}, "admin []"},
+		{"a revoked name", of(had("", "revoked")), Operator{}, " []"},
+		{"without the registry", silent, Operator{}, " []"},
 		{"a repair without the registry", silent, Operator{Role: pki.Admin}, "admin []"},
 	} {
 		o, _ := tt.history.Complete(tt.given)

@@ -159,7 +159,7 @@ func (c *controller) serveState(copied *registry.Copy) error {
 	c.held = admission.Keys{Authority: authority, PeerAuthority: peerAuthority, GossipKey: key, KeyPrefix: c.id.KeyPrefix}
 	return c.server.SetControl(&server.Control{
 		Store: c.store, Copy: copied, Authority: authority, PeerAuthority: peerAuthority, GossipKey: key,
-		KeyPrefix: c.id.KeyPrefix, MachinesRead: c.MachinesRead == "yes", MachinesReadUnset: c.MachinesRead == "", Deliver: deliverer(),
+		KeyPrefix: c.id.KeyPrefix, Deliver: deliverer(),
 		ClientWatcher: etcd.NewStore(c.conn, c.id.KeyPrefix),
 		Explain: func(ctx context.Context, name unit.Name, src []byte, systemd int) (api.Explanation, error) {
 			return advice.Explain(ctx, c.engine.Load(), name, src, systemd)

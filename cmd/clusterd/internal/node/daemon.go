@@ -18,9 +18,9 @@ import (
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/agent/healthcheck/watch"
+	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/image/pull"
 	"github.com/clusterd/clusterd/agent/hook/image/trust"
-	"github.com/clusterd/clusterd/agent/hook/ingress/routed"
 	"github.com/clusterd/clusterd/agent/hook/network/address"
 	"github.com/clusterd/clusterd/agent/hook/paths"
 	"github.com/clusterd/clusterd/agent/hook/probe"
@@ -91,21 +91,23 @@ type daemon struct {
 	proxy        *installer.Installer
 	processors   *idle.Processors
 	tcpRoutes    divert.Keeper
-	trust        *trust.Hook
-	probes       *probe.Source
-	cluster      atomic.Pointer[registry.Copy] // the present role's copy, which includes cluster/
-	log          *slog.Logger
-	engine       atomic.Pointer[engine.Engine] // while this is a control machine
-	metrics      engine.Meter                  // of all engines that ran here
-	reloaded     atomic.Pointer[config.Config] // the settings in force from the files, for those that can change
-	agent        atomic.Pointer[agent.Agent]   // of the machine's present role
-	network      agent.OwnNetwork              // the machine's own, as last seen
-	routed       atomic.Pointer[routed.Hook]
-	monitor      atomic.Pointer[reach.Monitor]
-	pathFaults   atomic.Pointer[[]*registry.PathFault]
-	noCarrier    atomic.Pointer[[]string] // those of them whose links are dead
-	links        atomic.Pointer[string]   // the fact that names their links
-	assigned     address.Results          // of AddressCommand=
+
+	firewall        atomic.Int32  // a registry.Firewall
+	machinesChanged chan struct{} // by gossip
+	trust           *trust.Hook
+	probes          *probe.Source
+	cluster         atomic.Pointer[registry.Copy] // the present role's copy, which includes cluster/
+	log             *slog.Logger
+	engine          atomic.Pointer[engine.Engine] // while this is a control machine
+	metrics         engine.Meter                  // of all engines that ran here
+	reloaded        atomic.Pointer[config.Config] // the settings in force from the files, for those that can change
+	agent           atomic.Pointer[agent.Agent]   // of the machine's present role
+	network         agent.OwnNetwork              // the machine's own, as last seen
+	monitor         atomic.Pointer[reach.Monitor]
+	pathFaults      atomic.Pointer[[]*registry.PathFault]
+	noCarrier       atomic.Pointer[[]string] // those of them whose links are dead
+	links           atomic.Pointer[string]   // the fact that names their links
+	assigned        address.Results          // of AddressCommand=
 }
 
 // leaveMax is the longest time that a stopping machine spends getting into the
@@ -139,6 +141,10 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 	if err != nil {
 		return err
 	}
+	forSSH, err := listenUnix(filepath.Join(c.RunDir, api.TLSSocket), 0, 0o666)
+	if err != nil {
+		return err
+	}
 	remote, err := listen("the API", "APIPort", id, c.APIPort)
 	if err != nil {
 		return err
@@ -153,6 +159,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 		{"local API for the web page", func(ctx context.Context) error { return d.server.ServeSessions(ctx, forPage) }},
 		{"help for pulls", func(ctx context.Context) error { return d.images.Serve(ctx, forPulls) }},
 		{"API", func(ctx context.Context) error { return d.server.ServeTLS(ctx, remote) }},
+		{"API through ssh", func(ctx context.Context) error { return d.server.ServeTLS(ctx, forSSH) }},
 		{"release of memory", loop(idle.ReleaseMemory)},
 		{"upkeep of the API", loop(d.server.Run)},
 		{"reload", loop(func(ctx context.Context) { d.reloadOnHangup(ctx, reload, level) })},
@@ -328,6 +335,7 @@ func (d *daemon) newGossip() (*gossip.Gossip, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.machinesChanged = make(chan struct{}, 1)
 	g, err := gossip.New(gossip.Config{
 		Name: d.id.Machine, Cluster: d.id.Cluster, BindAddr: d.id.ListenAddress(), Announce: d.id.Translated(),
 		Port: d.GossipPort, Key: ring.Active.GossipKey, OtherKey: ring.Other.GossipKey,
@@ -335,6 +343,7 @@ func (d *daemon) newGossip() (*gossip.Gossip, error) {
 		Silence: d.silence(),
 		Changed: func(registry.MachineID) {
 			d.hintPaths()
+			hook.Signal(d.machinesChanged)
 			if e := d.engine.Load(); e != nil {
 				e.Wake()
 			}

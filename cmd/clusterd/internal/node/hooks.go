@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/network/address"
 	"github.com/clusterd/clusterd/agent/hook/network/joined"
 	"github.com/clusterd/clusterd/agent/hook/network/overlays"
+	"github.com/clusterd/clusterd/agent/hook/network/published"
 	"github.com/clusterd/clusterd/agent/hook/paths"
 	"github.com/clusterd/clusterd/agent/hook/probe"
 	"github.com/clusterd/clusterd/agent/hook/program"
@@ -73,6 +74,7 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		trial.New(env, trial.Checks{Health: d.checkHealth, Listens: routes.Listens}),
 		recovery.New(env, recovery.Config{OrdinaryBoot: d.peers.OrdinaryBoot, OldLeaseMax: time.Minute + d.MachineLease}),
 		program.New(env, program.Config{Dir: unitbundle.ProgramsDir, Pull: puller, Tool: peers.NewTool(d.NsrunPath)}),
+		published.New(env, d.clusterPorts()),
 		statemount.New(env, statemount.Config{
 			Dirs: statedir.System(), Volumes: d.containers,
 			UnitDir: d.driver.UnitDir(), DropIn: agent.DropInName,

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"hash/crc32"
 	"iter"
 	"net/netip"
@@ -14,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/ingress/routed"
 	"github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/ingress/backends"
+	"github.com/clusterd/clusterd/agent/ingress/closed"
 	"github.com/clusterd/clusterd/agent/ingress/confirmrelay"
 	"github.com/clusterd/clusterd/agent/ingress/installer"
 	"github.com/clusterd/clusterd/agent/ingress/relay"
@@ -133,7 +135,8 @@ func (d *daemon) setCallers(settings *registry.Ingress) error {
 		return nil
 	}
 	d.tcpRoutes.SetSettings(settings)
-	return backends.SystemDirectory.SetCallers(settings)
+	defer d.hintPaths()
+	return errors.Join(d.installReceiver(), backends.SystemDirectory.SetCallers(settings))
 }
 
 func (d *daemon) installReceiver() error {
@@ -164,11 +167,12 @@ func (d *daemon) routedHook(env hook.Env) *routed.Hook {
 	address, _ := netip.ParseAddr(d.id.Address) // with a host name, only ports on all addresses count
 	config := routed.OnThisMachine(address, d.containers, d.log)
 	config.BehindNAT = d.id.Private != ""
-	config.ListensOnMachine = d.hintPaths
 	if hostsServices() {
 		config.Receiver = routed.Receiver{Install: d.installReceiver, SetPorts: backends.SystemDirectory.SetPorts}
+		config.Receiver.SetTargets = backends.SystemDirectory.SetTargets
+		config.Closer = routed.Closer{Directory: closed.SystemDirectory, Apply: closed.Apply}
 	}
-	h := routed.New(env, config, routed.Controls{
+	return routed.New(env, config, routed.Controls{
 		Endpoints: func() []string {
 			if d.proxy.Disabled() {
 				return nil
@@ -177,18 +181,6 @@ func (d *daemon) routedHook(env hook.Env) *routed.Hook {
 		},
 		Drain: d.drainAt,
 	})
-	d.routed.Store(h)
-	return h
-}
-
-// routedPorts lists ports of this machine, while the proxies of other machines call them.
-func (d *daemon) routedPorts(list func(*routed.Hook) []uint16) func() []uint16 {
-	return func() []uint16 {
-		if h := d.routed.Load(); h != nil && d.proxy.RunsElsewhere() {
-			return list(h)
-		}
-		return nil
-	}
 }
 
 func (d *daemon) drainAt(ctx context.Context, endpoint string, u unit.Name) iter.Seq2[calls.Drain, error] {

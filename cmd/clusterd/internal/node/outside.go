@@ -118,7 +118,6 @@ func (d *daemon) beginCluster(ctx context.Context, store registry.Store) error {
 	}
 	record := registry.Encode(&registry.Cluster{
 		Version: 1, Id: d.id.Cluster, Epoch: 1, MembersWanted: uint32(d.id.Members), CreatedUnixMs: time.Now().UnixMilli(),
-		MachinesReadDenied: d.MachinesRead == "no",
 	})
 	_, err := store.Commit(ctx, []registry.Guard{{Key: registry.ClusterKey}}, []registry.Op{{Key: registry.ClusterKey, Value: record}})
 	switch {

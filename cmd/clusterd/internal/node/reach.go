@@ -8,13 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 
-	"github.com/clusterd/clusterd/agent/hook/ingress/routed"
 	"github.com/clusterd/clusterd/agent/network/firewall"
 	"github.com/clusterd/clusterd/agent/network/reach"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/atomicfile"
+	measured "github.com/clusterd/clusterd/registry/network/reach"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -31,7 +32,7 @@ func (d *daemon) newMonitor() (*reach.Monitor, error) {
 	private, _ := netip.ParseAddr(d.id.Private) // most machines have none
 	m := &reach.Machine{
 		Address: own.Addr(), Private: private, Program: []string{self, "paths"}, Log: d.log,
-		Routed: d.routedPorts((*routed.Hook).MachinePorts), Plain: d.routedPorts((*routed.Hook).PlainPorts),
+		IsCalled:  func() bool { return d.proxy.RunsElsewhere() },
 		TCPRoutes: d.tcpRoutes.Ports,
 		TLS:       func() *tls.Config { return d.id.Credentials.ClientTLS(pki.Machine, pki.Control) },
 		Peers: func() (alive, others []netip.AddrPort) {
@@ -47,7 +48,9 @@ func (d *daemon) newMonitor() (*reach.Monitor, error) {
 	if len(known) > 0 {
 		d.setPathFaults(known)
 	}
-	return reach.NewMonitor(m, known, d.setPathFaults, d.log), nil
+	monitor := reach.NewMonitor(m, known, d.setPathFaults, d.log)
+	monitor.Measured = d.noteFirewall
+	return monitor, nil
 }
 
 // pathFaultsFile, in RunDir, keeps a restart of clusterd from ending the faults for some seconds.
@@ -78,6 +81,9 @@ func otherAPIs(own netip.AddrPort, hostPorts []string) []netip.AddrPort {
 
 // watchPaths measures if systemd has started clusterd: as in ensureServices, another starts no services.
 func (d *daemon) watchPaths(ctx context.Context) {
+	var following sync.WaitGroup
+	defer following.Wait()
+	following.Go(func() { d.followMachines(ctx) })
 	if os.Getenv("NOTIFY_SOCKET") != "" {
 		d.monitor.Load().Run(ctx)
 	}
@@ -103,7 +109,20 @@ func (d *daemon) setPathFaults(faults []api.PathFault) {
 	d.reportPathFaults()
 }
 
+func (d *daemon) noteFirewall(report measured.Report) {
+	firewall := registry.Firewall_FIREWALL_ADMITS
+	if report.DeniesByDefault {
+		firewall = registry.Firewall_FIREWALL_DENIES
+	}
+	if d.firewall.Swap(int32(firewall)) != int32(firewall) {
+		d.reportPathFaults()
+	}
+}
+
 func (d *daemon) reportPathFaults() {
+	if a := d.agent.Load(); a != nil {
+		a.SetFirewall(registry.Firewall(d.firewall.Load()))
+	}
 	if a, faults := d.agent.Load(), d.pathFaults.Load(); a != nil && faults != nil {
 		a.SetPathFaults(*faults)
 	}

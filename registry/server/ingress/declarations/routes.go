@@ -42,7 +42,7 @@ func (h handlers) list(r *handler.Request, _ api.None) (*declare.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	list := &declare.List{Declarations: []declare.Declaration{}, Strict: registry.IsStrict(p.View)}
+	list := &declare.List{Declarations: []declare.Declaration{}}
 	for _, subject := range slices.Sorted(maps.Keys(record.Meanings)) {
 		kind, name, _ := strings.Cut(subject, " ")
 		list.Declarations = append(list.Declarations, declare.Declaration{Kind: declare.Kind(kind), Name: name, Meaning: record.Meanings[subject]})

@@ -33,6 +33,7 @@ type routing struct {
 	certificate string
 	port        uint16 // RoutePort=
 	byDefault   bool   // see [registry.Unit.ConfirmsByDefault]
+	isClosed    bool   // see [registry.IsClosed]
 }
 
 // routingOf returns the routes of a unit's newest file and, during a rollout, of the one before.
@@ -42,6 +43,7 @@ func routingOf(p *status.Snapshot, name unit.Name, u *registry.Unit) (all routin
 		return all
 	}
 	all.byDefault = u.ConfirmsByDefault
+	all.isClosed = registry.IsClosed(u, u.File)
 	all.add(p, name, u.GetFile(), newest)
 	if len(all.claims) == 0 {
 		all.claims = unreadableClaims(name, p.View.File(unit.Hash(u.GetFile())))
@@ -51,9 +53,21 @@ func routingOf(p *status.Snapshot, name unit.Name, u *registry.Unit) (all routin
 		all.yieldPorts(p.Files.About(p.View, unit.Hash(u.GetFile()), name).Ports())
 	}
 	for _, k := range p.KeptRules(name, u) {
-		all.claims = append(all.claims, claim{k.Rule, k.Via, rolledBack})
+		all.keep(k)
 	}
 	return all
+}
+
+// keep adds the guards that a rollback has taken. Their password= and auth= replace those that it has brought
+// back, since a route with two of one kind is not served.
+func (r *routing) keep(k status.KeptRule) {
+	for i := range r.claims {
+		if c := &r.claims[i]; c.version == newest && c.Route == k.Route {
+			c.Password = k.Password
+			c.Auth = k.Auth
+		}
+	}
+	r.claims = append(r.claims, claim{k.Rule, k.Via, rolledBack})
 }
 
 func (r *routing) add(p *status.Snapshot, name unit.Name, hash string, v version) {

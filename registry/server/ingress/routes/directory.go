@@ -138,8 +138,7 @@ func (d *Directory) catchUp(confirmed bool) *status.Snapshot {
 			d.index.markMachine(m)
 		}
 	}
-	isSwitched := slices.Contains(keys, registry.StrictKey)
-	newMachines := isSwitched || d.index.naming.IsStrict && slices.ContainsFunc(keys, isMachineKey)
+	newMachines := slices.ContainsFunc(keys, isMachineKey)
 	newSettings := settings || newMachines || d.edition.hasCredentialsIn(keys)
 	if changed := d.index.update(p); newSettings || len(changed) > 0 || d.edition == nil {
 		d.publish(d.edition.next(view, changed, newMachines))

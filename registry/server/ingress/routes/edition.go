@@ -47,11 +47,9 @@ func settingsIn(view registry.View) ingress.Table {
 // e may be nil. newMachines says that the addresses of machines may have changed.
 func (e *edition) next(view registry.View, changed []*host, newMachines bool) *edition {
 	n := &edition{table: settingsIn(view)}
-	switch {
-	case !registry.IsStrict(view):
-	case e == nil || newMachines:
+	if e == nil || newMachines {
 		n.table.Machines = inside.MachineAddresses(view)
-	default:
+	} else {
 		n.table.Machines = e.table.Machines
 	}
 	n.table.Revision, n.table.Hosts = int64(view.Revision()), []ingress.Host{}

@@ -169,8 +169,9 @@ func TestGuardsInTheTable(t *testing.T) {
 			want: "a.x/ one=.1:80; a.x/a ann one=.1:80", problem: "a.x.test/a: it keeps"},
 		{name: "but not for a path that was to stay open", write: one("x.test/a").rolledBackFrom(one("x.test/a", "x.test password=admins")), want: "x/a one=.1:80"},
 		{name: "nor for such a host", write: one("a.x.test").rolledBackFrom(one("a.x.test", "*.x.test/a password=admins")), want: "a.x/ one=.1:80"},
-		{name: "but undoes a changed value", write: one("x.test auth=/a").rolledBackFrom(one("x.test auth=/b")), want: "x/ /a one=.1:80", problem: "x.test/a has no route"},
-		{name: "and a new host", write: one("x.test").rolledBackFrom(one("x.test", "y.test auth=/b")), want: "x/ one=.1:80"},
+		{name: "and a changed value", write: one("x.test auth=/a").rolledBackFrom(one("x.test auth=/b")),
+			want: "x/ /b one=.1:80", problem: "drop-guards x.test"},
+		{name: "but undoes a new host", write: one("x.test").rolledBackFrom(one("x.test", "y.test auth=/b")), want: "x/ one=.1:80"},
 
 		{name: "a redirect needs no instance", write: one("x.test redirect=y.test").submitted(unloaded), want: "x/ y.test"},
 		{name: "and may have a guard", write: one("x.test redirect=y.test allow=::1", "y.test").running(), want: "x/ [::1/128] y.test; y/ one=.1:80"},

@@ -50,7 +50,8 @@ func (h *host) remake(
 			h.passwords = append(h.passwords, secret)
 			return read(secret)
 		})
-		r.NamedOnly = slices.ContainsFunc(claims, func(c claim) bool { return naming.Binds(c.Rule) })
+		isClosed := slices.ContainsFunc(paths[path], func(u *routed) bool { return u.isClosed })
+		r.NamedOnly = slices.ContainsFunc(claims, func(c claim) bool { return naming.Binds(c.Rule, isClosed) })
 		if r.Redirect == "" {
 			confirming.fill(&r, known)
 		}
@@ -182,6 +183,7 @@ func routeOf(name route.Route, units []*routed) ingress.Route {
 	for _, in := range instances {
 		entry := ingress.Instance{Copy: in.Copy, Address: in.Address, Ready: in.ready, HTTPS: in.HTTPS}
 		entry.Relayed = in.Relayed
+		entry.ByUnit = in.ByUnit
 		entry.ProxyProtocol = in.ProxyProtocol
 		if isChanging {
 			entry.Version = in.Version.ID

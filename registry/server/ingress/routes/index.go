@@ -92,7 +92,7 @@ func (x *index) note(p *status.Snapshot, key string) registry.MachineID {
 		x.markMachine(m)
 	case registry.ClusterPrefix:
 		x.markMachine(registry.MachineID(strings.TrimPrefix(key, registry.MembersPrefix)))
-		if key == registry.StrictKey {
+		if key == registry.EarlierAllowsKey {
 			x.naming = inside.NamingOf(p.View)
 			for name := range x.hosts {
 				x.staleHosts[name] = true

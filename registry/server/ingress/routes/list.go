@@ -30,13 +30,9 @@ func (h handlers) describe(r *serverroute.Request, evenDisabled bool) (*ingress.
 	}
 	list := &ingress.List{Routes: []ingress.RouteState{}, Stale: known.Stale}
 	var table *ingress.Table
-	var unencrypted []string
 	err = h.directory.read(r.Context(), known, func(p *status.Snapshot) error {
 		if x := h.directory.index; x != nil {
 			list.Enabled, list.Routes, table, known = true, x.describe(p, r.Caller.Sees), &h.directory.edition.table, p
-			if !r.Caller.IsDeployer() { // they are about machines and units of any set
-				unencrypted = x.encryptionWarnings(p)
-			}
 		}
 		return nil
 	})
@@ -45,7 +41,7 @@ func (h handlers) describe(r *serverroute.Request, evenDisabled bool) (*ingress.
 		return nil, err
 	case list.Enabled:
 		addCertificates(list.Routes, table, h.certificates(known, table))
-		list.Warnings = append(h.machineWarnings(r, known, list.Routes), unencrypted...)
+		list.Warnings = h.machineWarnings(r, known, list.Routes)
 		if !r.Caller.IsDeployer() {
 			list.Warnings = append(list.Warnings, wildcardWarnings(table, h.certificates(known, table))...)
 		}

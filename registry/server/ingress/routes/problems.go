@@ -46,11 +46,13 @@ func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, e
 // problemsOf names each problem once, though routes share hosts and instances.
 func problemsOf(routes []ingress.RouteState, now time.Time) []ingress.Problem {
 	all, named := []ingress.Problem{}, map[[2]string]bool{}
-	add := func(about, sentence string, unusable bool) {
+	add := func(about, sentence string, unusable bool) (added *ingress.Problem) {
 		if key := [2]string{about, sentence}; !named[key] {
 			text, fix, _ := strings.Cut(sentence, "; ")
 			all, named[key] = append(all, ingress.Problem{About: about, Text: text, Fix: fix, Unusable: unusable}), true
+			added = &all[len(all)-1]
 		}
+		return added
 	}
 	for _, r := range routes {
 		for _, warning := range r.Warnings {
@@ -65,8 +67,12 @@ func problemsOf(routes []ingress.RouteState, now time.Time) []ingress.Problem {
 			add(string(r.Host), "certificate: "+c.Problem, !c.Expires.After(now))
 		}
 		for _, in := range r.Instances {
-			if in.Unusable {
-				add(strings.TrimSuffix(string(in.Unit), ".service"), "gets no requests on "+in.Hostname+": "+in.Why, r.Ready == 0)
+			if !in.Unusable {
+				continue
+			}
+			about := strings.TrimSuffix(string(in.Unit), ".service")
+			if added := add(about, "gets no requests on "+in.Hostname+": "+in.Why, r.Ready == 0); added != nil {
+				added.Unit = in.Unit
 			}
 		}
 	}

@@ -59,7 +59,7 @@ func trustedContainers(p *status.Snapshot, proxies []netip.Prefix) (warnings []s
 			}
 		}
 		if slices.Sort(covered); len(covered) > 0 {
-			warnings = append(warnings, fmt.Sprintf("the trusted proxy %s overlaps %s: containers call from there, so they can name any caller and pass allow=; "+
+			warnings = append(warnings, fmt.Sprintf("the trusted proxy %s overlaps %s: containers call from there, so they can name any caller to the programs; allow= believes them only if --trusted-proxy names them; "+
 				"give --trusted-proxy only addresses that the proxy has for itself", proxy, some(covered)))
 		}
 	}

@@ -24,7 +24,8 @@ type Server struct {
 // New returns a server without files.
 func New(t *testing.T) *Server {
 	s := &Server{t: t, root: t.TempDir()}
-	for tool := range strings.FieldsSeq("awk cat chmod date flock grep head ls mkdir mv readlink rm rmdir sed seq tail tr") {
+	const tools = "awk base64 cat chmod date flock grep head ls mkdir mktemp mv readlink rm rmdir sed seq tail tr"
+	for tool := range strings.FieldsSeq(tools) {
 		path, err := exec.LookPath(tool)
 		s.must(err)
 		s.Link("/usr/bin/"+tool, path)

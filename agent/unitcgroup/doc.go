@@ -1,0 +1,2 @@
+// Package unitcgroup finds the cgroups of systemd's units in the unified hierarchy, without asking systemd.
+package unitcgroup
