@@ -34,6 +34,9 @@ func (e endpoint) predatesPrevious(ctx context.Context) (bool, error) {
 	return IDOf(readProblem(e.name, res)) == OlderClusterd, nil
 }
 
+// yesOfPrevious, in [HeaderUnprotect], is the consent of 0.5 to all losses. It covers no volume of that name.
+const yesOfPrevious = "yes"
+
 // PreviousStrict tells clusterctl 0.5 to refuse what this release refuses. It would otherwise only warn of
 // losses, and agree.
 type PreviousStrict struct {

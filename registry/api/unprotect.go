@@ -99,9 +99,9 @@ func unprotectWords(header http.Header) []string {
 	return strings.Split(strings.ReplaceAll(header.Get(HeaderUnprotect), " ", ""), ",")
 }
 
-// SubjectsIn reads [HeaderUnprotect]. The "yes" of 0.5 is no consent for a volume of that name.
+// SubjectsIn reads [HeaderUnprotect].
 func SubjectsIn(header http.Header) Subjects {
-	isReserved := func(word string) bool { return word == unprotectAsk || word == "yes" }
+	isReserved := func(word string) bool { return word == unprotectAsk || word == yesOfPrevious }
 	return Subjects(strings.Join(slices.DeleteFunc(unprotectWords(header), isReserved), ","))
 }
 

@@ -32,7 +32,8 @@ func inboundOf(live []network.Record) (in network.Inbound) {
 	}
 	firewall, err := readInput()
 	// A copy comes in by our cable, which would take it past a forward rule that names the real link.
-	in.Filters = err != nil || firewall.deniesByDefault || firewall.deniesSome && !firewall.forwardsByLink
+	judgesByInput := firewall.deniesSome && !firewall.forwardsByLink
+	in.Filters = err != nil || firewall.deniesByDefault || judgesByInput
 	in.Machines = slices.Compact(slices.Sorted(maps.Values(network.SystemPorts.Machines())))
 	return in
 }
@@ -91,7 +92,8 @@ func (in *input) add(f foreignChain) error {
 func mayDeny(r *nftables.Rule) bool {
 	return slices.ContainsFunc(r.Exprs, func(e expr.Any) bool {
 		lookup, isLookup := e.(*expr.Lookup)
-		return isDenial(e) || isLookup && lookup.IsDestRegSet && lookup.DestRegister == 0
+		isVerdictMap := isLookup && lookup.IsDestRegSet && lookup.DestRegister == 0
+		return isDenial(e) || isVerdictMap
 	})
 }
 

@@ -31,7 +31,8 @@ func (f *file) unaddressed(inside uint16) (ports []uint16) {
 		return []uint16{inside}
 	}
 	for _, p := range f.text.Listening(f.name, f.options).Published {
-		if leadsThere := p.Inside <= inside && inside <= p.InsideLast; leadsThere && p.Address == "" && p.Fixed() {
+		leadsThere := p.Inside <= inside && inside <= p.InsideLast
+		if leadsThere && p.Address == "" && p.Fixed() {
 			ports = append(ports, p.First+(inside-p.Inside))
 		}
 	}
@@ -40,7 +41,8 @@ func (f *file) unaddressed(inside uint16) (ports []uint16) {
 
 func (f *file) mayShareBridge() bool {
 	hasNoOther := len(f.text.Listening(f.name, f.options).Networks) == 0
-	return f.contained && !f.listensItself && (hasNoOther || slices.Contains(f.text.RunFlags("network"), "bridge"))
+	joinsIt := hasNoOther || slices.Contains(f.text.RunFlags("network"), "bridge")
+	return f.contained && !f.listensItself && joinsIt
 }
 
 // insideAhead returns what is closed of the unit's containers for a port=, until the image has told more.

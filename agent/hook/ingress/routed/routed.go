@@ -174,7 +174,8 @@ func (h *Hook) Expose(u unit.Name, now hook.Run) (hook.Route, bool) {
 	// No step tells of it if an earlier clusterd has started the unit, or a kept guard is dropped.
 	assigned := access{now.ClosesPorts, now.GuardedPorts}
 	known, isKnown := h.access[u]
-	learnsAccess := now.IsAssigned && h.files[u] != nil && (!isKnown || known != assigned)
+	isNews := !isKnown || known != assigned
+	learnsAccess := now.IsAssigned && h.files[u] != nil && isNews
 	if learnsAccess {
 		h.access[u] = assigned
 	}
