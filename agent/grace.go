@@ -42,6 +42,19 @@ func (g grace) after(was, is Health) grace {
 // graces grants and ends grace periods. Only the loop uses it.
 type graces struct{ agent *Agent }
 
+// reportHealth completes the health in a unit's report.
+func (gs graces) reportHealth(u unit.Name, m *managed, o *registry.Observed, route hook.Route) {
+	a := gs.agent
+	// Checks may lag behind the service manager, and still have the last run's health, or none.
+	if route.Container != "" && a.CheckOf != nil {
+		h := a.CheckOf(route.Container)
+		o.Health = h.Status
+		o.HealthReason = h.Why
+	}
+	gs.report(u, m, o, route.Backend)
+	hook.Each(a.hooks, func(c hook.Checker) { c.AddHealth(u, o) })
+}
+
 // report changes the health of a run in its grace period. backend is nil for a unit without a route.
 func (gs graces) report(u unit.Name, m *managed, o *registry.Observed, backend *registry.Backend) {
 	if o.Health != "unhealthy" {

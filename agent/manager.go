@@ -98,6 +98,7 @@ type Status struct {
 	ExitStatus        int32
 	Since             time.Time // of the last change of Active
 	Restarts          uint32    // how often it was started again by itself since its last start
+	Frozen            bool      // by systemctl freeze
 	// For a timer, when it last elapsed, and when it does next.
 	LastTrigger, NextTrigger time.Time
 	// OOMKills is how many of its processes the kernel has killed for lack of memory since its

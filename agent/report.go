@@ -85,6 +85,7 @@ func report(name unit.Name, v view, incarnation string) *registry.Observed {
 	o.OomKills, o.LastOomUnixUs, o.OutOfMemory = s.OOMKills, micros(s.LastOOM), s.OutOfMemory
 	if running(s.Active) {
 		o.Health, o.HealthReason = v.health.Status, v.health.Why
+		o.Frozen = s.Frozen
 	}
 	o.MainStartUnixUs, o.SinceUnixUs = micros(s.MainStart), micros(s.Since)
 	return o

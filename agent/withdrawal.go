@@ -53,7 +53,7 @@ func (a *Agent) reportRoute(u unit.Name, m *managed, o *registry.Observed) (chan
 		route.Addresses, routed = was.Addresses, true
 	}
 	if !routed {
-		graces{a}.report(u, m, o, nil)
+		graces{a}.reportHealth(u, m, o, hook.Route{})
 		if was != nil {
 			hook.Each(a.hooks, func(e hook.Exposer) { e.Ended(u) })
 			a.routed.Add(-1)
@@ -61,12 +61,7 @@ func (a *Agent) reportRoute(u unit.Name, m *managed, o *registry.Observed) (chan
 		m.routing = routing{}
 		return was != nil
 	}
-	// Checks may lag behind the service manager, and still have the last run's health, or none.
-	if route.Container != "" && a.CheckOf != nil {
-		h := a.CheckOf(route.Container)
-		o.Health, o.HealthReason = h.Status, h.Why
-	}
-	graces{a}.report(u, m, o, route.Backend)
+	graces{a}.reportHealth(u, m, o, route)
 	o.Addresses, o.Backend, o.Withdrawn = route.Addresses, route.Backend, len(m.routing.withdrawals) > 0
 	o.HostName = route.HostName
 	m.routing.reported = o

@@ -167,7 +167,7 @@ func TestLateListenerDelaysOnlyTheEnd(t *testing.T) {
 		t.Errorf("the release %s; the worker is updated: %t", got, s.has(worker, "v2"))
 	}
 	s.adds[app].MigratedUnixUs = 1
-	if got := s.outcome(); got != "good" {
+	if got := s.outcome(); got != "fails" {
 		t.Errorf("with an overdue listener, the release %s", got)
 	}
 }

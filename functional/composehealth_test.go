@@ -39,7 +39,7 @@ func TestComposeHealth(t *testing.T) {
 		{"", "clusterctl is-active clinic-app", atOnce, 3, "inactive"},
 		{"the program runs on", "clusterctl exec clinic-db touch /tmp/ok", atOnce, 0, ""},
 		{"", "clusterctl list-units clinic-db", soon, 0, " healthy"},
-		{"a check that never passed is a warning", "clusterctl apply -y clinic", atOnce, 0, "clinic-app.service runs, but its healthcheck fails"},
+		{"a new service must pass its check", "clusterctl apply -y clinic", atOnce, 1, "never passed its healthcheck.*curl: not found"},
 
 		{"", "clusterctl exec clinic-db rm /tmp/ok", atOnce, 0, ""},
 		{"", "clusterctl list-units clinic-db", soon, 0, "unhealthy"},

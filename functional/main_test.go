@@ -131,7 +131,8 @@ func up(ctx context.Context, o lab.Options) (*lab.Lab, error) {
 		return nil, err
 	}
 	o.Bin, o.Link = cmp.Or(o.Bin, bin), true
-	o.Machine.Root, o.Machine.CgroupV2 = *system, *v2
+	o.Machine.Root = *system
+	o.Machine.CgroupV2 = o.Machine.CgroupV2 || *v2
 	return lab.Up(ctx, o)
 }
 

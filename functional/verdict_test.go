@@ -101,12 +101,12 @@ func TestVisitorsAvoidAFailingVersion(t *testing.T) {
 	})
 }
 
-// TestApplyFailsWhileItsSiteIsDown has a version without a health check, whose defect only visitors meet.
+// TestApplyFailsWhileItsSiteIsDown has a version without a health check, whose defect comes after its watch.
 func TestApplyFailsWhileItsSiteIsDown(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, lab.Options{Name: "unchecked", Machines: 1})
 	c.types(verdictFiles, []typed{
-		{"", "sed -i /healthcheck/d compose.yaml && prepare && deploy shop compose 1 'hangs 8'", atOnce, 0, ""},
+		{"", "sed -i /healthcheck/d compose.yaml && prepare && deploy shop compose 1 'hangs 20'", atOnce, 0, ""},
 		{"", "visit shop; clusterctl status", 2 * failover, 0, "shop.example.test is down"},
 		{"without changes", "clusterctl apply -y shop", atOnce, 1, "shop.example.test is down.*does not answer"},
 		{"a repair is good", "deploy shop compose 1 'good 0' && visit shop", atOnce, 0, "is good\ngood\n$"},

@@ -46,13 +46,6 @@ func MemberDown(m *Machine, member *Member) bool {
 // VolumeUsersMax is how many units a volume's record names.
 const VolumeUsersMax = 8
 
-// Serves says whether a unit does what it is for, as its machine sees it: it is
-// active, healthy if that is checked, and listens if it has Route=.
-func (o *Observed) Serves() bool {
-	up := o.Active == "active" || o.Active == "reloading" || o.Active == "refreshing"
-	return up && (o.Health == "" || o.Health == "healthy") && (o.Backend == nil || o.Backend.Port != 0)
-}
-
 // The keys of a machine's facts. Units may ask for them in MachineMetadata=, as
 // for metadata.
 const (

@@ -1325,18 +1325,22 @@ func (x *TimerState) GetDueUnixUs() int64 {
 // Rollout is a change that waits for its turn, or is watched until it has settled,
 // or that was taken back. The next change of the unit ends it.
 type Rollout struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Generation      uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`                                                                                    // of the change
-	Before          *UnitVersion           `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`                                                                                             // what to go back to
-	Failed          string                 `protobuf:"bytes,3,opt,name=failed,proto3" json:"failed,omitempty"`                                                                                             // why it was taken back; empty: it wasn't
-	Number          uint64                 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`                                                                                            // of the version that failed
-	LastLines       string                 `protobuf:"bytes,5,opt,name=last_lines,json=lastLines,proto3" json:"last_lines,omitempty"`                                                                      // what the unit said last, when it failed
-	SucceededBefore bool                   `protobuf:"varint,6,opt,name=succeeded_before,json=succeededBefore,proto3" json:"succeeded_before,omitempty"`                                                   // it is a job that had done its work with the version before
-	Failure         *RolloutFailure        `protobuf:"bytes,7,opt,name=failure,proto3" json:"failure,omitempty"`                                                                                           // failed, in its parts
-	OnTrial         map[string]uint64      `protobuf:"bytes,8,rep,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the new revisions of secrets that are taken back if this unit fails
-	Repaired        bool                   `protobuf:"varint,140,opt,name=repaired,proto3" json:"repaired,omitempty"`                                                                                      // after the rollback, somebody has applied the version that the unit went back to
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Generation         uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`                                                                                    // of the change
+	Before             *UnitVersion           `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`                                                                                             // what to go back to
+	Failed             string                 `protobuf:"bytes,3,opt,name=failed,proto3" json:"failed,omitempty"`                                                                                             // why it was taken back; empty: it wasn't
+	Number             uint64                 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`                                                                                            // of the version that failed
+	LastLines          string                 `protobuf:"bytes,5,opt,name=last_lines,json=lastLines,proto3" json:"last_lines,omitempty"`                                                                      // what the unit said last, when it failed
+	SucceededBefore    bool                   `protobuf:"varint,6,opt,name=succeeded_before,json=succeededBefore,proto3" json:"succeeded_before,omitempty"`                                                   // it is a job that had done its work with the version before
+	Failure            *RolloutFailure        `protobuf:"bytes,7,opt,name=failure,proto3" json:"failure,omitempty"`                                                                                           // failed, in its parts
+	OnTrial            map[string]uint64      `protobuf:"bytes,8,rep,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the new revisions of secrets that are taken back if this unit fails
+	AllowsStatusChange bool                   `protobuf:"varint,170,opt,name=allows_status_change,json=allowsStatusChange,proto3" json:"allows_status_change,omitempty"`                                      // its routes only have to respond
+	// database is a unit that gets a new secret with this one. The copies restart together once it is ready,
+	// since those with the old secret fail anyway.
+	Database      string `protobuf:"bytes,171,opt,name=database,proto3" json:"database,omitempty"`
+	Repaired      bool   `protobuf:"varint,140,opt,name=repaired,proto3" json:"repaired,omitempty"` // after the rollback, somebody has applied the version that the unit went back to
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Rollout) Reset() {
@@ -1423,6 +1427,20 @@ func (x *Rollout) GetOnTrial() map[string]uint64 {
 		return x.OnTrial
 	}
 	return nil
+}
+
+func (x *Rollout) GetAllowsStatusChange() bool {
+	if x != nil {
+		return x.AllowsStatusChange
+	}
+	return false
+}
+
+func (x *Rollout) GetDatabase() string {
+	if x != nil {
+		return x.Database
+	}
+	return ""
 }
 
 func (x *Rollout) GetRepaired() bool {
@@ -3000,6 +3018,9 @@ type Observed struct {
 	PreviousRunMs      int64                  `protobuf:"varint,141,opt,name=previous_run_ms,json=previousRunMs,proto3" json:"previous_run_ms,omitempty"`                                          // how long the run before the last restart lasted, at most; 0: not known
 	Watch              WatchState             `protobuf:"varint,130,opt,name=watch,proto3,enum=clusterd.registry.WatchState" json:"watch,omitempty"`                                               // the result of the extra checks that Assignment.watch_ms asks for
 	WatchReason        string                 `protobuf:"bytes,131,opt,name=watch_reason,json=watchReason,proto3" json:"watch_reason,omitempty"`                                                   // why those checks fail
+	Untried            bool                   `protobuf:"varint,170,opt,name=untried,proto3" json:"untried,omitempty"`                                                                             // its routes have not passed their first probes, so other instances get its visitors
+	WatchUnknown       string                 `protobuf:"bytes,171,opt,name=watch_unknown,json=watchUnknown,proto3" json:"watch_unknown,omitempty"`                                                // why the extra checks can't tell whether its routes work
+	Frozen             bool                   `protobuf:"varint,172,opt,name=frozen,proto3" json:"frozen,omitempty"`                                                                               // an operator has frozen its processes
 	NotListening       bool                   `protobuf:"varint,132,opt,name=not_listening,json=notListening,proto3" json:"not_listening,omitempty"`                                               // it is slow to listen, as its previous run here did, and has no health check to say so
 	Exited             bool                   `protobuf:"varint,150,opt,name=exited,proto3" json:"exited,omitempty"`                                                                               // it is a compose service that has finished, by exiting with code 0 unasked
 	unknownFields      protoimpl.UnknownFields
@@ -3328,6 +3349,27 @@ func (x *Observed) GetWatchReason() string {
 		return x.WatchReason
 	}
 	return ""
+}
+
+func (x *Observed) GetUntried() bool {
+	if x != nil {
+		return x.Untried
+	}
+	return false
+}
+
+func (x *Observed) GetWatchUnknown() string {
+	if x != nil {
+		return x.WatchUnknown
+	}
+	return ""
+}
+
+func (x *Observed) GetFrozen() bool {
+	if x != nil {
+		return x.Frozen
+	}
+	return false
 }
 
 func (x *Observed) GetNotListening() bool {
@@ -4962,7 +5004,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x0fstarted_unix_us\x18\x05 \x01(\x03R\rstartedUnixUs\x12\"\n" +
 	"\rended_unix_us\x18\x06 \x01(\x03R\vendedUnixUs\x12\x1a\n" +
 	"\bschedule\x18\a \x01(\tR\bschedule\x12\x1e\n" +
-	"\vdue_unix_us\x18\b \x01(\x03R\tdueUnixUs\"\xb5\x03\n" +
+	"\vdue_unix_us\x18\b \x01(\x03R\tdueUnixUs\"\x85\x04\n" +
 	"\aRollout\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -4974,7 +5016,9 @@ const file_registry_record_proto_rawDesc = "" +
 	"last_lines\x18\x05 \x01(\tR\tlastLines\x12)\n" +
 	"\x10succeeded_before\x18\x06 \x01(\bR\x0fsucceededBefore\x12;\n" +
 	"\afailure\x18\a \x01(\v2!.clusterd.registry.RolloutFailureR\afailure\x12B\n" +
-	"\bon_trial\x18\b \x03(\v2'.clusterd.registry.Rollout.OnTrialEntryR\aonTrial\x12\x1b\n" +
+	"\bon_trial\x18\b \x03(\v2'.clusterd.registry.Rollout.OnTrialEntryR\aonTrial\x121\n" +
+	"\x14allows_status_change\x18\xaa\x01 \x01(\bR\x12allowsStatusChange\x12\x1b\n" +
+	"\bdatabase\x18\xab\x01 \x01(\tR\bdatabase\x12\x1b\n" +
 	"\brepaired\x18\x8c\x01 \x01(\bR\brepaired\x1a:\n" +
 	"\fOnTrialEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -5174,7 +5218,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\afailure\x18\x03 \x01(\tR\afailure\x12\x1f\n" +
 	"\vstopping_on\x18\x04 \x01(\tR\n" +
 	"stoppingOn\x12\x1e\n" +
-	"\vstop_max_ms\x18\x05 \x01(\x03R\tstopMaxMs\"\x8d\r\n" +
+	"\vstop_max_ms\x18\x05 \x01(\x03R\tstopMaxMs\"\xe7\r\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -5223,7 +5267,10 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x15waiting_since_unix_us\x18\x8c\x01 \x01(\x03R\x12waitingSinceUnixUs\x12'\n" +
 	"\x0fprevious_run_ms\x18\x8d\x01 \x01(\x03R\rpreviousRunMs\x124\n" +
 	"\x05watch\x18\x82\x01 \x01(\x0e2\x1d.clusterd.registry.WatchStateR\x05watch\x12\"\n" +
-	"\fwatch_reason\x18\x83\x01 \x01(\tR\vwatchReason\x12$\n" +
+	"\fwatch_reason\x18\x83\x01 \x01(\tR\vwatchReason\x12\x19\n" +
+	"\auntried\x18\xaa\x01 \x01(\bR\auntried\x12$\n" +
+	"\rwatch_unknown\x18\xab\x01 \x01(\tR\fwatchUnknown\x12\x17\n" +
+	"\x06frozen\x18\xac\x01 \x01(\bR\x06frozen\x12$\n" +
 	"\rnot_listening\x18\x84\x01 \x01(\bR\fnotListening\x12\x17\n" +
 	"\x06exited\x18\x96\x01 \x01(\bR\x06exited\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +

@@ -372,17 +372,19 @@ type Release struct {
 	DeadMachines    []string               `protobuf:"bytes,19,rep,name=dead_machines,json=deadMachines,proto3" json:"dead_machines,omitempty"` // the host names of those whose copies were not waited for; bounded
 	ComposeFile     string                 `protobuf:"bytes,20,opt,name=compose_file,json=composeFile,proto3" json:"compose_file,omitempty"`    // the name of the project's first file; empty: none, or not recorded
 	// stopped_first are the units whose old versions had stopped before any job or new version ran; bounded.
-	StoppedFirst  []string     `protobuf:"bytes,30,rep,name=stopped_first,json=stoppedFirst,proto3" json:"stopped_first,omitempty"`
-	Kept          []string     `protobuf:"bytes,31,rep,name=kept,proto3" json:"kept,omitempty"`                                        // the units that did not go back with the others; bounded
-	Downgrades    []*Downgrade `protobuf:"bytes,32,rep,name=downgrades,proto3" json:"downgrades,omitempty"`                            // bounded
-	DataBackTo    uint64       `protobuf:"varint,33,opt,name=data_back_to,json=dataBackTo,proto3" json:"data_back_to,omitempty"`       // the good release whose data a rollback can restore after this failure; 0: none
-	Turn          *ReleaseTurn `protobuf:"bytes,50,opt,name=turn,proto3" json:"turn,omitempty"`                                        // only while it waits
-	QueuedUnixMs  int64        `protobuf:"varint,51,opt,name=queued_unix_ms,json=queuedUnixMs,proto3" json:"queued_unix_ms,omitempty"` // 0: it has not waited; otherwise submitted_unix_ms is when its turn came
-	Notes         []string     `protobuf:"bytes,52,rep,name=notes,proto3" json:"notes,omitempty"`                                      // of the plan at its turn; bounded
-	Origin        *SetOrigin   `protobuf:"bytes,785,opt,name=origin,proto3" json:"origin,omitempty"`                                   // absent: not recorded, so that of an earlier release counts
-	Interrupts    bool         `protobuf:"varint,150,opt,name=interrupts,proto3" json:"interrupts,omitempty"`                          // its changes end the runs of jobs
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	StoppedFirst       []string        `protobuf:"bytes,30,rep,name=stopped_first,json=stoppedFirst,proto3" json:"stopped_first,omitempty"`
+	Kept               []string        `protobuf:"bytes,31,rep,name=kept,proto3" json:"kept,omitempty"`                                                           // the units that did not go back with the others; bounded
+	Downgrades         []*Downgrade    `protobuf:"bytes,32,rep,name=downgrades,proto3" json:"downgrades,omitempty"`                                               // bounded
+	DataBackTo         uint64          `protobuf:"varint,33,opt,name=data_back_to,json=dataBackTo,proto3" json:"data_back_to,omitempty"`                          // the good release whose data a rollback can restore after this failure; 0: none
+	Turn               *ReleaseTurn    `protobuf:"bytes,50,opt,name=turn,proto3" json:"turn,omitempty"`                                                           // only while it waits
+	QueuedUnixMs       int64           `protobuf:"varint,51,opt,name=queued_unix_ms,json=queuedUnixMs,proto3" json:"queued_unix_ms,omitempty"`                    // 0: it has not waited; otherwise submitted_unix_ms is when its turn came
+	Notes              []string        `protobuf:"bytes,52,rep,name=notes,proto3" json:"notes,omitempty"`                                                         // of the plan at its turn; bounded
+	Origin             *SetOrigin      `protobuf:"bytes,785,opt,name=origin,proto3" json:"origin,omitempty"`                                                      // absent: not recorded, so that of an earlier release counts
+	AllowsStatusChange bool            `protobuf:"varint,170,opt,name=allows_status_change,json=allowsStatusChange,proto3" json:"allows_status_change,omitempty"` // its routes only have to respond
+	Unknown            *ReleaseFailure `protobuf:"bytes,171,opt,name=unknown,proto3" json:"unknown,omitempty"`                                                    // with RELEASE_GOOD: why it is not known whether the release works
+	Interrupts         bool            `protobuf:"varint,150,opt,name=interrupts,proto3" json:"interrupts,omitempty"`                                             // its changes end the runs of jobs
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Release) Reset() {
@@ -614,6 +616,20 @@ func (x *Release) GetNotes() []string {
 func (x *Release) GetOrigin() *SetOrigin {
 	if x != nil {
 		return x.Origin
+	}
+	return nil
+}
+
+func (x *Release) GetAllowsStatusChange() bool {
+	if x != nil {
+		return x.AllowsStatusChange
+	}
+	return false
+}
+
+func (x *Release) GetUnknown() *ReleaseFailure {
+	if x != nil {
+		return x.Unknown
 	}
 	return nil
 }
@@ -1014,6 +1030,7 @@ type ReleaseStep struct {
 	AfterStart    []uint32               `protobuf:"varint,15,rep,packed,name=after_start,json=afterStart,proto3" json:"after_start,omitempty"`  // those of after whose new units only have to run
 	Optional      bool                   `protobuf:"varint,16,opt,name=optional,proto3" json:"optional,omitempty"`                               // a failed start neither holds up later steps nor takes the release back
 	Retries       uint32                 `protobuf:"varint,17,opt,name=retries,proto3" json:"retries,omitempty"`                                 // as in ReleaseMark
+	Database      string                 `protobuf:"bytes,170,opt,name=database,proto3" json:"database,omitempty"`                               // as in Rollout
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1102,6 +1119,13 @@ func (x *ReleaseStep) GetRetries() uint32 {
 		return x.Retries
 	}
 	return 0
+}
+
+func (x *ReleaseStep) GetDatabase() string {
+	if x != nil {
+		return x.Database
+	}
+	return ""
 }
 
 // ReleaseUnits are units that go from one state to another: one unit, or instances.
@@ -1316,7 +1340,7 @@ const file_registry_release_proto_rawDesc = "" +
 	"\fkeeps_others\x18\x06 \x01(\bR\vkeepsOthers\x12\x19\n" +
 	"\bleft_out\x18\a \x03(\tR\aleftOut\x12!\n" +
 	"\fshown_losses\x18\b \x03(\x06R\vshownLosses\x12\x14\n" +
-	"\x05local\x18\t \x01(\bR\x05local\"\xc2\b\n" +
+	"\x05local\x18\t \x01(\bR\x05local\"\xb3\t\n" +
 	"\aRelease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x125\n" +
@@ -1350,7 +1374,9 @@ const file_registry_release_proto_rawDesc = "" +
 	"\x04turn\x182 \x01(\v2\x1e.clusterd.registry.ReleaseTurnR\x04turn\x12$\n" +
 	"\x0equeued_unix_ms\x183 \x01(\x03R\fqueuedUnixMs\x12\x14\n" +
 	"\x05notes\x184 \x03(\tR\x05notes\x125\n" +
-	"\x06origin\x18\x91\x06 \x01(\v2\x1c.clusterd.registry.SetOriginR\x06origin\x12\x1f\n" +
+	"\x06origin\x18\x91\x06 \x01(\v2\x1c.clusterd.registry.SetOriginR\x06origin\x121\n" +
+	"\x14allows_status_change\x18\xaa\x01 \x01(\bR\x12allowsStatusChange\x12<\n" +
+	"\aunknown\x18\xab\x01 \x01(\v2!.clusterd.registry.ReleaseFailureR\aunknown\x12\x1f\n" +
 	"\n" +
 	"interrupts\x18\x96\x01 \x01(\bR\n" +
 	"interrupts\x1a9\n" +
@@ -1388,7 +1414,7 @@ const file_registry_release_proto_rawDesc = "" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x12\x14\n" +
 	"\x05needs\x18\x02 \x03(\tR\x05needs\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x03 \x01(\x03R\ttimeoutMs\"\x9a\x02\n" +
+	"timeout_ms\x18\x03 \x01(\x03R\ttimeoutMs\"\xb7\x02\n" +
 	"\vReleaseStep\x12\x14\n" +
 	"\x05after\x18\x01 \x03(\rR\x05after\x125\n" +
 	"\x05units\x18\x02 \x03(\v2\x1f.clusterd.registry.ReleaseUnitsR\x05units\x12\x1f\n" +
@@ -1400,7 +1426,8 @@ const file_registry_release_proto_rawDesc = "" +
 	"\vafter_start\x18\x0f \x03(\rR\n" +
 	"afterStart\x12\x1a\n" +
 	"\boptional\x18\x10 \x01(\bR\boptional\x12\x18\n" +
-	"\aretries\x18\x11 \x01(\rR\aretries\"\xda\x01\n" +
+	"\aretries\x18\x11 \x01(\rR\aretries\x12\x1b\n" +
+	"\bdatabase\x18\xaa\x01 \x01(\tR\bdatabase\"\xda\x01\n" +
 	"\fReleaseUnits\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\x120\n" +
 	"\x04want\x18\x02 \x01(\v2\x1c.clusterd.registry.UnitStateR\x04want\x124\n" +
@@ -1469,18 +1496,19 @@ var file_registry_release_proto_depIdxs = []int32{
 	6,  // 6: clusterd.registry.Release.downgrades:type_name -> clusterd.registry.Downgrade
 	3,  // 7: clusterd.registry.Release.turn:type_name -> clusterd.registry.ReleaseTurn
 	5,  // 8: clusterd.registry.Release.origin:type_name -> clusterd.registry.SetOrigin
-	10, // 9: clusterd.registry.ReleaseContent.steps:type_name -> clusterd.registry.ReleaseStep
-	9,  // 10: clusterd.registry.ReleaseContent.spared_jobs:type_name -> clusterd.registry.SparedJob
-	11, // 11: clusterd.registry.ReleaseStep.units:type_name -> clusterd.registry.ReleaseUnits
-	12, // 12: clusterd.registry.ReleaseUnits.want:type_name -> clusterd.registry.UnitState
-	12, // 13: clusterd.registry.ReleaseUnits.before:type_name -> clusterd.registry.UnitState
-	14, // 14: clusterd.registry.UnitState.version:type_name -> clusterd.registry.UnitVersion
-	15, // 15: clusterd.registry.UnitState.target:type_name -> clusterd.registry.Target
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	7,  // 9: clusterd.registry.Release.unknown:type_name -> clusterd.registry.ReleaseFailure
+	10, // 10: clusterd.registry.ReleaseContent.steps:type_name -> clusterd.registry.ReleaseStep
+	9,  // 11: clusterd.registry.ReleaseContent.spared_jobs:type_name -> clusterd.registry.SparedJob
+	11, // 12: clusterd.registry.ReleaseStep.units:type_name -> clusterd.registry.ReleaseUnits
+	12, // 13: clusterd.registry.ReleaseUnits.want:type_name -> clusterd.registry.UnitState
+	12, // 14: clusterd.registry.ReleaseUnits.before:type_name -> clusterd.registry.UnitState
+	14, // 15: clusterd.registry.UnitState.version:type_name -> clusterd.registry.UnitVersion
+	15, // 16: clusterd.registry.UnitState.target:type_name -> clusterd.registry.Target
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_registry_release_proto_init() }

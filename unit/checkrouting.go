@@ -10,8 +10,8 @@ import (
 	"github.com/clusterd/clusterd/unit/updateorder"
 )
 
-// CheckRouting returns what keeps Route=, Address= and UpdateOrder= from working with the rest of
-// the file. f is the file as systemd gets it, and o are its options. [File.Check] includes this,
+// CheckRouting returns what keeps Route=, Address=, HealthCheck= and UpdateOrder= from working with
+// the rest of the file. f is the file as systemd gets it, and o are its options. [File.Check] includes this,
 // without facts.
 func (f *File) CheckRouting(n Name, o *Options, facts BackendFacts) []SyntaxError {
 	if len(o.features) == 0 {
@@ -21,6 +21,7 @@ func (f *File) CheckRouting(n Name, o *Options, facts BackendFacts) []SyntaxErro
 	c.routes(facts)
 	c.addresses()
 	c.provider()
+	c.healthCheck()
 	if order, _ := OptionValue(o, updateorder.Key()); order == updateorder.StartFirst {
 		if why, fix := f.WhyNotTwice(n, o); why != "" {
 			c.fail("UpdateOrder", "UpdateOrder=start-first runs two copies at once, but "+why, fix+"take UpdateOrder= out")

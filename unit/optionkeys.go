@@ -87,6 +87,7 @@ var optionKeys = sync.OnceValue(func() optionTable {
 		feature(addressSecretKey()),
 		feature(hostPathKey()),
 		feature(externalVolumeKey()),
+		feature(healthCheckKey()),
 		feature(updateorder.Key()),
 		feature(quorumKey()),
 		feature(copiesKey()),

@@ -28,7 +28,7 @@ type cgroups struct {
 func newCgroups() cgroups { return cgroups{unitcgroup.Root()} }
 
 func (c cgroups) Cgroup(u unit.Name) string {
-	dir := unitcgroup.Find(c.root, u)
+	dir := unitcgroup.Find(c.root, string(u))
 	events, _ := os.ReadFile(filepath.Join(dir, "cgroup.events")) // without it, the unit is killed
 	if dir == "" || !strings.Contains(string(events), "populated 1") {
 		return ""

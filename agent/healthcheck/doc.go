@@ -3,5 +3,6 @@
 //
 // nsrun does so by hand, and for a unit that is started once it is healthy ([Await]);
 // nsrun-health.service does so for all other containers of a machine, with package
-// keeper: see [SetUp]. They all share the file that package store keeps for a container.
+// keeper, and runs those of HealthCheck= with package prober: see [SetUp].
+// They all share the file that package store keeps for a container.
 package healthcheck

@@ -57,14 +57,13 @@ func Once(ctx context.Context, dir *runtime.Dir, c *runtime.Container, h *store.
 	return act, nil
 }
 
-// Try runs the check of a container that has started, and returns why it fails; empty: it passes. The
-// result is not kept, and has no effect.
-func Try(dir *runtime.Dir, c *runtime.Container) (failure string) {
+// Try runs the check of a container that has started. The result is not kept, and has no effect.
+func Try(dir *runtime.Dir, c *runtime.Container) health.Result {
 	result, err := run(dir, c, &store.Health{})
 	if err != nil {
-		return err.Error()
+		return health.Result{Exit: health.NoExitCode, Output: err.Error()}
 	}
-	return health.State{Log: []health.Result{result}}.Why()
+	return result
 }
 
 // run is one check. A check that can't be run in the container, because the program is

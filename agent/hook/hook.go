@@ -63,6 +63,12 @@ type Annotator interface {
 	Annotate(u unit.Name, o *registry.Observed)
 }
 
+// Checker is a Hook that checks the health of units.
+type Checker interface {
+	// AddHealth is [Annotator.Annotate] for a report that has the health of the unit's container.
+	AddHealth(u unit.Name, o *registry.Observed)
+}
+
 // Watcher is a Hook that checks the runs of a version which has yet to settle.
 type Watcher interface {
 	// Watch is [Annotator.Annotate] for a report that has its route. length is zero unless the run is watched.

@@ -19,7 +19,7 @@ func IsOfOthers(port uint16, u unit.Name) bool {
 	}
 	isOwn := false
 	// A unit without processes has no cgroup, and one below it may just end.
-	_ = filepath.WalkDir(unitcgroup.Find(unitcgroup.Root(), u), func(_ string, e fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(unitcgroup.Find(unitcgroup.Root(), string(u)), func(_ string, e fs.DirEntry, err error) error {
 		if err == nil && e.IsDir() {
 			isOwn = isOwn || slices.ContainsFunc(listeners, func(s Socket) bool { return HasID(e, s.Cgroup) })
 		}

@@ -187,6 +187,13 @@ func (b *bus) details(ctx context.Context, u unit.Name, path dbus.ObjectPath, s 
 		return err
 	}
 	s.Since = fromMicros(since)
+	if s.Sub == "running" {
+		var state string
+		if err := b.property(ctx, path, unitIface, "FreezerState", &state); err != nil {
+			return err
+		}
+		apply(s, "FreezerState", dbus.MakeVariant(state))
+	}
 	iface, names := serviceIface, []string{"MainPID", "ExecMainStartTimestamp", "Result", "ExecMainStatus", "NRestarts"}
 	switch u.Type() {
 	case "service":
@@ -229,6 +236,8 @@ func apply(s *agent.Status, name string, v dbus.Variant) {
 			s.Load = value
 		case "Result":
 			s.Result = value
+		case "FreezerState":
+			s.Frozen = value != "running" && value != "thawing"
 		}
 	case uint32:
 		switch name {
@@ -349,6 +358,7 @@ func (d *Driver) Watch(ctx context.Context, changed func(unit.Name, agent.Status
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	counting.Go(func() { d.watchKills(ctx) })
+	freezes := d.watchFreezes(ctx)
 	var last *bus
 	for ctx.Err() == nil {
 		b, err := d.connected(ctx)
@@ -363,7 +373,10 @@ func (d *Driver) Watch(ctx context.Context, changed func(unit.Name, agent.Status
 			return err
 		}
 		last = b
-		d.follow(ctx, b, changed)
+		d.follow(ctx, b, func(u unit.Name, s agent.Status) {
+			changed(u, s)
+			freezes.follow(u, s)
+		})
 	}
 	return ctx.Err()
 }

@@ -4,8 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"github.com/clusterd/clusterd/unit"
 )
 
 // Root is where that hierarchy is mounted.
@@ -18,17 +16,17 @@ func Root() string {
 }
 
 // Find searches the slices below dir. It is empty if the unit has no cgroup.
-func Find(dir string, u unit.Name) string {
+func Find(dir string, unit string) string {
 	entries, _ := os.ReadDir(dir) // a slice may have just ended
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		if strings.TrimPrefix(e.Name(), "_") == strings.TrimPrefix(string(u), "_") { // cpu.service is _cpu.service there
+		if isOf(e.Name(), unit) {
 			return path
 		}
 		if !strings.HasSuffix(e.Name(), ".slice") {
 			continue
 		}
-		if found := Find(path, u); found != "" {
+		if found := Find(path, unit); found != "" {
 			return found
 		}
 	}

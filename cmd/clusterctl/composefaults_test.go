@@ -8,20 +8,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/unit"
 )
-
-// restarted UNIT reports that a unit has just been started again after a crash.
-func restarted(ts *testscript.TestScript, _ bool, args []string) {
-	c, name := clusterOf(ts), unit.Name(args[0])
-	u := c.unit(ts, name, registry.Target_LAUNCHED)
-	c.put(registry.ObservedKey(m1, name), registry.Encode(&registry.Observed{
-		Version: 1, Load: "loaded", Active: "active", Sub: "running", Incarnation: "boot", Generation: u.Generation, File: u.File,
-		Restarts: 2, SinceUnixUs: time.Now().UnixMicro(),
-	}))
-}
 
 // pulled SET IMAGE DIGIT records a pull.
 func pulled(ts *testscript.TestScript, _ bool, args []string) {

@@ -26,7 +26,7 @@ var (
 			"monitoring", "users", "upgrade", "troubleshooting",
 		}},
 		{"reference", "Reference", []string{
-			"cluster-keys", "units", "timers", "sets", "rollouts", "releases",
+			"cluster-keys", "units", "timers", "sets", "rollouts", "releases", "health",
 			"compose-files", "labels", "containers", "quadlet-keys", "nsrun-flags", "images",
 			"networks", "naming", "ports", "floating", "routing", "proxy", "https",
 			"storage", "replication", "confirm", "snapshots", "fencing", "tested-apps",

@@ -13,6 +13,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/healthcheck"
 	"github.com/clusterd/clusterd/agent/healthcheck/keeper"
+	"github.com/clusterd/clusterd/agent/healthcheck/orders"
+	"github.com/clusterd/clusterd/agent/healthcheck/prober"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/unit/health"
 	docker "github.com/clusterd/clusterd/unit/run"
@@ -192,6 +194,10 @@ func (a *app) serveChecks() error {
 		return attr
 	}
 	log := slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
-	keeper.New(keeper.Config{Dir: a.dir, Nsrun: self, Log: log}).Run(ctx)
+	probes := prober.New(prober.Config{Dir: orders.SystemDir, Containers: a.dir, Manager: prober.Systemd{}, Log: log})
+	if os.Getenv("NSRUN_DIR") == "" { // a directory for trying things has no units
+		go probes.Run(ctx)
+	}
+	keeper.New(keeper.Config{Dir: a.dir, Nsrun: self, Log: log, TryProbe: probes.Try}).Run(ctx)
 	return nil
 }

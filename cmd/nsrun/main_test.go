@@ -158,6 +158,8 @@ func TestImports(t *testing.T) {
 		github.com/clusterd/clusterd/agent/runtime/seccomp github.com/clusterd/clusterd/agent/kvfile github.com/clusterd/clusterd/registry/atomicfile github.com/clusterd/clusterd/agent/service
 		github.com/clusterd/clusterd/agent/runtime/startlimit github.com/clusterd/clusterd/agent/runtime/rawcall github.com/clusterd/clusterd/agent/network/overlay/drain github.com/clusterd/clusterd/agent/kernelwatch github.com/clusterd/clusterd/registry/backoff
 		github.com/clusterd/clusterd/agent/healthcheck/extra github.com/clusterd/clusterd/agent/runtime/apparmor
+		github.com/clusterd/clusterd/agent/healthcheck/orders github.com/clusterd/clusterd/agent/healthcheck/prober
+		github.com/clusterd/clusterd/agent/thread github.com/clusterd/clusterd/agent/unitcgroup
 		github.com/clusterd/clusterd/agent/codepages github.com/clusterd/clusterd/agent/migrate
 		github.com/clusterd/clusterd/agent/runtime/continuity github.com/clusterd/clusterd/unit/volume/implicit
 		github.com/clusterd/clusterd/agent/runtime/store github.com/clusterd/clusterd/agent/runtime/cgroup github.com/clusterd/clusterd/agent/runtime/oom github.com/clusterd/clusterd/agent/output github.com/clusterd/clusterd/agent/image/starttimeout github.com/clusterd/clusterd/cmd/escape github.com/clusterd/clusterd/cmd/release github.com/clusterd/clusterd/cmd/nsrun`)

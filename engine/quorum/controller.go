@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/quorum/majority"
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
+	"github.com/clusterd/clusterd/engine/settle"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -27,7 +28,7 @@ type Controller struct {
 	rollouts Rollouts
 
 	templates state.UnitDecoder
-	serving   map[unit.Name]service
+	serving   map[unit.Name]settle.Timer
 	now       time.Time // of the present pass; zero on a standby
 	electedAt time.Time
 	due       time.Time // when the units that wait for a member are decided again
@@ -39,22 +40,9 @@ type Rollouts interface {
 	IsInDoubt(u *state.Unit, id registry.MachineID, now time.Time) bool
 }
 
-// run tells one start of a member's program from the next. No report may show the time between them.
-type run struct {
-	machine           registry.MachineID
-	incarnation, file string
-	pid, restarts     uint32
-}
-
-// service is since when a run is seen to serve.
-type service struct {
-	run
-	since time.Time
-}
-
 // New returns the controller for a state that has no records yet.
 func New(s *state.State, rollouts Rollouts) *Controller {
-	qs := &Controller{State: s, rollouts: rollouts, serving: map[unit.Name]service{}}
+	qs := &Controller{State: s, rollouts: rollouts, serving: map[unit.Name]settle.Timer{}}
 	s.Cluster.SetMemberState(qs.member)
 	return qs
 }
@@ -118,10 +106,7 @@ func (qs *Controller) noteService(u *state.Unit, is *placement.Unit) {
 	if !qs.Machines.IsCurrent(id, o) || !qs.Files.Report(u, id).Serves() {
 		return
 	}
-	if present := (run{id, o.Incarnation, o.File, o.MainPid, o.Restarts}); present != was.run {
-		was = service{present, qs.now}
-	}
-	qs.serving[u.Name] = was
+	qs.serving[u.Name] = was.Note(settle.RunOf(id, o.Observed), qs.now)
 }
 
 // machineOf returns the machine to which a member is assigned; empty if there is none.
@@ -183,15 +168,23 @@ func (qs *Controller) isChanging(member unit.Name, id registry.MachineID) bool {
 }
 
 // hasSettled says that an active member has had the time to join the others.
-func (qs *Controller) hasSettled(u *state.Unit, id registry.MachineID, settle time.Duration) bool {
+func (qs *Controller) hasSettled(u *state.Unit, id registry.MachineID, length time.Duration) bool {
 	if qs.now.IsZero() {
 		return true // a standby has no times, and only explains
 	}
 	if qs.Files.IsTrusted(u, id) {
-		settle = min(settle, checkedSettleMax)
+		length = min(length, checkedSettleMax)
 	}
-	served := min(qs.now.Sub(qs.serving[u.Name].since), qs.now.Sub(qs.electedAt))
-	return served >= max(settle, registry.DiesAtOnce) && !qs.rollouts.IsInDoubt(u, id, qs.now)
+	since := qs.serving[u.Name].Since
+	if since.Before(qs.electedAt) {
+		since = qs.electedAt
+	}
+	watch := u.WatchOn(id)
+	if !watch.Alarms() { // a rollout waits for the end of its own watch
+		watch = registry.WatchState_WATCH_NONE
+	}
+	hasSettled := settle.HasSettled(since, max(length, registry.DiesAtOnce), watch, qs.now)
+	return hasSettled && !qs.rollouts.IsInDoubt(u, id, qs.now)
 }
 
 func (qs *Controller) markPeers(name unit.Name) { qs.Queue.Mark(qs.Cluster.QuorumPeers(name)...) }

@@ -257,10 +257,13 @@ func (rb *Controller) isWell(u *state.Unit, id registry.MachineID) bool {
 	if u.Record.GetTarget() != registry.Target_LAUNCHED || rb.Cluster.IsOverlay(u.Name) { // its members show whether it works
 		return true
 	}
-	if is := rb.Cluster.Unit(u.Name); is.Wanted && is.Options.Global {
-		return rb.Machines.HoldsOn(u, id, state.Attained)
+	works := func(a *registry.Assignment, o *registry.Observed) bool {
+		return state.Attained(a, o) && (!o.Serves() || o.State() == registry.InstanceHealthy)
 	}
-	return rb.Machines.Reached(u)
+	if is := rb.Cluster.Unit(u.Name); is.Wanted && is.Options.Global {
+		return rb.Machines.HoldsOn(u, id, works)
+	}
+	return u.Finished() && u.Record.Failure == "" || rb.Machines.HoldsAnywhere(u, works)
 }
 
 // findLeaving finds out which units have yet to leave a machine. Those that no other

@@ -6,6 +6,7 @@ import (
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
 )
 
 // ConditionOf returns a unit's condition, without the time.
@@ -23,6 +24,7 @@ func (rs *Controller) ConditionOf(u *state.Unit) steps.Condition {
 		}
 		copies++
 		if rs.isDead(id) && (!launched || is.OnSeveral() || u.Pending != nil) {
+			c.FailsOver = launched && !is.OnSeveral() && (a.Fenced || is.Options.Fencing == unit.FencingLease)
 			continue
 		}
 		c.Told = c.Told && (!a.Live() || a.Generation >= u.Record.GetGeneration())
@@ -75,9 +77,15 @@ func (rs *Controller) ofCopy(u *state.Unit, id registry.MachineID, launched bool
 	}
 	ending := rs.Files.EndingOf(u.Name, a.File)
 	judged, why := rs.rollouts.Judge(u, id, true, ending != state.NeverEnds)
+	mark := u.Record.GetRelease()
+	isNew := mark.GetWatched() && mark.Generation == u.Record.Generation // so its check guards no update yet
 	switch {
 	case judged == rolling.Changing && a.Order.GetFailure() != "":
 		return steps.Failed, "its dependency " + a.Order.Awaited + " is unhealthy: " + a.Order.Failure
+	case judged == rolling.Well && isNew && o.Health == "unhealthy":
+		return steps.Failed, "it has never passed its healthcheck: " + o.HealthReason + "; correct that, or set healthcheck: {disable: true}"
+	case judged == rolling.Well && isNew && o.Health == "starting":
+		return steps.Busy, ""
 	case judged == rolling.Well && o.Health == "" && rs.Files.ServiceOf(u).MustBeHealthy:
 		return steps.Failing, "it has no healthcheck, but another service depends on it with service_healthy"
 	case judged == rolling.Finished && rs.Files.ServiceOf(u).MustBeHealthy:

@@ -47,7 +47,7 @@ func (rs *Controller) Attach(h *controller.Hooks) {
 	h.Watch(registry.SetsPrefix, rs.apply)
 	h.DescribeUnit.Add(rs.placeNewVolume)
 	h.UnitSynced.Add(rs.note)
-	rs.rollouts.AwaitMigrations(rs.migrationBefore)
+	rs.rollouts.Allow(rs.migrationBefore, rs.retriesOf)
 	h.Resume.Add(rs.resume)
 	h.Pause.Add(rs.pause)
 	h.Deadline.Add(rs.deadline)
@@ -65,6 +65,11 @@ type releaseState struct {
 	hasJobs  bool               // whose work is tracked
 
 	hasStakes bool // see readStakes
+
+	fronts      map[unit.Name]bool   // see findFronts
+	seen        time.Time            // when this engine first decided on it
+	hasUpdated  bool                 // a running service, so that the fronts are watched
+	lastRetries map[unit.Name]uint32 // see retriesOf
 }
 
 var errRestored = errors.New("the cluster was restored or recovered while it was under way; apply the directory again")
@@ -95,6 +100,8 @@ func (rs *Controller) apply(set string, e registry.Event) {
 				r.members[m.Name], r.stale[m.Name] = m, true
 			}
 		}
+		r.lastRetries = map[unit.Name]uint32{}
+		rs.findFronts(r, content)
 		rs.underWay[set] = r
 	}
 	r.Release.Release, r.record, r.modified, r.due = latest, record, e.Modified, atOnce
@@ -136,6 +143,9 @@ func (rs *Controller) keepFiles(set string, record *registry.Set) {
 // note is called when something has changed about a unit.
 func (rs *Controller) note(u *state.Unit, _ *placement.Unit) {
 	for _, r := range rs.underWay {
+		if r.hasUpdated && r.fronts[u.Name] {
+			r.due = atOnce
+		}
 		if r.members[u.Name] != nil {
 			r.stale[u.Name] = true
 			rs.noteMigration(r, u)
@@ -184,6 +194,11 @@ func (rs *Controller) Decide(now time.Time) (changes []state.Change) {
 		}
 		r.stale = state.Emptied(r.stale)
 		rs.readStakes(r)
+		rs.readFronts(r)
+		if until := rs.baselineTime(r, now); now.Before(until) {
+			r.due = until
+			continue
+		}
 		d := steps.Next(r.Release, now)
 		if r.modified <= rs.RestoredAt { // a small backup is written in one transaction
 			r.err = errRestored
@@ -268,6 +283,10 @@ func (rs *Controller) enter(r *releaseState, d steps.Decision, now time.Time) st
 	if d.Failure != nil {
 		next.Failure = d.Failure
 		rs.locate(d.Failure)
+	}
+	if d.Unknown != nil {
+		next.Unknown = d.Unknown
+		rs.locate(d.Unknown)
 	}
 	if d.Phase == registry.ReleasePhase_RELEASE_BACK {
 		next.JobsRun = r.jobsRun(releaseFiles{rs.State}, next.Failure)

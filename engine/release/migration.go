@@ -14,7 +14,7 @@ import (
 type copyJudge interface {
 	Judge(u *state.Unit, id registry.MachineID, watched, ends bool) (rolling.State, string)
 	JudgeAgain(name unit.Name)
-	AwaitMigrations(before func(*state.Unit) rolling.Migration)
+	Allow(migration func(*state.Unit) rolling.Migration, retries func(*state.Unit) uint32)
 }
 
 // migrationBefore sums up the migrations in the earlier steps of a unit's release. It reads the reports

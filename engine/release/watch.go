@@ -1,17 +1,29 @@
 package release
 
 import (
+	"cmp"
+	"maps"
 	"time"
 
 	"github.com/clusterd/clusterd/engine/release/steps"
+	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/deploy"
 )
 
 // WatchOf is how long each run of a unit is watched for its release; zero: it is not. A unit whose rollout
 // is over stays watched until the release ends.
 func (rs *Controller) WatchOf(u *state.Unit) time.Duration {
 	r := rs.underWay[u.Record.GetSet()]
+	if r == nil || r.Phase != registry.ReleasePhase_RELEASE_FORWARD {
+		return 0
+	}
+	return cmp.Or(rs.memberWatchOf(r, u), rs.frontWatchOf(r, u))
+}
+
+// memberWatchOf is [Controller.WatchOf] for a unit that the release starts or restarts. r may be nil.
+func (rs *Controller) memberWatchOf(r *releaseState, u *state.Unit) time.Duration {
 	mark := u.Record.GetRelease()
 	if r == nil || r.Phase != registry.ReleasePhase_RELEASE_FORWARD || mark.GetId() != r.Id {
 		return 0
@@ -30,13 +42,15 @@ func (rs *Controller) WatchOf(u *state.Unit) time.Duration {
 	return rs.StartWatchOf(u)
 }
 
-// isRenewed says that a unit runs a text or an image that its release has brought.
+// isRenewed says that a unit runs a text, an image or a secret that its release has brought.
 func (rs *Controller) isRenewed(m *steps.Member, u *state.Unit) bool {
 	if m.Before == nil || u.Record.Release.Generation != u.Record.Generation {
 		return false
 	}
 	hasNewText := !rs.Files.Alike(m.Before.GetVersion().GetFile(), u.Record.File)
-	return hasNewText || u.Record.RestartGeneration == u.Record.Generation
+	hasNewSecret := !maps.Equal(m.Before.GetVersion().GetSecrets(), u.Record.Secrets)
+	isRouted := rs.isRouted(u) // others may only have reloaded it
+	return hasNewText || u.Record.RestartGeneration == u.Record.Generation || hasNewSecret && isRouted
 }
 
 func hasCrashed(u *state.Unit) bool {
@@ -64,14 +78,34 @@ func (rs *Controller) evidenceOf(u *state.Unit) (e steps.Evidence) {
 		e.AwaitsListener = e.AwaitsListener || u.AwaitsListener(id) && o.Generation >= u.Record.GetGeneration()
 		e.Serves = e.Serves || o.Serves()
 		e.Runs = e.Runs || o.Sub != "exited"
+		e.Listens = e.Listens || o.Backend.GetPort() != 0
+		e.Unknown = cmp.Or(e.Unknown, o.WatchUnknown, unpassedCheck(u.Observed.At(id).Observed, o))
+		if o.IsListenerOverdue() {
+			e.Overdue = deploy.ListenerOverdue + "; it was not rolled back, since it may still be migrating"
+		}
 	}
-	e.Watch = rs.WatchOf(u)
+	e.Watch = rs.memberWatchOf(rs.underWay[u.Record.GetSet()], u)
+	if e.Watch == 0 && rolling.PhaseOf(u.Record) == rolling.Settled { // the release has not touched its run
+		e.Unknown = ""
+		e.Overdue = ""
+	}
 	return e
+}
+
+// unpassedCheck describes the failures that [state.Files.Report] has left out of a report; empty: none.
+func unpassedCheck(reported, judged *registry.Observed) string {
+	if judged.Health != "" || reported.Health == "" {
+		return ""
+	}
+	return "its healthcheck fails, and no earlier version has passed it: " + reported.HealthReason
 }
 
 // endWatches has the assignments of a release's units decided again.
 func (rs *Controller) endWatches(r *releaseState) {
 	for name := range r.members {
 		rs.Queue.Mark(name)
+	}
+	if r.hasUpdated {
+		rs.Queue.Mark(state.SortedKeys(r.fronts)...)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/engine/controller"
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
+	"github.com/clusterd/clusterd/engine/settle"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -69,10 +70,19 @@ type unitCopy struct {
 
 // sample is since when a copy is seen to be as it is.
 type sample struct {
-	state      rolling.State
-	generation uint64
-	restarts   uint32 // no report may show the time between two runs
-	since      time.Time
+	state rolling.State
+	settle.Timer
+}
+
+// after returns the sample after another look. A copy that is not well may fail in one run after the other.
+func (s sample) after(is rolling.State, run settle.Run, now time.Time) sample {
+	if is != rolling.Well {
+		run = settle.Run{Generation: run.Generation}
+	}
+	if is != s.state {
+		s.Timer = settle.Timer{}
+	}
+	return sample{is, s.Note(run, now)}
 }
 
 // note keeps which units have a rollout, and that something changed about one.
@@ -235,6 +245,7 @@ func (ro *Controller) groupsOf(r *familyState, now time.Time) []*group {
 			g.verdict = v
 		}
 		r.judgeObstacle(g, u, now)
+		ro.noteDatabase(r, g, u, now)
 		g.Known = g.Known && registry.ComesBack(u.Record)
 		g.Settle = max(g.Settle, ro.SettleOf(u))
 		g.units, g.Held = append(g.units, u), g.Held || ro.standIns.held[name]
@@ -248,12 +259,10 @@ func (ro *Controller) groupsOf(r *familyState, now time.Time) []*group {
 			if s := ro.standIns.current(u, id); s != nil && !c.New && c.State > rolling.Unplaced {
 				c, g.begun = ro.standIns.asCopy(c, s, id), append(g.begun, len(g.Copies))
 			}
-			was, restarts := r.seen[at], u.Observed.At(id).GetRestarts()
-			ranAgain := c.State == rolling.Well && was.restarts != restarts
-			if c.Since = was.since; was.state != c.State || was.generation != a.Generation || ranAgain {
-				c.Since = now
-			}
-			seen[at] = sample{c.State, a.Generation, restarts, c.Since}
+			run := settle.RunOf(id, u.Observed.At(id).Observed)
+			run.Generation = a.Generation
+			seen[at] = r.seen[at].after(c.State, run, now)
+			c.Since = seen[at].Since
 			if (c.State == rolling.Well || c.State == rolling.Away) && ro.IsInDoubt(u, id, now) {
 				c.State, c.Unconfirmed = rolling.Changing, true // not in the sample: a false alarm restarts no settle time
 				r.due = state.Earlier(r.due, now.Add(doubtRecheck))

@@ -7,10 +7,16 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// AwaitMigrations sets the function that finds the migrations which a unit waits for. Only its release
-// knows them. After a change of the answer, the caller calls [Controller.JudgeAgain].
-func (ro *Controller) AwaitMigrations(before func(*state.Unit) rolling.Migration) {
-	ro.standIns.migrationBefore = before
+// allowances are the failures for which a unit is not to blame.
+type allowances struct {
+	migration func(*state.Unit) rolling.Migration
+	retries   func(*state.Unit) uint32
+}
+
+// Allow sets the functions that find the migrations which a unit waits for, and how often it may exit. Only its
+// release knows them. After a change of a migration, the caller calls [Controller.JudgeAgain].
+func (ro *Controller) Allow(migration func(*state.Unit) rolling.Migration, retries func(*state.Unit) uint32) {
+	ro.standIns.allowances = allowances{migration, retries}
 }
 
 // JudgeAgain has the next pass look at a unit's rollout, if it has one.
@@ -27,8 +33,8 @@ func (ro *Controller) Judge(u *state.Unit, id registry.MachineID, watched, ends 
 
 // judgeCopy is [Controller.Judge], also for a stand-in.
 func (ss *standIns) judgeCopy(u *state.Unit, id registry.MachineID, watched, ends bool) (rolling.State, string) {
-	migration := func() rolling.Migration { return ss.migrationBefore(u) }
+	migration := func() rolling.Migration { return ss.allowances.migration(u) }
 	return rolling.Excuse(ss.Files.Report(u, id), migration, func(o *registry.Observed) (rolling.State, string) {
-		return rolling.JudgeRetrying(u.Assigned.At(id).Assignment, o, watched, ends, ss.Files.RetriesOf(u))
+		return rolling.JudgeRetrying(u.Assigned.At(id).Assignment, o, watched, ends, ss.allowances.retries(u))
 	})
 }

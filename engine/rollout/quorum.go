@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/quorum/majority"
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
+	"github.com/clusterd/clusterd/engine/settle"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -159,9 +160,8 @@ func (ro *Controller) IsChanging(u *state.Unit, id registry.MachineID, now time.
 	if r := ro.byFamily[rolling.FamilyOf(u.Name)]; r != nil {
 		seen = r.seen[c]
 	}
-	hasSettled := seen.state == rolling.Well && now.Sub(seen.since) >= ro.SettleOf(u)
-	hasSettled = hasSettled && !u.WatchOn(id).Withholds()
-	return seen.generation != a.Generation || !hasSettled && seen.state != rolling.Finished
+	hasSettled := seen.state == rolling.Well && settle.HasSettled(seen.Since, ro.SettleOf(u), u.WatchOn(id), now)
+	return seen.Run.Generation != a.Generation || !hasSettled && seen.state != rolling.Finished
 }
 
 // concludeWithPeers is conclude, but a failure also takes back the unsettled versions of the other

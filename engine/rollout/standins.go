@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/engine/controller"
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
+	"github.com/clusterd/clusterd/engine/settle"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -26,15 +27,13 @@ type standIns struct {
 	serving  map[unitCopy]servingRun     // of these units, and of their stand-ins
 	reserved map[unitCopy]unit.Resources // for the stand-ins of this pass, which placement doesn't know yet
 
-	migrationBefore func(*state.Unit) rolling.Migration // see [Controller.AwaitMigrations]
+	allowances allowances
 }
 
 // servingRun is since when a run is seen to serve.
 type servingRun struct {
-	generation uint64
-	start      int64
-	since      time.Time
-	due        time.Time // when it is proven; zero: it is
+	settle.Timer
+	due time.Time // when it is proven; zero: it is
 }
 
 // backSettleMax limits UpdateSettle= in a rollback, during which a bad version may get calls.
@@ -158,14 +157,14 @@ func (ss *standIns) judge(s *state.Unit, id registry.MachineID) (rolling.State, 
 }
 
 // vouchesFor says that a trusted stand-in has served a unit's newest generation for a time, and still does.
-func (ss *standIns) vouchesFor(u *state.Unit, id registry.MachineID, settle time.Duration) bool {
+func (ss *standIns) vouchesFor(u *state.Unit, id registry.MachineID, length time.Duration) bool {
 	if !ss.of[u.Name] {
 		return false
 	}
 	s := ss.Records.Unit(u.Name.StandIn())
 	run, serves := ss.serving[unitCopy{s.Name, id}]
-	settled := serves && run.generation == u.Record.GetGeneration() && ss.now.Sub(run.since) >= settle
-	settled = settled && !s.WatchOn(id).Withholds()
+	isNewest := serves && run.Run.Generation == u.Record.GetGeneration()
+	settled := isNewest && settle.HasSettled(run.Since, length, s.WatchOn(id), ss.now)
 	return settled && s.Assigned.At(id).Live() && ss.Files.IsTrusted(s, id)
 }
 
@@ -183,12 +182,12 @@ func (ss *standIns) asCopy(c rolling.Copy, s *state.Unit, id registry.MachineID)
 func (ss *standIns) handover(u *state.Unit, id registry.MachineID) rolling.Handover {
 	s := ss.Records.Unit(u.Name.StandIn())
 	h := rolling.Handover{Current: ss.current(u, id) != nil, Watched: rolling.PhaseOf(u.Record) == rolling.Forward}
-	settle := ss.SettleOf(u)
+	length := ss.SettleOf(u)
 	if rolling.PhaseOf(u.Record) == rolling.Back {
-		settle = min(settle, backSettleMax)
+		length = min(length, backSettleMax)
 	}
 	if u.Record.GetTarget() == registry.Target_LAUNCHED && u.Assigned.At(id).GetTarget() == registry.Target_LAUNCHED {
-		h.Unit = ss.standing(u, id, settle)
+		h.Unit = ss.standing(u, id, length)
 		if u.WatchOn(id).Alarms() { // nobody relies on it, and a repair need not wait for it
 			h.Unit = rolling.Starting
 		}
@@ -197,9 +196,9 @@ func (ss *standIns) handover(u *state.Unit, id registry.MachineID) rolling.Hando
 	case a.Live():
 		follows := ss.follows[u.Name] && ss.Files.IsTrusted(s, id)
 		if h.Current && (follows || registry.ComesBack(u.Record)) {
-			settle = min(settle, followerSettleMax)
+			length = min(length, followerSettleMax)
 		}
-		h.StandIn = ss.standing(s, id, settle)
+		h.StandIn = ss.standing(s, id, length)
 		if state, _ := ss.judge(s, id); state >= rolling.Failing && (h.Current || h.StandIn < rolling.Serving) {
 			h.StandIn = rolling.Broken
 		}
@@ -210,32 +209,33 @@ func (ss *standIns) handover(u *state.Unit, id registry.MachineID) rolling.Hando
 }
 
 // standing says whether a copy serves, and remembers since when.
-func (ss *standIns) standing(u *state.Unit, id registry.MachineID, settle time.Duration) rolling.Standing {
+func (ss *standIns) standing(u *state.Unit, id registry.MachineID, length time.Duration) rolling.Standing {
 	at, o := unitCopy{u.Name, id}, u.Observed.At(id)
+	name, _ := u.Name.StandsInFor()
 	serves := func(_ *registry.Assignment, o *registry.Observed) bool {
-		return o.Serves() && !o.Withdrawn && o.Watch != registry.WatchState_WATCH_FAILED
+		isHeldBack := o.Withdrawn || o.Untried && o.Generation >= ss.Records.Unit(name).Record.GetGeneration()
+		return o.State() > registry.InstanceBroken && !isHeldBack
 	}
 	if !ss.Machines.HoldsOn(u, id, serves) {
 		delete(ss.serving, at)
 		return rolling.Starting
 	}
-	if name, _ := u.Name.StandsInFor(); !ss.of[name] || ss.now.IsZero() {
+	if !ss.of[name] || ss.now.IsZero() {
 		return rolling.Serving // there is nothing to time
 	}
-	run, seen := ss.serving[at]
-	if !seen || run.generation != o.Generation || run.start != o.MainStartUnixUs {
-		run = servingRun{generation: o.Generation, start: o.MainStartUnixUs, since: ss.now}
-	}
-	standing := rolling.Serving
-	if run.due = run.since.Add(settle); !ss.now.Before(run.due) {
-		standing, run.due = rolling.Proven, time.Time{}
+	run := servingRun{Timer: ss.serving[at].Note(settle.RunOf(id, o.Observed), ss.now)}
+	if due := run.Since.Add(length); ss.now.Before(due) {
+		run.due = due
 	}
 	ss.serving[at] = run
-	isShortened := settle.Milliseconds() < u.Assigned.At(id).WatchMs
-	if watch := u.WatchOn(id); watch.Alarms() || watch.Withholds() && !isShortened {
-		return rolling.Serving
+	watch := u.WatchOn(id)
+	if isShortened := length.Milliseconds() < u.Assigned.At(id).WatchMs; isShortened && !watch.Alarms() {
+		watch = registry.WatchState_WATCH_NONE
 	}
-	return standing
+	if settle.HasSettled(run.Since, length, watch, ss.now) {
+		return rolling.Proven
+	}
+	return rolling.Serving
 }
 
 // restarts says whether a machine that runs a unit restarts it for another assignment.
@@ -268,7 +268,7 @@ func (ss *standIns) HoldBack(u *state.Unit, id registry.MachineID, want *registr
 	if !ss.restarts(u.Name, u.Assigned.At(id).Assignment, want) {
 		return false
 	}
-	if ss.current(u, id) == nil && !ss.startsFirst(u) {
+	if ss.current(u, id) == nil && (!ss.startsFirst(u) || restartsWithDatabase(u)) {
 		return false
 	}
 	h := ss.handover(u, id)

@@ -45,6 +45,7 @@ type project struct {
 	observe  func() // called at each step; may be nil
 
 	extraChecks atomic.Int64
+	ingress     atomic.Pointer[ingressModel] // nil: the cluster has none
 }
 
 // program is the state of a service's program.

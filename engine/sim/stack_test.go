@@ -112,6 +112,9 @@ func (l layer) text(version string, after []string, i int) string {
 	if l.form == composeContainer {
 		service = strings.Replace(service, "ExecStart=", "[Container]\nImage=site\nHealthCmd=check\nExec=", 1)
 	}
+	if strings.Contains(l.does, uncheckedSite) {
+		service = strings.Replace(service, "HealthCmd=check\n", "", 1)
+	}
 	text := fmt.Sprintf("[Unit]\nAfter=%s\n[Service]\n%s[X-Cluster]\n%s", strings.Join(after, " "), service, options)
 	if l.form == plainUnit {
 		return text
@@ -152,7 +155,8 @@ func (w *world) deploy(s stack, want registry.ReleasePhase) update {
 func (w *world) deployAs(version string, s stack, want registry.ReleasePhase) update {
 	began := time.Now()
 	within := 3 * time.Minute
-	if strings.Contains(s[0].does, webServer) { // three checks that hang take that long
+	// Three checks that hang take that long.
+	if strings.Contains(s[0].does, webServer) || strings.Contains(s[0].does, uncheckedSite) {
 		within *= 2
 	}
 	u := update{fewest: map[string]int{}, first: map[string]time.Duration{}, second: map[string]time.Duration{}, all: map[string]time.Duration{}}

@@ -116,6 +116,9 @@ func (s *systemd) status(u unit.Name) agent.Status {
 	}
 	sub := map[string]string{"active": "running", "activating": "start", "deactivating": "stop-sigterm", "failed": "failed"}[r.active]
 	status := agent.Status{Load: "loaded", Active: r.active, Sub: sub, Since: r.since, MainPID: r.pid, Result: "success"}
+	if strings.Contains(r.file, uncheckedSite) { // the ingress knows a run by that
+		status.MainStart = r.since
+	}
 	if status.Restarts = r.restarts; r.exited && r.active == "activating" {
 		status.Sub, status.Result = "auto-restart", "exit-code"
 	}

@@ -74,7 +74,10 @@ func (s *systemd) checkRegularly(r *running, state health.State, in func(time.Du
 
 func (s *systemd) trialHooks(env hook.Env) hook.List {
 	listens := func(u unit.Name) bool { return !s.runOf(u).isPast(closes) }
-	return hook.List{webPorts{systemd: s}, trial.New(env, trial.Checks{Health: s.checkExtra, Listens: listens})}
+	return hook.List{webPorts{systemd: s}, trial.New(env, trial.Checks{
+		Health: s.checkExtra, Listens: listens,
+		Routes: s.askIngress, HasIngress: func() bool { return s.project.ingress.Load() != nil },
+	})}
 }
 
 // runOf returns a copy of a unit's run.
@@ -108,7 +111,9 @@ type webPorts struct {
 }
 
 func (p webPorts) Expose(u unit.Name, _ hook.Run) (hook.Route, bool) {
-	return hook.Route{Backend: &registry.Backend{Port: 80}}, strings.Contains(p.systemd.runOf(u).file, webServer)
+	file := p.systemd.runOf(u).file
+	isRouted := strings.Contains(file, webServer) || strings.Contains(file, uncheckedSite)
+	return hook.Route{Backend: &registry.Backend{Port: 80}}, isRouted
 }
 
 func (webPorts) Ended(unit.Name)                  {}

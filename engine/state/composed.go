@@ -39,7 +39,7 @@ func (fs *Files) Report(u *Unit, id registry.MachineID) *registry.Observed {
 		return o
 	}
 	u = fs.principal(u)
-	if s := fs.ServiceOf(u); !s.Exists() || s.MustBeHealthy || u.Record.CheckPassed {
+	if s := fs.ServiceOf(u); !s.Exists() || s.NeedsItsCheck() || u.Record.CheckPassed {
 		return o
 	}
 	o = proto.CloneOf(o)

@@ -53,8 +53,8 @@ func (ms *Machines) Reached(u *Unit) bool {
 
 // Attained says whether a unit is active where it was assigned, or has done its work.
 func Attained(a *registry.Assignment, o *registry.Observed) bool {
-	done := o.Active == "inactive" && o.Reason == "" && (o.Result == "" || o.Result == "success")
-	return a.Target != registry.Target_GONE && o.Serves() || a.Target == registry.Target_LAUNCHED && done
+	isDone := o.State() == registry.InstanceFinished
+	return a.Target != registry.Target_GONE && o.Serves() || a.Target == registry.Target_LAUNCHED && isDone
 }
 
 // RunningUnclaimed lists the machines that run a unit without an assignment,
@@ -83,9 +83,13 @@ func (ms *Machines) ServesOn(u *Unit, id registry.MachineID) bool {
 
 // Fails says whether a unit that is to run has failed, could not be started, waits for a restart, or is unhealthy.
 func Fails(a *registry.Assignment, o *registry.Observed) bool {
-	isDown := o.Active == "failed" || o.Sub == "auto-restart" || o.Health == "unhealthy"
-	_, _, isRefused := registry.CutRefusal(o.Reason) // it gets another machine
-	isPassing := isRefused || o.Cause().Kind == registry.KindOvertaken
-	cannotStart := o.Active == "inactive" && o.Reason != "" && !isPassing
-	return (isDown || cannotStart) && a.Target == registry.Target_LAUNCHED
+	switch o.State() {
+	case registry.InstanceFailed, registry.InstanceRestarting, registry.InstanceUnhealthy:
+		return a.Target == registry.Target_LAUNCHED
+	case registry.InstanceBlocked:
+		_, _, isRefused := registry.CutRefusal(o.Reason) // it gets another machine
+		isPassing := isRefused || o.Cause().Kind == registry.KindOvertaken
+		return !isPassing && a.Target == registry.Target_LAUNCHED
+	}
+	return false
 }

@@ -20,10 +20,7 @@ const (
 // u may be a stand-in.
 func (fs *Files) IsTrusted(u *Unit, id registry.MachineID) bool {
 	o := u.Observed.At(id)
-	if o.Observed == nil || !o.Serves() || o.Restarts > 0 {
-		return false
-	}
-	if o.Watch.Alarms() {
+	if o.State() != registry.InstanceHealthy || o.Restarts > 0 {
 		return false
 	}
 	p := fs.paceOf(fs.principal(u))

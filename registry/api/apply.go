@@ -123,7 +123,8 @@ func (a Apply) parts(wholeBytes, partBytes int) []Apply {
 	size := 0
 	for _, change := range byFile(a.Changes) {
 		if len(parts) == 0 || a.startsPart(parts[len(parts)-1], change, size, wholeBytes, partBytes) {
-			parts = append(parts, Apply{Files: map[unit.Hash][]byte{}, Why: a.Why, AllowUnknown: a.AllowUnknown, AssumeSecrets: a.AssumeSecrets})
+			parts = append(parts, Apply{Files: map[unit.Hash][]byte{}, Why: a.Why, AllowUnknown: a.AllowUnknown,
+				AllowStatusChange: a.AllowStatusChange, AssumeSecrets: a.AssumeSecrets})
 			size = 0
 		}
 		part := &parts[len(parts)-1]

@@ -25,8 +25,8 @@ const (
 	ExitCanceled = 130 // interrupted
 )
 
-// ExitUnconfirmed says that a change is made, but that an ingress machine may still serve routes without
-// their guards or confirm=. It follows only a change that has tightened these.
+// ExitUnconfirmed says that a change is made, but that its result is not known: nothing shows that the new
+// version works, or an ingress machine may still serve routes without their tightened guards or confirm=.
 const ExitUnconfirmed = 10
 
 // Problem is an error that carries clusterctl's exit code and, if it travels
@@ -167,8 +167,8 @@ func Kinds() []Kind {
 		{MixedReleases, ExitNoAnswer, "a unit file is new or changed, and not all machines are upgraded; nothing was changed",
 			"finish the upgrade, and try again: clusterctl machine upgrade --all", http.StatusServiceUnavailable},
 		{"went-back", ExitWentBack, "a new version failed, and the previous version runs again", "see why: clusterctl history UNIT, clusterctl journal UNIT", http.StatusConflict},
-		{"unconfirmed", ExitUnconfirmed, "the change is made, but an ingress machine may serve routes without their guards or confirm=",
-			"see which one: clusterctl ingress show", http.StatusServiceUnavailable},
+		{"unconfirmed", ExitUnconfirmed, "the change is made, but it is not known whether it works, or whether all ingress machines have its guards and confirm=",
+			"see clusterctl status, and clusterctl ingress show", http.StatusServiceUnavailable},
 		{"timeout", ExitTimeout, "the expected state was not reached in time; it may still be reached", "check the unit: clusterctl status UNIT; or give a longer --timeout", http.StatusServiceUnavailable},
 		{"interrupted", ExitCanceled, "you interrupted the command; the cluster continues the operation", "check the unit: clusterctl status UNIT", http.StatusServiceUnavailable},
 	}

@@ -89,6 +89,16 @@ func (s Set) Latest() Release {
 	return s.Releases[0]
 }
 
+// Running returns the newest release whose changes have stayed; false: none is kept.
+func (s Set) Running() (Release, bool) {
+	for _, r := range s.Releases {
+		if r.IsComplete() || r.State == ReleaseFailed && !r.NotBegun {
+			return r, true
+		}
+	}
+	return Release{}, false
+}
+
 // Begun returns the set without the releases that are NotBegun.
 func (s Set) Begun() Set {
 	s.Releases = slices.DeleteFunc(slices.Clone(s.Releases), func(r Release) bool { return r.NotBegun })
@@ -100,7 +110,8 @@ const (
 	ReleaseInProgress  = "in progress"
 	ReleaseRollingBack = "rolling back"
 	ReleaseGood        = "good"
-	ReleaseFailed      = "failed" // a unit has failed, but going back would not have helped it, or some units are Kept
+	ReleaseNotKnown    = "not known" // all units have their new versions, but nothing shows that they work
+	ReleaseFailed      = "failed"    // a unit has failed, but going back would not have helped it, or some units are Kept
 	ReleaseRolledBack  = "rolled back"
 	ReleaseSuperseded  = "superseded"
 )
@@ -122,6 +133,8 @@ type Release struct {
 	Removed   int               `json:"removed"`
 	Failure   *ReleaseFailure   `json:"failure,omitempty"`
 	JobsRun   []string          `json:"jobsRun,omitempty"` // done or still at work when the release failed; at most 20
+	// Unknown says why its state is [ReleaseNotKnown].
+	Unknown *ReleaseFailure `json:"unknown,omitempty"`
 	// Repaired says that files which match the set were applied after the failure.
 	Repaired bool `json:"repaired,omitempty"`
 	// DeadMachines have copies that the release did not wait for; at most 20.
@@ -174,6 +187,9 @@ func (r Release) UnderWay() bool {
 	return r.State == ReleaseInProgress || r.State == ReleaseRollingBack
 }
 
+// IsComplete reports whether the release has ended without a failure, so that a rollback can return to it.
+func (r Release) IsComplete() bool { return r.State == ReleaseGood || r.State == ReleaseNotKnown }
+
 // Waits reports whether the release waits for its turn.
 func (r Release) Waits() bool { return r.NotBegun && r.UnderWay() }
 
@@ -218,7 +234,8 @@ type ReleaseRequest struct {
 	// project. For the set's units they lead nowhere.
 	LeftOut []string `json:"leftOut,omitempty"`
 	// NeedsSnapshot refuses the release if a snapshot of the set's volumes fails. Otherwise that is a note.
-	NeedsSnapshot bool `json:"needsSnapshot,omitempty"`
+	NeedsSnapshot     bool `json:"needsSnapshot,omitempty"`
+	AllowStatusChange bool `json:"allowStatusChange,omitempty"` // as in Apply
 	// Interrupt supersedes a release under way, even during a job, and cancels those that wait. Without
 	// it the release waits for its turn; only one with BackTo begins at once, and lets running jobs finish.
 	Interrupt bool `json:"interrupt,omitempty"`

@@ -124,6 +124,12 @@ type UnitState struct {
 	// failed. WatchReason says why they fail.
 	Watch       string `json:"watch,omitempty"`
 	WatchReason string `json:"watchReason,omitempty"`
+	// Frozen says that an operator has frozen it, so that it gets no calls.
+	Frozen bool `json:"frozen,omitempty"`
+	// Untried says that its routes have yet to pass their first probes, so that visitors get other instances.
+	Untried bool `json:"untried,omitempty"`
+	// WatchUnknown says why those checks can't tell whether its routes work.
+	WatchUnknown string `json:"watchUnknown,omitempty"`
 	// NotListening says that a container with data and no health check does not listen yet, as its
 	// previous run on this machine did.
 	NotListening bool `json:"notListening,omitempty"`
@@ -269,6 +275,8 @@ type Apply struct {
 	// AllowUnknown turns sections and keys that systemd would ignore into notes;
 	// otherwise they are refused.
 	AllowUnknown bool `json:"allowUnknown,omitempty"`
+	// AllowStatusChange accepts any response from the routes of the new versions, such as a 503 for maintenance.
+	AllowStatusChange bool `json:"allowStatusChange,omitempty"`
 	// AssumeSecrets are secrets that a dry run takes to be set in the units' set. Other calls ignore them.
 	AssumeSecrets []string `json:"assumeSecrets,omitempty"`
 
@@ -276,6 +284,8 @@ type Apply struct {
 	// OnTrial is set only by the server: the new revisions of secrets that are taken back if one of
 	// these units fails.
 	OnTrial map[string]uint64 `json:"-"`
+	// Databases is set only by the server: for each client, the unit with which it shares such a secret.
+	Databases map[unit.Name]unit.Name `json:"-"`
 }
 
 // Change is the requested change of one unit.

@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"encoding/json"
+	"net/http"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
@@ -33,6 +34,12 @@ const (
 	CauseLoginPort   Cause = "login-port"  // it leaves that port to sshd, and has no floating address for it
 	CauseNotDiverted Cause = "no-rule"     // the rule is missing that leads that port to the proxy
 )
+
+// IsServerError says that a status blames the program. 501 and 505 only refuse a kind of request.
+func IsServerError(status int) bool {
+	isRefusal := status == http.StatusNotImplemented || status == http.StatusHTTPVersionNotSupported
+	return status >= http.StatusInternalServerError && !isRefusal
+}
 
 // Failure is how the requests of a route fail at one proxy. Zero: they don't.
 type Failure struct {

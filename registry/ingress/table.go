@@ -94,6 +94,8 @@ type Route struct {
 	Service string `json:"service,omitempty"`
 	Sticky  bool   `json:"sticky,omitempty"`
 
+	Change Change `json:"change,omitzero"`
+
 	// Confirm says that answers wait until Datasets are replicated. While it has none, or one that is
 	// not ready, requests that may change something are not forwarded.
 	Confirm  bool      `json:"confirm,omitempty"`
@@ -118,6 +120,13 @@ type Route struct {
 	// These describe the guards, so that their loss in a restore is noticed.
 	Guards          string `json:"guards,omitempty"`          // as in Route=
 	PasswordsUnixMs int64  `json:"passwordsUnixMs,omitempty"` // when their secret was set
+}
+
+// Change is a release or an update that may affect a route; zero: there is none. When it begins, each proxy
+// probes the route's instances, so that their successors can be compared with them.
+type Change struct {
+	ID     string `json:"id"`
+	Probes int    `json:"probes,omitempty"` // from each proxy
 }
 
 // IsGuarded reports whether some callers are kept out.
@@ -150,6 +159,11 @@ type Instance struct {
 	Relayed bool `json:"relayed,omitempty"`
 	// ByUnit says that only its machine's receiver knows where the port of Address is.
 	ByUnit bool `json:"byUnit,omitempty"`
+
+	// Trial is when its run began, in Unix microseconds, while that run is watched; otherwise zero.
+	// IsUnproven says that the run has not passed its watch, and that its version has never settled.
+	Trial      int64 `json:"trial,omitempty"`
+	IsUnproven bool  `json:"isUnproven,omitempty"`
 
 	// These are set only while two versions serve the route.
 	Version  string `json:"version,omitempty"`

@@ -23,6 +23,7 @@ type step struct {
 	service       composed.Service
 	retries       uint32
 	quorum        string
+	database      unit.Name // see restartClientsTogether
 }
 
 // arrange puts the units of a release into steps, and orders the steps.
@@ -64,6 +65,7 @@ func arrange(members []member, text func(unit.Hash) []byte) (*registry.ReleaseCo
 		}
 	}
 	startMembersTogether(steps)
+	restartClientsTogether(steps, texts)
 	steps = append(steps, removals(steps, removed, texts)...)
 	jobsFirst(steps)
 	allowRetries(steps)
@@ -177,6 +179,7 @@ func contentOf(steps []*step) *registry.ReleaseContent {
 		index[s] = uint32(i)
 		out := &registry.ReleaseStep{Units: merge(s.members), AwaitedJob: s.awaitedJob, AwaitedHealth: s.startsHealthy, StopsFirst: s.stopsFirst}
 		out.Optional, out.Retries = s.service.Optional, s.retries
+		out.Database = string(s.database)
 		for _, other := range s.after {
 			out.After = append(out.After, index[other])
 			if s.withoutHealth(other) {

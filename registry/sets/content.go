@@ -1,6 +1,7 @@
 package sets
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -142,10 +143,18 @@ var Words = map[registry.ReleasePhase]string{
 	registry.ReleasePhase_RELEASE_SUPERSEDED:  api.ReleaseSuperseded,
 }
 
+// StateWord is a release's state, as the API names it.
+func StateWord(r *registry.Release) string {
+	if r.Phase == registry.ReleasePhase_RELEASE_GOOD && r.Unknown != nil {
+		return api.ReleaseNotKnown
+	}
+	return Words[r.Phase]
+}
+
 // Describe says in one line how far a release is.
 func Describe(set string, r *registry.Release) string {
-	text := fmt.Sprintf("release %d of %s is %s", r.Number, set, Words[r.Phase])
-	if f := r.Failure; f != nil {
+	text := fmt.Sprintf("release %d of %s is %s", r.Number, set, StateWord(r))
+	if f := cmp.Or(r.Failure, r.Unknown); f != nil {
 		text += ": " + strings.TrimPrefix(f.Unit+": "+f.Cause, ": ")
 	}
 	return text + describeData(set, r)

@@ -32,6 +32,11 @@ type Backend struct {
 	// is no port of the machine.
 	Relayed, ByUnit bool
 
+	HasCheck bool // it has a health check
+	// Trial and IsUnproven are as in the ingress's table.
+	Trial      int64
+	IsUnproven bool
+
 	ProxyProtocol route.ProxyProtocol // set by [Backend.For]
 
 	rules []route.Rule      // of the version that it runs
@@ -161,11 +166,17 @@ func (p *Snapshot) locateBackend(name unit.Name, m registry.MachineID, a *regist
 	if !address.IsValid() {
 		return Backend{}, whyNot
 	}
-	return Backend{
+	found := Backend{
 		Address: netip.AddrPortFrom(address, uint16(b.Port)), Version: runningVersion(u, a, o, file),
-		rules: about.Routing.Rules, ports: b.Ports,
+		rules: about.Routing.Rules, ports: b.Ports, HasCheck: o.Health != "",
 		Relayed: b.Network == "", ByUnit: b.Network == "" && b.ByUnit,
-	}, ""
+	}
+	// An instance that waits for its turn may still be watched for an earlier change.
+	if o.Watch != registry.WatchState_WATCH_NONE && o.Generation >= u.GetGeneration() {
+		found.Trial = o.MainStartUnixUs
+		found.IsUnproven = o.Watch.Withholds() && !registry.ComesBack(u)
+	}
+	return found, ""
 }
 
 // encryptedAddressOf is addressOf, unless the machine has found its port for encrypted calls closed.

@@ -78,6 +78,12 @@ type About struct {
 	OwnVolumes []string
 }
 
+// StaysRunning says that the unit is a service, and no job.
+func (a About) StaysRunning() bool { return a.staysRunning }
+
+// HasData says that the unit has a volume or a writable directory.
+func (a About) HasData() bool { return len(a.data) > 0 }
+
 // Ports are the ports that the unit needs on its machine.
 func (a About) Ports() []unit.Port { return a.ports }
 

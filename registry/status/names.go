@@ -76,8 +76,9 @@ func (p *Snapshot) rankCopy(name unit.Name, s api.UnitState) (Rank, string) {
 	if rank == Preferred && registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetTarget() == registry.Target_GONE {
 		return LastResort, "it is destroyed"
 	}
-	if rank == Preferred && s.WatchReason != "" && p.hasRollout(name) {
-		return LastResort, s.WatchReason
+	isUnproven := s.WatchReason != "" || s.Untried
+	if rank == Preferred && isUnproven && p.hasRollout(name) {
+		return LastResort, cmp.Or(s.WatchReason, "its routes have not passed their probes yet")
 	}
 	return rank, why
 }
@@ -199,6 +200,8 @@ func (p *Snapshot) notReady(s api.UnitState) string {
 		return "it is starting"
 	case s.Active != "active" && s.Active != "reloading":
 		return "it is " + cmp.Or(s.Active, "not started")
+	case s.Frozen:
+		return "it is frozen"
 	case s.Health != "" && s.Health != "healthy":
 		return "it is " + s.Health
 	}

@@ -31,7 +31,7 @@ func (p *Snapshot) standIn(name unit.Name, m registry.MachineID) *api.StandIn {
 	case s.ReasonKind == registry.KindPull:
 	case s.Reason != "" || s.Active == "failed" || s.Health == "unhealthy":
 		in.State = api.StandInFailed
-	case p.notReady(s) == "" && s.Ingress == "":
+	case p.notReady(s) == "" && s.Ingress == "" && !s.Untried:
 		in.State = api.StandInServing
 	}
 	return in

@@ -91,6 +91,9 @@ func readObserved(s *api.UnitState, rec registry.Record, info *Machine) *registr
 	s.Done, s.Health, s.HealthReason = o.GetGeneration(), o.GetHealth(), o.GetHealthReason()
 	s.Watch = watchWords[o.GetWatch()]
 	s.WatchReason = o.GetWatchReason()
+	s.Frozen = o.GetFrozen()
+	s.Untried = o.GetUntried()
+	s.WatchUnknown = o.GetWatchUnknown()
 	s.NotListening = o.GetNotListening()
 	s.ListenerOverdue = o.IsListenerOverdue()
 	s.Restarts, s.OOMKills, s.OutOfMemory = o.GetRestarts(), o.GetOomKills(), o.GetOutOfMemory()

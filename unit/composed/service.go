@@ -30,11 +30,15 @@ type Service struct {
 	After         []unit.Name // from After= of [Unit]
 	AwaitsHealth  []string    // the services among those that have to be healthy, not only started
 	MustBeHealthy bool        // another service requires that
+	IsChecked     bool        // it has HealthCheck=, which restarts it, and so must pass
 	Optional      bool        // all that depend on it start even if it fails
 	Retries       uint32      // how often it may exit in a release that also starts other services
 	IsDirect      bool        // its names resolve to the addresses of its replicas, and not to a service address
 	SeesReplicas  bool        // for it, the names of all services with replicas resolve in that way
 }
+
+// NeedsItsCheck says that a check which has never passed fails an update too.
+func (s Service) NeedsItsCheck() bool { return s.MustBeHealthy || s.IsChecked }
 
 // Read returns the service that a unit's file stands for. f may be nil.
 func Read(name unit.Name, f *unit.File) Service {
@@ -51,6 +55,7 @@ func Read(name unit.Name, f *unit.File) Service {
 		MustBeHealthy: last(KeyMustBeHealthy) == "yes", Optional: last(KeyOptional) == "yes",
 		IsDirect: last(KeyEndpointMode) == ModeDNSRR, SeesReplicas: last(KeySeesReplicas) == "yes",
 	}
+	_, s.IsChecked = f.Last("X-Cluster", unit.HealthCheckKey)
 	for _, v := range f.Values(unit.ComposeSection, KeyAwaitsHealth) {
 		s.AwaitsHealth = append(s.AwaitsHealth, v.Text)
 	}

@@ -54,7 +54,7 @@ var allowedLines = map[string]string{
 		DataFree=1G Quorum=db ExternalVolume=data
 		Global=yes MachineID=m1 MachineMetadata=a=b Fencing=lease Spread=rack Prefer=a=b Requests=cpu=1 MinAvailable=1 UpdateSettle=1s MayExit=yes Start=no Instances=2
 		Data=fresh MachineOf=db.service After=db.service Conflicts=web@*.service Replaces=db.service Name=shop AppliedAs=shop UpdateOrder=stop-first
-		Route=shop.example RoutePort=80 RouteCertificate=tls Address=192.0.2.5/24`,
+		Route=shop.example RoutePort=80 RouteCertificate=tls Address=192.0.2.5/24 HealthCheck=tcp://:80`,
 	"Container": `Label=a=b ServiceName=x ContainerName=web HostName=web Image=r.example/a:1 Pull=always Retry=1 RetryDelay=1s AutoUpdate=registry Annotation=a=b Exec=true
 		Entrypoint=/x WorkingDir=/x StopSignal=INT StopTimeout=200 Environment=A=b EnvironmentFile=./app.env Timezone=Europe/Berlin Volume=data:/x
 		Mount=type=tmpfs,target=/x Tmpfs=/x ShmSize=1m VolatileTmp=yes ReadOnly=yes ReadOnlyTmpfs=no Network=none PublishPort=80:80 ExposeHostPort=80

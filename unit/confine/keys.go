@@ -104,6 +104,7 @@ func clusterRules() keyRules {
 	k.allow("MachineOf After Conflicts Replaces Name AppliedAs") // see checkOptions
 	k.allow("Route RouteCertificate Address")                    // likewise
 	k.allow("RoutePort UpdateOrder")
+	k.allow(unit.HealthCheckKey)    // it runs in the unit's network, and a command in its container
 	k.allow(unit.ExternalVolumeKey) // the volume is judged like any other
 	k.allow("Quorum")               // the name counts only within the set
 	k.refuse("AddressLink", "it chooses a link of the machine", "use Route=, or ask an admin to apply the unit")

@@ -5,5 +5,7 @@
 // [Check.Next] is docker's and podman's rule: a container is starting, healthy or
 // unhealthy by the results so far. [Check.Due] says when to look again.
 //
+// A [Probe] is the check of HealthCheck=, which any service can have. The same rule judges it.
+//
 // The package is pure. Package agent/healthcheck runs what it says.
 package health

@@ -28,6 +28,9 @@ type Result struct {
 // TimedOut is the exit code of a check that took too long.
 const TimedOut = -1
 
+// NoExitCode is that of a failed check which is no program, or could not be run.
+const NoExitCode = -2
+
 // State is what is known of a running container's health.
 type State struct {
 	Status Status
@@ -164,7 +167,7 @@ func (s State) Why() string {
 		return ""
 	}
 	r := s.Log[len(s.Log)-1]
-	if r.Exit == TimedOut {
+	if r.Exit == TimedOut || r.Exit == NoExitCode {
 		line, _, _ := strings.Cut(r.Output, "\n")
 		return line
 	}

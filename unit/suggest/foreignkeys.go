@@ -35,7 +35,7 @@ func ForeignKey(key string) string {
 	case "volume", "volumes", "volumemounts", "persistentvolumeclaim":
 		return "use StateDirectory= in [Service], or Volume= in [Container]"
 	case "livenessprobe", "readinessprobe", "healthcheck":
-		return "use HealthCmd= in [Container], or WatchdogSec= in [Service]"
+		return "use HealthCheck= in [X-Cluster]"
 	case "dependson":
 		return "use After= in [Unit], or in [X-Cluster] for a unit on another machine"
 	case "ports", "containerport":

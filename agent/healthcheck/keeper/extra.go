@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/agent/healthcheck"
 	"github.com/clusterd/clusterd/agent/healthcheck/extra"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/health"
 )
 
 // serveExtra runs the extra checks that clusterd asks for, until ctx ends.
@@ -22,15 +23,21 @@ func (k *Keeper) serveExtra(ctx context.Context) {
 	}
 }
 
-// checkExtra runs the checks of a unit's containers, up to the first that fails.
+// checkExtra runs a unit's HealthCheck= and the checks of its containers, up to the first that fails.
 func (k *Keeper) checkExtra(unit string) extra.Result {
-	r := extra.Result{Failure: "its container does not run"}
+	r, hasProbe := k.TryProbe(unit)
+	if r.Failure != "" {
+		return r
+	}
+	if !hasProbe {
+		r.Failure = "its container does not run"
+	}
 	for _, w := range k.ofUnit(unit) {
 		c := w.container
 		r.Patience = c.Health.Patience(time.Since(c.Created))
 		r.Retries = c.Health.Retries
 		w.running.Lock()
-		r.Failure = healthcheck.Try(k.Dir, c)
+		r.Failure = health.State{Log: []health.Result{healthcheck.Try(k.Dir, c)}}.Why()
 		w.running.Unlock()
 		if r.Failure != "" {
 			break

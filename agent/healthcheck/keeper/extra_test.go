@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/healthcheck/extra"
 	"github.com/clusterd/clusterd/functional/needs"
 )
 
 func TestExtraChecksHaveNoEffect(t *testing.T) {
 	needs.Root(t)
 	b := newBench(t)
-	k := New(Config{Dir: b.store, Nsrun: b.nsrun, Log: slog.New(slog.NewTextHandler(b.said(), nil))})
+	k := New(Config{Dir: b.store, Nsrun: b.nsrun, TryProbe: noProbe, Log: slog.New(slog.NewTextHandler(b.said(), nil))})
 	ctx, stop := context.WithCancel(t.Context())
 	var keeper sync.WaitGroup
 	defer keeper.Wait()
@@ -52,3 +53,5 @@ func TestExtraChecksHaveNoEffect(t *testing.T) {
 		t.Errorf("failed extra checks have made it %s", got)
 	}
 }
+
+func noProbe(string) (extra.Result, bool) { return extra.Result{}, false }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/healthcheck"
+	"github.com/clusterd/clusterd/agent/healthcheck/extra"
 	"github.com/clusterd/clusterd/agent/healthcheck/watch"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
@@ -24,6 +25,8 @@ type Config struct {
 	Dir   *runtime.Dir
 	Nsrun string // the program, to stop containers with
 	Log   *slog.Logger
+	// TryProbe runs the check of a unit's HealthCheck= for clusterd; false: it has none.
+	TryProbe func(unit string) (extra.Result, bool)
 }
 
 // Keeper runs the checks of a machine's containers. Make it with New.

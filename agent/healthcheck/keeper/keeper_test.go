@@ -109,7 +109,7 @@ func (b *bench) until(what string, so func() bool) {
 // run starts a keeper; the result ends it.
 func (b *bench) run() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	k := New(Config{Dir: b.store, Nsrun: b.nsrun, Log: slog.New(slog.NewTextHandler(b.said(), nil))})
+	k := New(Config{Dir: b.store, Nsrun: b.nsrun, TryProbe: noProbe, Log: slog.New(slog.NewTextHandler(b.said(), nil))})
 	done := make(chan struct{})
 	go func() { k.Run(ctx); close(done) }()
 	return func() { cancel(); <-done }

@@ -106,12 +106,22 @@ func Units(
 // Changes calls changed whenever a file in dir may have come, changed or gone, until ctx ends.
 // The directory itself may come and go.
 func Changes(ctx context.Context, dir string, log *slog.Logger, changed func()) {
+	follow(ctx, dir, log, func(string) { changed() }, changed)
+}
+
+// Names is [Files] for a directory that may come and go. It returns when ctx ends.
+func Names(ctx context.Context, dir string, log *slog.Logger, look func(name string)) {
+	follow(ctx, dir, log, look, func() {})
+}
+
+// follow calls lost whenever the watch has ended.
+func follow(ctx context.Context, dir string, log *slog.Logger, look func(name string), lost func()) {
 	for ctx.Err() == nil {
 		err := appears(ctx, dir)
 		if err == nil {
-			err = Files(ctx, dir, func(string) { changed() })
+			err = Files(ctx, dir, look)
 		}
-		changed()
+		lost()
 		if ctx.Err() == nil && !errors.Is(err, os.ErrNotExist) {
 			log.Debug("directory not watched", "directory", dir, "error", err)
 			select {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/healthcheck/extra"
 	"github.com/clusterd/clusterd/registry"
+	routes "github.com/clusterd/clusterd/registry/ingress/evidence"
 )
 
 const (
@@ -24,17 +25,43 @@ const (
 	failuresMin = 3
 	// patienceUsual is for a unit without a health check. It is that of docker's default settings.
 	patienceUsual = 90 * time.Second
+	// endingMax is how long before the end of a watch the browsers may leave the old version.
+	endingMax = time.Second
 )
+
+// result is how one check went.
+type result struct {
+	extra.Result
+	waits      bool   // it lacks evidence, which may still come
+	unknown    string // it has passed for lack of evidence
+	isHeldBack bool   // see [routes.Verdict], also for the next
+	goesOn     bool
+}
+
+func resultOf(v routes.Verdict) result {
+	r := result{waits: v.Outcome == routes.Waits, isHeldBack: v.IsHeldBack, goesOn: v.GoesOn}
+	switch v.Outcome {
+	case routes.Fails:
+		r.Failure = v.Why
+		r.Patience = v.Patience
+	case routes.Unknown:
+		r.unknown = v.Why
+	}
+	return r
+}
 
 // evidence is what the extra checks of one run have shown.
 type evidence struct {
-	since   time.Time     // the run serves
+	since   time.Time     // the run serves, or has passed its first probes
 	length  time.Duration // of the watch
 	last    time.Time     // when the latest finished check began
-	slowest time.Duration // of the checks that have passed
-	isLate  bool          // a check has been overdue since the last one passed
+	slowest time.Duration // of the checks that have not failed
+	isLate  bool          // a check has been overdue since the last of those
 
-	why      string    // the latest check has failed; empty: it has not
+	hasVisitors bool   // an ingress leads to it
+	isUntried   bool   // its routes have yet to pass their first probes
+	latest      result // of the latest check
+
 	failures int       // in a row
 	deadline time.Time // for these failures to end
 	failed   bool      // they have not
@@ -42,16 +69,38 @@ type evidence struct {
 
 func (e evidence) end() time.Time { return e.since.Add(e.length) }
 
+func (e evidence) stage(now time.Time) routes.Stage {
+	left := e.end().Sub(now)
+	return routes.Stage{
+		IsLate:   !e.isUntried && left < e.length/2,
+		IsEnding: e.failures == 0 && left <= endingMax,
+		IsLast:   e.last.Before(e.end()) && left <= 0,
+	}
+}
+
 // after adds a check that ran between two times.
-func (e evidence) after(r extra.Result, began, now time.Time) evidence {
-	if r.Failure == "" {
-		return evidence{since: e.since, length: e.length, last: began, slowest: max(e.slowest, now.Sub(began))}
+func (e evidence) after(r result, began, now time.Time) evidence {
+	hasPassed := r.Failure == "" && !r.waits
+	isAdmitted := e.isUntried && !r.isHeldBack && r.Failure == ""
+	if isAdmitted || hasPassed && e.latest.waits { // the watch is of a run that serves visitors
+		e.since = began
 	}
-	if e.failures == 0 {
-		e.deadline = began.Add(cmp.Or(r.Patience, patienceUsual))
-	}
+	e.isUntried = e.isUntried && !isAdmitted
 	e.last = began
-	e.why = r.Failure
+	previous := e.latest
+	e.latest = r
+	if r.Failure == "" {
+		e.slowest = max(e.slowest, now.Sub(began))
+		e.isLate = false
+		e.failures = 0
+		e.failed = false
+		return e
+	}
+	deadline := began.Add(cmp.Or(r.Patience, patienceUsual))
+	isClearer := r.Patience < previous.Patience && deadline.Before(e.deadline)
+	if e.failures == 0 || isClearer {
+		e.deadline = deadline
+	}
 	e.failures++
 	e.failed = e.failures >= max(r.Retries, failuresMin) && !now.Before(e.deadline)
 	return e
@@ -60,13 +109,23 @@ func (e evidence) after(r extra.Result, began, now time.Time) evidence {
 // next is when the next check begins; false: there is none.
 func (e evidence) next() (time.Time, bool) {
 	at := cmp.Or(e.last, e.since).Add(interval)
-	if e.failures == 1 {
+	switch {
+	case e.isUntried && e.last.IsZero():
+		at = e.since
+	case e.failures == 1:
 		at = e.last.Add(recheck)
 	}
-	if e.last.Before(e.end()) && at.After(e.end()) {
-		at = e.end()
+	marks := []time.Time{e.end()}
+	if e.hasVisitors && e.length > 2*endingMax {
+		marks = append(marks, e.end().Add(-endingMax))
 	}
-	return at, e.failures > 0 || e.last.Before(e.end().Add(followMax))
+	for _, mark := range marks {
+		if e.last.Before(mark) && at.After(mark) {
+			at = mark
+		}
+	}
+	isOpen := e.failures > 0 || e.latest.waits || e.latest.unknown != "" || e.latest.goesOn
+	return at, isOpen || e.last.Before(e.end().Add(followMax))
 }
 
 // overdueAfter allows for two checks, since an extra one waits for a regular one.
@@ -80,22 +139,34 @@ func (e evidence) overdueAfter() time.Duration {
 // verdict is a run's state, with the reason for an alarm. A single failed check has none: it halts the
 // update, but is no problem yet, and must not move visitors to the old version and back.
 type verdict struct {
-	state registry.WatchState
-	why   string
+	state     registry.WatchState
+	why       string
+	isUntried bool
+	unknown   string
 }
 
 func (e evidence) verdict() verdict {
+	v := verdict{state: registry.WatchState_WATCH_PASSED, isUntried: e.isUntried, unknown: e.latest.unknown}
 	switch {
 	case e.failed:
-		return verdict{registry.WatchState_WATCH_FAILED, e.why}
+		v.state = registry.WatchState_WATCH_FAILED
+		v.why = e.latest.Failure
 	case e.failures == 1 && !e.isLate:
-		return verdict{state: registry.WatchState_WATCH_DOUBTED}
+		v.state = registry.WatchState_WATCH_DOUBTED
 	case e.failures > 0 || e.isLate:
-		return verdict{registry.WatchState_WATCH_DOUBTED, cmp.Or(e.why, "its health check has not answered yet")}
-	case e.last.Before(e.end()):
-		return verdict{state: registry.WatchState_WATCH_OPEN}
+		v.state = registry.WatchState_WATCH_DOUBTED
+		v.why = cmp.Or(e.latest.Failure, "its check has not answered yet")
+	case e.last.Before(e.end()) || e.latest.waits:
+		v.state = registry.WatchState_WATCH_OPEN
 	}
-	return verdict{state: registry.WatchState_WATCH_PASSED}
+	return v
+}
+
+// differsFrom ignores a new text of a reason: the output of a failing check may differ each time.
+func (v verdict) differsFrom(was verdict) bool {
+	hasReason := was.why == "" && v.why != ""
+	isUnknownNews := (was.unknown == "") != (v.unknown == "")
+	return v.state != was.state || v.isUntried != was.isUntried || hasReason || isUnknownNews
 }
 
 // beforeListening is the verdict on a run that does not serve yet. The report has the reason already.
@@ -112,4 +183,6 @@ func beforeListening(o *registry.Observed) verdict {
 func (v verdict) report(o *registry.Observed) {
 	o.Watch = v.state
 	o.WatchReason = v.why
+	o.Untried = v.isUntried
+	o.WatchUnknown = v.unknown
 }

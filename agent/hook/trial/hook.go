@@ -10,13 +10,17 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backoff"
+	routes "github.com/clusterd/clusterd/registry/ingress/evidence"
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Checks look at a running unit. Both are required.
+// Checks look at a running unit. All are required.
 type Checks struct {
 	Health  func(context.Context, unit.Name) (extra.Result, error)
 	Listens func(unit.Name) bool // at all ports of its routes
+	// Routes asks the ingress about it. HasIngress is false if the cluster is known to have none.
+	Routes     func(context.Context, unit.Name, routes.Request) (routes.Report, error)
+	HasIngress func() bool
 }
 
 // Hook checks watched runs. Make it with New.
@@ -44,6 +48,7 @@ type run struct {
 	subject
 	evidence evidence // guarded by Hook.mu
 	stop     context.CancelFunc
+	judge    *routes.Judge // only its checks use it; nil: no ingress leads to it
 }
 
 var _ hook.Watcher = (*Hook)(nil)
@@ -90,6 +95,11 @@ func (h *Hook) Watch(u unit.Name, length time.Duration, o *registry.Observed) {
 	if !goesOn {
 		ctx, stop := context.WithCancel(h.ctx)
 		r = &run{subject: s, evidence: evidence{since: time.Now()}, stop: stop}
+		if s.hasRoute && h.checks.HasIngress() {
+			r.judge = &routes.Judge{Run: s.started, HasCheck: s.hasCheck}
+			r.evidence.hasVisitors = true
+			r.evidence.isUntried = !s.hasCheck
+		}
 		h.runs[u] = r
 		go h.follow(ctx, r)
 	}
@@ -111,7 +121,7 @@ func (h *Hook) follow(ctx context.Context, r *run) {
 		overdue := time.AfterFunc(known.overdueAfter(), func() {
 			h.update(ctx, r, func(e *evidence) { e.isLate = e.isLate || e.last.Before(began) })
 		})
-		result := h.check(ctx, r.subject)
+		result := h.check(ctx, r, known, began)
 		overdue.Stop()
 		if ctx.Err() != nil {
 			return
@@ -120,20 +130,32 @@ func (h *Hook) follow(ctx context.Context, r *run) {
 	}
 }
 
-// update does not report a new text of the reason: the output of a failing check may differ each time.
 func (h *Hook) update(ctx context.Context, r *run, change func(*evidence)) {
 	h.mu.Lock()
 	was := r.evidence.verdict()
 	change(&r.evidence)
 	is := r.evidence.verdict()
 	h.mu.Unlock()
-	if is.state != was.state || was.why == "" && is.why != "" {
+	if is.differsFrom(was) {
 		h.env.Units.Report(ctx, r.unit)
 	}
 }
 
-// check counts a health check that could not be run as failed: only one that passes is evidence.
-func (h *Hook) check(ctx context.Context, s subject) (r extra.Result) {
+// check asks the ingress only about a run that passes on its own machine.
+func (h *Hook) check(ctx context.Context, r *run, known evidence, now time.Time) result {
+	own := result{Result: h.checkLocally(ctx, r.subject)}
+	if own.Failure != "" || r.judge == nil {
+		return own
+	}
+	report, err := h.checks.Routes(ctx, r.unit, r.judge.Request(known.stage(now)))
+	if err != nil {
+		return resultOf(r.judge.Unanswered(err, time.Now()))
+	}
+	return resultOf(r.judge.Next(report, time.Now()))
+}
+
+// checkLocally counts a health check that could not be run as failed: only one that passes is evidence.
+func (h *Hook) checkLocally(ctx context.Context, s subject) (r extra.Result) {
 	var err error
 	if s.hasCheck {
 		r, err = h.checks.Health(ctx, s.unit)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/affinity"
+	"github.com/clusterd/clusterd/registry/ingress"
 )
 
 // otherVersionMax bounds how long a version that hangs delays the 404 of a version that works.
@@ -15,13 +16,19 @@ const otherVersionMax = 2 * time.Second
 // busyFrom is the number of requests under way from which an instance takes only its share of visitors.
 const busyFrom = 16
 
-func hasRoom(i *instance) bool { return i.busy.Load() < busyFrom }
+// takesMore says that an instance may get more than its share of visitors. One that is still watched does not,
+// unless it has had none, or for reads at the very end: the scripts of a page must come from a version that stays.
+func (x *exchange) takesMore(i *instance) bool {
+	isExcepted := i.needsVisitors.Load() || i.isEnding.Load() && affinity.OnlyReads(x.in)
+	isTrusted := !i.isUnproven.Load() || isExcepted
+	return isTrusted && i.busy.Load() < busyFrom
+}
 
 // choose returns the instance for the next attempt; nil if none can be reached.
 func (x *exchange) choose(t *target) *instance {
 	if t.affinity != nil && x.onBehalfOf == nil {
 		isUsable := func(i *instance) bool { return i != x.failed && !i.avoided.Load() }
-		if i := t.leastBusy(t.affinity.Choose(x.in, x.caller.client, isUsable, hasRoom), x.last); i != nil {
+		if i := t.leastBusy(t.affinity.Choose(x.in, x.caller.client, isUsable, x.takesMore), x.last); i != nil {
 			return i
 		}
 	}
@@ -33,8 +40,10 @@ func (x *exchange) choose(t *target) *instance {
 func (x *exchange) keepAffinity(
 	ctx context.Context, out *http.Request, res *http.Response,
 ) (*http.Response, context.Context) {
-	if affinity.IsMissing(x.in, res) {
-		if found, foundCtx := x.askOtherVersion(out); found != nil {
+	hasFailed := ingress.IsServerError(res.StatusCode) && x.last.trial.Load() != 0
+	isRepeatable := affinity.OnlyReads(x.in) && x.mayRepeat(x.in.Method)
+	if isMissing := affinity.IsMissing(x.in, res); isMissing || hasFailed && isRepeatable {
+		if found, foundCtx := x.askOtherVersion(out, isMissing); found != nil {
 			res.Body.Close()
 			return found, foundCtx
 		}
@@ -50,8 +59,9 @@ func (x *exchange) keepAffinity(
 }
 
 // askOtherVersion looks for a file that the visitor's version lacks: its page may be from a cache, another
-// host or another tab. If the file is found, its flight replaces the first one. Otherwise the result is nil.
-func (x *exchange) askOtherVersion(out *http.Request) (*http.Response, context.Context) {
+// host or another tab. Without isMissing, it repeats a read that a watched version has failed. If the other
+// version does better, its flight replaces the first one. Otherwise the result is nil.
+func (x *exchange) askOtherVersion(out *http.Request, isMissing bool) (*http.Response, context.Context) {
 	first := x.flight
 	others := x.target.affinity.OtherVersions(x.last)
 	for deadline := time.Now().Add(otherVersionMax); time.Now().Before(deadline); {
@@ -63,6 +73,11 @@ func (x *exchange) askOtherVersion(out *http.Request) (*http.Response, context.C
 		if res == nil { // the update may just have withdrawn it
 			others = slices.DeleteFunc(others, func(i *instance) bool { return i == other })
 			continue
+		}
+		if !isMissing && !ingress.IsServerError(res.StatusCode) {
+			first.end()
+			x.last = other
+			return res, ctx
 		}
 		if hasFile(x.in, res) {
 			first.end()
@@ -93,7 +108,7 @@ func (x *exchange) askOnce(i *instance, out *http.Request, deadline time.Time) (
 		cancel(guardChanged)
 	}
 	timeout := time.AfterFunc(time.Until(deadline), func() { cancel(context.DeadlineExceeded) })
-	res, _, err := x.attempt(ctx, out)
+	res, _, err := x.countedAttempt(ctx, out)
 	if timeout.Stop() && err == nil {
 		return res, ctx
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ingress/evidence"
 )
 
 // Control answers the calls on the control socket. retiring returns the earlier processes that
@@ -65,6 +66,15 @@ func (p *Proxy) Control(retiring func() []*api.Client) *http.ServeMux {
 		everywhere(w, here, func(other *api.Client) error {
 			return ingress.ShedCall.At(address.String()).Send(ctx, other, api.None{})
 		})
+	})
+	handle(api.Spec(evidence.ProxyCall), func(w http.ResponseWriter, r *http.Request) {
+		var q evidence.Query
+		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
+			http.Error(w, "read the request: "+err.Error(), http.StatusBadRequest)
+			return
+		}
+		w.Header().Set("Content-Type", api.MediaJSON)
+		json.NewEncoder(w).Encode(p.Evidence(r.Context(), q))
 	})
 	handle(api.Spec(ingress.StatusCall), func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", api.MediaJSON)
@@ -127,6 +137,7 @@ func (p *Proxy) drained(ctx context.Context, c ingress.Copy) bool {
 			}
 		}
 	}
+	awaitBaselines(ctx, routes)
 	for begun := time.Now(); ; {
 		flights, graceOver := 0, time.Since(begun) >= p.limits.grace
 		for _, i := range instances {

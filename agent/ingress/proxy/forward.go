@@ -140,7 +140,7 @@ func (x *exchange) send(out *http.Request) (*http.Response, context.Context, err
 		if attempts == 1 && x.viaStopsCompression() { // later, a transport may still read the header
 			delete(out.Header, "Via")
 		}
-		res, unreached, err := x.attempt(ctx, out)
+		res, unreached, err := x.countedAttempt(ctx, out)
 		if err == nil {
 			x.problem = nil
 			return res, ctx, nil

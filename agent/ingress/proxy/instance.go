@@ -41,6 +41,10 @@ type instance struct {
 	relayed  bool         // as in the table; only updates touch it
 	encrypts atomic.Bool  // it is called through the receiver of its machine
 
+	// These are as in the table, and the last two are as in the last question about its run.
+	trial                               atomic.Int64
+	isUnproven, isEnding, needsVisitors atomic.Bool
+
 	isOnThisMachine func() bool
 
 	mu         sync.Mutex
@@ -70,6 +74,14 @@ type flight struct {
 func (p *Proxy) newInstance(key instanceKey) *instance {
 	isOwn := sync.OnceValue(func() bool { return p.isOwn(key.address) })
 	return &instance{instanceKey: key, p: p, hostPort: key.address.String(), isOnThisMachine: isOwn}
+}
+
+func (i *instance) setTrial(from ingress.Instance) {
+	if i.trial.Swap(from.Trial) != from.Trial {
+		i.isEnding.Store(false)
+		i.needsVisitors.Store(false)
+	}
+	i.isUnproven.Store(from.IsUnproven)
 }
 
 // begin returns nil if the instance has been withdrawn.

@@ -3,8 +3,10 @@ package proxy
 import (
 	"time"
 
+	"github.com/clusterd/clusterd/agent/ingress/proxy/visits"
 	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ingress/evidence"
 )
 
 const (
@@ -51,6 +53,7 @@ type limits struct {
 	preamble                        time.Duration
 	instanceIdle, pause             time.Duration
 	grace                           time.Duration // for streams to a withdrawn instance
+	slow, probe                     time.Duration // after which a request or a probe of a watched version has failed
 	starved                         time.Duration // how long a drain may keep new requests waiting
 	drain, shed                     time.Duration
 	refollow                        time.Duration // the pause before the table is asked for again
@@ -63,6 +66,7 @@ func defaultLimits() limits {
 	return limits{
 		header: headerTimeMax, idle: idleTimeMax, stall: stallTimeMax, wait: waitTimeMax, dial: dialTimeMax,
 		instanceIdle: instanceIdleMax, grace: streamGrace, starved: 10 * time.Second,
+		slow: visits.SlowAfter, probe: evidence.ProbeTimeout,
 		drain: ingress.DrainMax, shed: ingress.ShedMax, refollow: 250 * time.Millisecond,
 		routeWaiting: routeWaitingMax, waiting: waitingMax, pause: pauseTimeMax, paused: pausedMax,
 		confirm: confirm.WaitMax, readAhead: readAheadTimeMax, held: heldMax,

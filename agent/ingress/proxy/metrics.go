@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/guard"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/outage"
+	"github.com/clusterd/clusterd/agent/ingress/proxy/visits"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -38,6 +39,9 @@ type counters struct {
 	tcpEnded atomic.Uint64
 
 	allRequests, writes outage.Watch
+
+	visits   visits.Log
+	baseline atomic.Pointer[baseline] // nil before the first table
 }
 
 func newCounters(r route.Route) *counters {

@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"net/netip"
@@ -81,7 +82,7 @@ func (t *target) probesPage() bool {
 
 // probeRequest asks for a route's own path, as a new visitor does.
 func probeRequest(ctx context.Context, r route.Route) *http.Request {
-	host := strings.Replace(string(r.Host), "*", probeAgent, 1)
+	host := strings.Replace(string(r.Host), "*", "probe", 1)
 	in := &http.Request{
 		Method: http.MethodGet, URL: &url.URL{Scheme: "http", Host: host, Path: r.Path}, Host: host,
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
@@ -149,36 +150,72 @@ func (i *instance) tryConnection(ctx context.Context) ingress.Failure {
 	return ingress.Failure{}
 }
 
-// tryRequest sends a probe. That is no flight, so no drain waits for it.
+// tryRequest is the probe of a route that may be down.
 func (i *instance) tryRequest(out *http.Request) ingress.Failure {
+	status, cause := i.sendProbe(out)
+	if out.Method == http.MethodGet && ingress.IsServerError(status) {
+		return ingress.Failure{Cause: ingress.CauseStatus, Status: status}
+	}
+	return ingress.Failure{Cause: cause}
+}
+
+// sendProbe returns the status of the response, or why there is none. A probe is no flight, so no drain
+// waits for it.
+func (i *instance) sendProbe(out *http.Request) (status int, cause ingress.Cause) {
 	if i.https {
 		out.URL.Scheme = "https"
 	}
 	http1, http2 := i.newTransports()
-	failure := sendProbe(http1, out)
-	if failure.Cause == ingress.CauseBadAnswer && sendProbe(http2, out).Cause == "" { // it speaks only gRPC
-		return ingress.Failure{}
+	status, cause = probeBy(http1, out)
+	if cause != ingress.CauseBadAnswer {
+		return status, cause
 	}
-	return failure
+	if status, cause := probeBy(http2, out); cause == "" { // it speaks only gRPC
+		return status, ""
+	}
+	return 0, cause
 }
 
-func sendProbe(transport *http.Transport, out *http.Request) ingress.Failure {
+const (
+	// probedBodyMax is how much of a page is read.
+	probedBodyMax = 1 << 20
+	// streamWait is for how long a page of unknown length is read, since it may never end.
+	streamWait = 200 * time.Millisecond
+)
+
+func probeBy(transport *http.Transport, out *http.Request) (status int, cause ingress.Cause) {
 	transport.DisableKeepAlives = true
 	defer transport.CloseIdleConnections()
-	res, err := transport.RoundTrip(out)
+	ctx, cancel := context.WithCancel(out.Context())
+	defer cancel()
+	res, err := transport.RoundTrip(out.WithContext(ctx))
+	if err == nil {
+		err = readPage(res, cancel)
+	}
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return ingress.Failure{Cause: ingress.CauseRefused}
+		return 0, ingress.CauseRefused
 	case errors.Is(err, errDial):
-		return ingress.Failure{Cause: ingress.CauseUnreachable}
+		return 0, ingress.CauseUnreachable
 	case errors.Is(err, context.DeadlineExceeded):
-		return ingress.Failure{Cause: ingress.CauseTimeout}
+		return 0, ingress.CauseTimeout
 	case err != nil:
-		return ingress.Failure{Cause: ingress.CauseBadAnswer}
+		return 0, ingress.CauseBadAnswer
 	}
-	res.Body.Close()
-	if out.Method == http.MethodGet && outage.OutcomeOf(res.StatusCode) == outage.Failed {
-		return ingress.Failure{Cause: ingress.CauseStatus, Status: res.StatusCode}
+	return res.StatusCode, ""
+}
+
+// readPage finds a page that stalls or breaks off.
+func readPage(res *http.Response, cancel context.CancelFunc) error {
+	defer res.Body.Close()
+	if res.StatusCode >= http.StatusBadRequest || res.ContentLength > probedBodyMax {
+		return nil
 	}
-	return ingress.Failure{}
+	if res.ContentLength < 0 {
+		defer time.AfterFunc(streamWait, cancel).Stop()
+	}
+	if _, err := io.Copy(io.Discard, io.LimitReader(res.Body, probedBodyMax)); !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
 }

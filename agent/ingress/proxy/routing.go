@@ -35,6 +35,7 @@ type target struct {
 	confirmGet bool             // all methods may change data
 	all, ready []*instance
 	affinity   *affinity.Plan[*instance] // nil: any instance may get any request
+	change     ingress.Change
 	*counters
 
 	confirmsStreams bool // each message of a WebSocket or of gRPC waits
@@ -52,6 +53,7 @@ func newRouting(table *ingress.Table, old *routing, newInstance func(instanceKey
 		}
 		for _, from := range host.Routes {
 			t := &target{path: from.Path, stopped: from.Stopped, redirect: from.Redirect, counters: before[from.Path].counters}
+			t.change = from.Change
 			t.guard = guard.New(from, before[from.Path].guard)
 			if t.isGuarded() {
 				t.preflight = from.Preflight
@@ -72,6 +74,7 @@ func newRouting(table *ingress.Table, old *routing, newInstance func(instanceKey
 					r.instances[key] = newInstance(key)
 				}
 				r.instances[key].setRelayed(i.Relayed)
+				r.instances[key].setTrial(i)
 				if t.all = append(t.all, r.instances[key]); i.Ready {
 					t.ready = append(t.ready, r.instances[key])
 				}

@@ -28,7 +28,7 @@ var notForOneOffs = map[string]string{
 	container.Section:   "AutoUpdate Notify",
 	unit.ComposeSection: "Service MustBeHealthy Optional Retries EndpointMode",
 	cluster: `Global Instances Start After Conflicts Replaces Spread Priority Requests MinAvailable UpdateSettle UpdateOrder MayExit
-		Name Route RoutePort RouteCertificate Address AddressLink AddressCommand AddressSecret Quorum`,
+		Name Route RoutePort RouteCertificate Address AddressLink AddressCommand AddressSecret Quorum HealthCheck`,
 }
 
 func flagPlace(name string) compose.Place { return compose.Place{File: "--" + name} }

@@ -29,10 +29,13 @@ type releaseRow struct {
 	api.Release
 	Is  overview.State
 	URL string
+	// Runs is set if a later release has failed.
+	Runs bool
 }
 
 func rowOfRelease(set string, r api.Release) releaseRow {
 	grade, known := map[string]overview.Grade{api.ReleaseGood: overview.Good, api.ReleaseFailed: overview.Bad, api.ReleaseRolledBack: overview.Warn,
+		api.ReleaseNotKnown:   overview.Warn,
 		api.ReleaseInProgress: overview.Busy, api.ReleaseRollingBack: overview.Busy}[r.State]
 	if !known {
 		grade = overview.Idle
@@ -41,7 +44,7 @@ func rowOfRelease(set string, r api.Release) releaseRow {
 	if r.Waits() {
 		is.Word = "waiting"
 	}
-	return releaseRow{r, is, fmt.Sprintf("%s/releases/%d", appURL(set), r.Number)}
+	return releaseRow{Release: r, Is: is, URL: fmt.Sprintf("%s/releases/%d", appURL(set), r.Number)}
 }
 
 func openApp(v *visit) func() (page, error) {
@@ -73,8 +76,11 @@ func openApp(v *visit) func() (page, error) {
 			return slices.ContainsFunc(volume.Units, func(u unit.Name) bool { return members[u] })
 		})
 		p.Volumes = p.Volumes[:min(len(p.Volumes), rowsMax)]
-		for _, r := range set.Releases {
-			p.Releases = append(p.Releases, rowOfRelease(name, r))
+		running, _ := set.Running()
+		for i, r := range set.Releases {
+			row := rowOfRelease(name, r)
+			row.Runs = i > 0 && r.ID == running.ID && !set.Latest().UnderWay()
+			p.Releases = append(p.Releases, row)
 		}
 		if latest := set.Begun().Latest(); latest.UnderWay() {
 			p.Reached, p.Touched = progress(latest, list.Units)
@@ -124,7 +130,7 @@ func openRelease(v *visit) func() (page, error) {
 		if before := slices.IndexFunc(set.Releases[i+1:], leftChanges); before >= 0 {
 			p.Diff = v.command("diff", "--set="+name, fmt.Sprint(set.Releases[i+1+before].Number), fmt.Sprint(p.Number))
 		}
-		if i > 0 && p.State == api.ReleaseGood {
+		if i > 0 && p.IsComplete() {
 			for _, link := range v.links(name, "rollback-set") {
 				p.Actions = append(p.Actions, actionLink{"Roll back to this", fmt.Sprintf("%s?to=%d", link.URL, p.Number)})
 			}

@@ -60,7 +60,11 @@ func (r *Release) forward(now time.Time) Decision {
 	case p.watching && p.Failure == nil:
 		return Decision{Held: p.Held, At: p.At}
 	}
-	return Decision{Phase: registry.ReleasePhase_RELEASE_REMOVING, Failure: p.Failure}
+	p.noteOverdue()
+	if p.Failure != nil {
+		return Decision{Phase: registry.ReleasePhase_RELEASE_REMOVING, Failure: p.Failure}
+	}
+	return Decision{Phase: registry.ReleasePhase_RELEASE_REMOVING, Unknown: p.unknown()}
 }
 
 // needsRemovedInstance reports whether an instance that is to be removed serves in place of others
@@ -114,6 +118,7 @@ func (r *Release) look(now time.Time, idle bool) *pass {
 			reached[i] = reach{before, before, mixed}
 		}
 	}
+	p.judgeFronts()
 	return p
 }
 
@@ -191,7 +196,9 @@ func (p *pass) judge(s *Step, m *Member) progress {
 		return working
 	case s.AwaitedJob && m.Want.Target == registry.Target_LAUNCHED:
 		return p.judgeJob(s, m)
-	case m.State == Stranded, m.State == Done && registry.IsFinished(u):
+	case m.State == Stranded:
+		return p.judgeStranded(m)
+	case m.State == Done && registry.IsFinished(u):
 		return passed
 	case m.State == Unplaced && (u.Release.Watched || !m.Told || rolling.PhaseOf(u) == rolling.Forward):
 		return p.judgeUnplaced(s, m)

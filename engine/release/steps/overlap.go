@@ -41,6 +41,9 @@ func (r *Release) isUpdating(m *Member) bool {
 
 // needs returns how far the earlier steps have to be for a step to begin.
 func (p *pass) needs(s *Step) progress {
+	if s.Database != "" { // its units fail until they have had their turn
+		return settling
+	}
 	instances, spare := 0, false
 	for _, m := range s.Members {
 		proven, follows := p.proven[m.service()]
@@ -81,6 +84,9 @@ func (r *Release) shakenServices() map[unit.Name]bool {
 // only settle, it does so for one settle time, which delays only copies that are down: a program
 // may notice late that its database has restarted.
 func (p *pass) hold(s *Step, before reach, hasTurn bool) {
+	if s.Database != "" {
+		return
+	}
 	if !before.mixed && before.healthy != settling || p.followsReplica(s) { // replicas may share a rollout, which would wait for itself
 		return
 	}
@@ -97,14 +103,20 @@ func (p *pass) hold(s *Step, before reach, hasTurn bool) {
 // with the new version.
 func (p *pass) offers(m *Member, own progress, tried bool) progress {
 	crashed := m.Told && m.Restarts > 0
+	mayBeUsed := m.State == Well && (m.Trusted || p.isDatabase(m))
 	switch {
 	case own != working || !p.isUpdating(m) || crashed, m.Doubted:
-	case m.State == Well && m.Trusted && p.over(m.Since, registry.DiesAtOnce), p.isBack(m):
+	case mayBeUsed && p.over(m.Since, registry.DiesAtOnce), p.isBack(m):
 		return settling
 	case tried && m.State <= Busy:
 		return onTrial
 	}
 	return own
+}
+
+// isDatabase says that the units of a later step share a new secret with a member.
+func (r *Release) isDatabase(m *Member) bool {
+	return slices.ContainsFunc(r.Steps, func(s Step) bool { return s.Database == string(m.Name) })
 }
 
 // listensLate says that all units of a step have the new version, and that one has run for its settle time

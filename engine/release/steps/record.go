@@ -55,6 +55,9 @@ func Record(r *Release, w Write, files Files, generation uint64, now time.Time) 
 		if w.Step != nil {
 			mark.Retries = w.Step.GetRetries()
 		}
+		if w.Step != nil && rolling.PhaseOf(next) == rolling.Forward {
+			next.Rollout.Database = w.Step.GetDatabase()
+		}
 	case Track:
 		return c.tracked()
 	case Stop:

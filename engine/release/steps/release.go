@@ -16,6 +16,7 @@ type Release struct {
 	Steps []Step // each after those that it waits for
 
 	Datasets []Dataset // by name; only needed once a job has had its turn
+	Fronts   []Front
 
 	sparedJobs []*registry.SparedJob
 }
@@ -52,6 +53,8 @@ type Condition struct {
 	Restarted time.Time
 	// Confirmed says that each copy has passed its health check, or its program has ended well.
 	Confirmed bool
+	// FailsOver says that it is Stranded only until its machine is fenced.
+	FailsOver bool
 	// NeverFinishes says that its record never tells of its end: it is global, or no job.
 	NeverFinishes bool
 	Evidence
@@ -147,6 +150,7 @@ type Decision struct {
 	Held    []unit.Name              // whose rollouts are not to go beyond their first copy
 	Phase   registry.ReleasePhase    // unspecified: it stays
 	Failure *registry.ReleaseFailure // with a new phase; nil: there is none, or it is known already
+	Unknown *registry.ReleaseFailure // with a new phase: why the release is not known to work
 	At      time.Time                // when to ask again at the latest; zero: when something changes
 
 	// StoppedFirst are to be added to the release's record before anything else happens.

@@ -17,6 +17,10 @@ type Evidence struct {
 	Crashed        bool          // a copy has exited, and was restarted or is about to be
 	AwaitsRestart  bool          // it is about to be
 	AwaitsListener bool          // a copy runs the present version, but does not listen yet
+	Listens        bool          // a copy does so at the ports of its routes
+
+	Unknown string // why its checks can't tell whether it works
+	Overdue string // it still does not listen, long after its start
 }
 
 // Replaces says that the release changes or removes a unit.

@@ -3,6 +3,8 @@ package rolling
 import (
 	"slices"
 	"time"
+
+	"github.com/clusterd/clusterd/engine/settle"
 )
 
 // isAlarmed says that a copy shows a sign of failure with the new version, from which it may still recover.
@@ -16,7 +18,7 @@ func (g Group) isAlarmed(now time.Time) bool {
 }
 
 func (g Group) hasSettled(c Copy, now time.Time) bool {
-	return c.State == Well && now.Sub(c.Since) >= g.Settle && !c.Watch.Withholds()
+	return c.State == Well && settle.HasSettled(c.Since, g.Settle, c.Watch, now)
 }
 
 func (g Group) serves() bool {

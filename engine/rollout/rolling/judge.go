@@ -18,7 +18,7 @@ func Judge(a *registry.Assignment, o *registry.Observed, watched, ends bool) (St
 	case watched && o.Unclaimed && !o.Serves(): // the report is older than the assignment
 	case watched:
 		return judgeWatched(a, o, ends)
-	case o.Serves() && !o.Watch.Alarms():
+	case o.State() >= registry.InstanceUntried: // its version is not in question
 		return Well, ""
 	case o.Active == "inactive" && ends:
 		return Finished, ""
@@ -37,16 +37,20 @@ func judgeWatched(a *registry.Assignment, o *registry.Observed, ends bool) (Stat
 		return Failing, o.Reason
 	case o.Reason != "":
 		return Failed, o.Reason
-	case o.Health == "unhealthy":
+	}
+	switch state := o.State(); {
+	case state == registry.InstanceUnhealthy:
 		return Failed, unhealthy(o)
-	case o.Watch == registry.WatchState_WATCH_FAILED && o.Serves():
+	case state == registry.InstanceBroken:
 		return Failed, o.WatchReason
-	case o.Restarts > 0 || o.Sub == "auto-restart":
+	case state == registry.InstanceRestarting, o.Restarts > 0:
 		return Failed, ended(o)
-	case o.Serves():
-		return Well, ""
-	case o.Backend.GetProblem() != "" && o.Health != "starting": // a health check sets its own time limit
+	case state == registry.InstanceFrozen:
+		return Failing, "it is frozen"
+	case state == registry.InstanceDeaf:
 		return Failing, o.Backend.Problem
+	case state.Serves() && !o.Untried:
+		return Well, ""
 	case running:
 		return Changing, ""
 	case o.Active != "failed" && ends:

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/settle"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -87,6 +88,8 @@ type Group struct {
 	Known bool
 	// Held says that only the first copy may change for now.
 	Held bool
+	// Together says that all copies change at once, as soon as the group no longer AwaitsDatabase.
+	Together, AwaitsDatabase bool
 }
 
 // Step is what to do now.
@@ -117,9 +120,10 @@ type count struct {
 func Next(g Group, now time.Time) Step {
 	var s Step
 	var n count
-	proven, settle := g.isProven(now), g.settle()
+	proven := g.isProven(now)
+	length := g.settle()
 	for _, c := range g.Copies {
-		until := c.Since.Add(settle)
+		until := c.Since.Add(length)
 		if c.State == Failing {
 			until = c.Since.Add(FailingTimeout)
 		}
@@ -130,7 +134,7 @@ func Next(g Group, now time.Time) Step {
 		if c.New && !c.Untouched && !over && (c.State == Well || c.State == Failing && !g.Back) {
 			s.askAt(until)
 		}
-		over = over && !c.Watch.Withholds()
+		over = settle.HasSettled(c.Since, length, c.Watch, now)
 		n.add(c, over)
 		if isQuick := proven || g.Known; isQuick && g.trusts(c) && !over {
 			if sure := c.Since.Add(g.lead()); now.Before(sure) {
@@ -150,6 +154,9 @@ func Next(g Group, now time.Time) Step {
 	s.Take = g.pick(n, s.pickDown(g, n, now))
 	if g.Held && !g.Back {
 		s.Take = g.onlyFirst(s.Take)
+	}
+	if g.Together {
+		s.Take = g.pickAll()
 	}
 	if n.proven == 0 && !g.Back {
 		s.withhold(g, now)
@@ -266,6 +273,16 @@ func (g Group) pick(n count, down []int) []int {
 		if c := g.Copies[i]; !c.New && c.fine() && spare > 0 {
 			take = append(take, i)
 			spare--
+		}
+	}
+	return take
+}
+
+// pickAll is for copies that fail with their old version anyway.
+func (g Group) pickAll() (take []int) {
+	for i, c := range g.Copies {
+		if !c.New && c.State != Away && !g.AwaitsDatabase {
+			take = append(take, i)
 		}
 	}
 	return take

@@ -20,7 +20,6 @@ services:
     environment:
       POSTGRES_PASSWORD: ${PASSWORD:?}
     volumes: ["db:/var/lib/postgresql/data"]
-    healthcheck: {test: pg_isready -h 127.0.0.1 -U postgres, interval: 5s, start_period: 2m}
     x-cluster:
       Route: tcp://:5432
 
@@ -32,10 +31,6 @@ services:
       RABBITMQ_DEFAULT_PASS: ${PASSWORD:?}
       RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: +S 1:1 # one scheduler starts sooner on busy cores
     volumes: ["broker:/var/lib/rabbitmq"]
-    healthcheck:
-      test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/5672"]
-      interval: 2s
-      start_period: 3m
     x-cluster:
       Route: tcp://:5672
 

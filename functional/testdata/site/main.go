@@ -11,7 +11,8 @@
 //	/order   answers with status 500 unless the body is "good", and while /run/NAME.full exists
 //	/page    shows what a browser gets from all of these
 //
-// It ends at once when it is told to stop, so only the ingress can keep requests from failing.
+// See [withFault] for its bad versions. It ends at once when it is told to stop, so only the ingress can keep
+// requests from failing.
 package main
 
 import (
@@ -79,7 +80,7 @@ func main() {
 		if !strings.Contains(port, ":") {
 			port = ":" + port
 		}
-		log.Fatal(http.ListenAndServe(port, nil))
+		log.Fatal(http.ListenAndServe(port, withFault(name, http.DefaultServeMux)))
 	}
 	listener, err := net.FileListener(os.NewFile(3, "socket"))
 	if err != nil {

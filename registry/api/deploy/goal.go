@@ -315,11 +315,15 @@ func (g Goal) judgeState(s *api.UnitState) Outcome {
 		return g.failedOn(s, result(s))
 	case g.Verb == VerbLoad:
 		return Outcome{Done: true}
-	case s.Active == "active", s.Active == "reloading", s.Active == "refreshing":
+	}
+	started := *s // as with systemctl, a start does not wait for health; a watch does
+	started.Health = ""
+	started.Ingress = ""
+	started.Frozen = false
+	switch state := StateOf(started); {
+	case state.Serves(), state == registry.InstanceFinished: // as a oneshot is
 		return Outcome{Done: true}
-	case s.Active == "inactive" && (s.Result == "success" || s.Result == ""):
-		return Outcome{Done: true} // it has done its work, as a oneshot does
-	case s.Active == "failed", s.Active == "inactive", s.Result != "success" && s.Result != "":
+	case state == registry.InstanceFailed, s.Result != "success" && s.Result != "":
 		return g.failedOn(s, result(s))
 	}
 	return Outcome{Waiting: g.describe(s)}

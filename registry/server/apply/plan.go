@@ -266,6 +266,10 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 		return s, err
 	}
 	next.Rollout = c.rollout(p, change, old, next, alike)
+	if registry.UnderWay(next) {
+		next.Rollout.AllowsStatusChange = c.AllowStatusChange
+		next.Rollout.Database = string(c.Databases[change.Name])
+	}
 	s.record, s.result = next, next
 	return s, c.checkSecrets(view, change, old, next)
 }

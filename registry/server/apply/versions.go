@@ -253,8 +253,8 @@ func (t trace) works() bool {
 }
 
 func isWell(a *registry.Assignment, o *registry.Observed) bool {
-	serves := o != nil && o.Generation >= a.Generation && o.Serves()
-	return serves && o.Restarts == 0 && !o.Watch.Withholds()
+	isHealthy := o.GetGeneration() >= a.Generation && o.State() == registry.InstanceHealthy
+	return isHealthy && o.Restarts == 0 && !o.Watch.Withholds()
 }
 
 // traces finds what machines have of these units.

@@ -196,6 +196,7 @@ func (h handlers) plan(r *handler.Request, set, id string, in api.ReleaseRequest
 		Id: id, Who: r.Caller.Author(), Why: calls.ClipReason(in.Why), SubmittedUnixMs: h.Now().UnixMilli(),
 		Images: in.Images, ComposeFile: in.ComposeFile, BackTo: in.BackTo, Origin: storedOrigin(in.Origin),
 		JobTimeoutMs: cmp.Or(in.JobTimeout, api.JobTimeout).Milliseconds(), Interrupts: in.Interrupt,
+		AllowsStatusChange: in.AllowStatusChange,
 	}
 	if in.BackTo != 0 {
 		d.Units, d.earlier, err = restored(d.snapshot, set, d.release)

@@ -46,6 +46,7 @@ func (h handlers) replan(r *handler.Request, set, id string) (plan, error) {
 	d.release = &registry.Release{
 		Id: id, Who: due.Who, Why: due.Why, SubmittedUnixMs: h.Now().UnixMilli(), QueuedUnixMs: due.QueuedUnixMs,
 		Images: due.Images, ComposeFile: due.ComposeFile, JobTimeoutMs: due.JobTimeoutMs, Origin: due.Origin,
+		AllowsStatusChange: due.AllowsStatusChange,
 	}
 	d.ReleaseRequest = api.ReleaseRequest{
 		Why: due.Why, ComposeFile: due.ComposeFile, LeftOut: due.Turn.GetLeftOut(),

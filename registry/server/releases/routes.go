@@ -237,19 +237,15 @@ func (h handlers) mask(r *handler.Request) *scope.Scope {
 // describe returns a release in the API's types. seen may be nil.
 func describe(set string, r *registry.Release, seen *scope.Scope) api.Release {
 	out := api.Release{
-		ID: r.Id, Number: r.Number, State: sets.Words[r.Phase], Who: r.Who, Why: r.Why, Submitted: timeOf(r.SubmittedUnixMs), Ended: timeOf(r.EndedUnixMs),
+		ID: r.Id, Number: r.Number, State: sets.StateWord(r), Who: r.Who, Why: r.Why,
+		Submitted: timeOf(r.SubmittedUnixMs), Ended: timeOf(r.EndedUnixMs),
 		Digest: r.Digest, Images: r.Images, BackTo: r.BackTo, Added: int(r.Added), Changed: int(r.Changed), Removed: int(r.Removed),
 		JobsRun: r.JobsRun, DeadMachines: r.DeadMachines, ComposeFile: r.ComposeFile, NotBegun: !hasBegun(r),
 		Origin: describeOrigin(r.Origin),
 	}
-	if f := r.Failure; f != nil {
-		out.Repaired = r.Repaired
-		out.Failure = &api.ReleaseFailure{Unit: unit.Name(f.Unit), Machine: registry.MachineID(f.Machine), Hostname: f.Hostname,
-			Cause: f.Cause, Unplaceable: f.Unplaceable, Update: f.Rollout, At: timeOf(f.UnixMs)}
-		if seen != nil {
-			out.Failure.Unit, out.Failure.Cause = unit.Name(seen.Mask(f.Unit)), seen.Mask(f.Cause)
-		}
-	}
+	out.Failure = describeFailure(r.Failure, seen)
+	out.Unknown = describeFailure(r.Unknown, seen)
+	out.Repaired = r.Repaired && r.Failure != nil
 	if seen != nil {
 		out.JobsRun = slices.Clone(r.JobsRun)
 		for i, job := range out.JobsRun {
@@ -257,6 +253,20 @@ func describe(set string, r *registry.Release, seen *scope.Scope) api.Release {
 		}
 	}
 	describeData(&out, set, r, seen)
+	return out
+}
+
+// describeFailure returns nil for nil.
+func describeFailure(f *registry.ReleaseFailure, seen *scope.Scope) *api.ReleaseFailure {
+	if f == nil {
+		return nil
+	}
+	out := &api.ReleaseFailure{Unit: unit.Name(f.Unit), Machine: registry.MachineID(f.Machine), Hostname: f.Hostname,
+		Cause: f.Cause, Unplaceable: f.Unplaceable, Update: f.Rollout, At: timeOf(f.UnixMs)}
+	if seen != nil {
+		out.Unit = unit.Name(seen.Mask(f.Unit))
+		out.Cause = seen.Mask(f.Cause)
+	}
 	return out
 }
 

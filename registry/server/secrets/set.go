@@ -233,15 +233,19 @@ func (h handlers) renewUnits(r *handler.Request, names []string, a api.Apply) ([
 	if err != nil {
 		return nil, err
 	}
+	renewed := map[unit.Name][]string{}
 	for name, u := range p.StoredUnits() {
-		old := p.OldSecrets(name, u, p.Files.About(p.View, unit.Hash(u.GetFile()), name).Secrets)
+		about := p.Files.About(p.View, unit.Hash(u.GetFile()), name)
+		old := p.OldSecrets(name, u, about.Secrets)
 		if slices.ContainsFunc(old, func(s string) bool { return slices.Contains(names, s) }) && seesAll(p, r.Caller, name) {
 			a.Changes = append(a.Changes, api.Change{Name: name, Existing: true, NewSecrets: true})
+			renewed[name] = slices.DeleteFunc(old, func(s string) bool { return s == about.BackupSecret })
 		}
 	}
 	if len(a.Changes) == 0 {
 		return []api.Unit{}, nil
 	}
+	a.Databases = databasesOf(p, renewed)
 	applied, err := h.writeUnits(r, a)
 	if err != nil {
 		return nil, err

@@ -32,8 +32,9 @@ func OfSet(ctx context.Context, client *api.Client, set string, units []api.Unit
 	volumes := slices.DeleteFunc(new(DataLookup).List(ctx, client, ""), func(p Problem) bool {
 		return !slices.ContainsFunc(units, func(u api.Unit) bool { return slices.Contains(p.Users, u.Name) })
 	})
-	ofUnits, _ := OfReleases(ctx, client, List(nil, units, time.Now()))
-	all, _ := Explain(append(volumes, ofUnits...), sites, time.Now())
+	ofUnits, ofSets := OfReleases(ctx, client, List(nil, units, time.Now()))
+	ofSets = slices.DeleteFunc(ofSets, func(p Problem) bool { return p.Subject != setSubject(set) })
+	all, _ := Explain(slices.Concat(volumes, ofUnits, ofSets), sites, time.Now())
 	return Mark(ctx, client, all)
 }
 
@@ -200,8 +201,9 @@ func OfRoutes(ctx context.Context, client *api.Client) (all []Problem, list ingr
 // rolledBackFor is how long a release that was rolled back is a problem at most.
 const rolledBackFor = 24 * time.Hour
 
-// OfReleases asks the cluster for the sets whose latest release was rolled back. It leaves out
-// those whose failed unit has one of the known problems, which it returns with what releases say about them.
+// OfReleases asks the cluster for the sets whose latest release was rolled back. Such a release is one problem,
+// which replaces those of its units that only went back. It is left out if its failed unit has another of the
+// known problems, which are returned with what releases say about them.
 func OfReleases(ctx context.Context, client *api.Client, known []Problem) (completed, all []Problem) {
 	list, err := api.SetsCall.Do(ctx, client, api.None{})
 	if hidesProblems(err) {
@@ -213,6 +215,7 @@ func OfReleases(ctx context.Context, client *api.Client, known []Problem) (compl
 		if !ReleaseAwaitsRepair(r) || set.Units == 0 || time.Since(r.Ended) > rolledBackFor {
 			continue
 		}
+		known = slices.DeleteFunc(slices.Clone(known), func(p Problem) bool { return p.wentBackWith(set.Name, r) })
 		cause := r.Failure.Cause
 		if failed := r.Failure.Unit; failed != "" {
 			if slices.ContainsFunc(known, func(p Problem) bool { return p.Unit == failed }) {
@@ -228,7 +231,7 @@ func OfReleases(ctx context.Context, client *api.Client, known []Problem) (compl
 			what = fmt.Sprintf("release %d did not begin: %s", r.Number, strings.ReplaceAll(cause, "\n", "; "))
 		}
 		all = append(all, Problem{About: "set " + set.Name, What: what,
-			Next: "apply it again with a fix; see clusterctl history --set " + phrase.ShellWord(set.Name), Subject: "set " + set.Name, Kind: r.ID})
+			Next: "apply it again with a fix; see clusterctl history --set " + phrase.ShellWord(set.Name), Subject: setSubject(set.Name), Kind: r.ID})
 	}
 	return afterReleases(known, list.Sets, time.Now()), all
 }

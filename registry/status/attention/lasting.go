@@ -15,6 +15,8 @@ const kindStarting = "starting"
 // whyNotReady says what a new run still lacks; empty: nothing, as far as is known.
 func whyNotReady(s api.UnitState) string {
 	switch {
+	case s.Health == "starting" && s.HealthReason != "":
+		return "its health check has not passed yet: " + s.HealthReason
 	case s.Health == "starting":
 		return "its health check has not passed yet"
 	case s.NotListening && !s.ListenerOverdue:

@@ -99,6 +99,10 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		case s.Reason != "" && !isProgress:
 			failed = append(failed, host)
 			t.What = s.Reason
+		case s.Frozen:
+			unwell = append(unwell, host)
+			t.What = "it is frozen, and gets no calls"
+			t.Next = "clusterctl thaw " + name
 		case s.Health == "unhealthy":
 			unwell = append(unwell, host)
 			t.What = s.HealthReason

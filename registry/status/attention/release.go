@@ -39,6 +39,14 @@ func OfMember(ctx context.Context, client *api.Client, u api.Unit, now time.Time
 	return p.after(set.Latest(), now)
 }
 
+func setSubject(set string) string { return "set " + set }
+
+// wentBackWith says that the problem is only a version that a failed release has taken back.
+func (p Problem) wentBackWith(set string, r api.Release) bool {
+	isDuring := !p.Member.Changed.Before(r.Submitted) && !p.Member.Changed.After(r.Ended)
+	return p.Member.RolledBack && p.Member.Set == set && isDuring
+}
+
 // afterReleases is [Problem.after] for a list.
 func afterReleases(known []Problem, sets []api.Set, now time.Time) []Problem {
 	latest := map[string]api.Release{}
@@ -60,7 +68,7 @@ func (p Problem) after(r api.Release, now time.Time) (_ Problem, lasts bool) {
 	if p.Member.Set == "" || p.Member.Changed.After(r.Ended) {
 		return p, true
 	}
-	if p.Member.RolledBack && r.State == api.ReleaseGood && r.Submitted.After(p.Member.Changed) {
+	if p.Member.RolledBack && r.IsComplete() && r.Submitted.After(p.Member.Changed) {
 		return p, false
 	}
 	if len(r.Kept) > 0 && r.Failure != nil && r.Failure.Unit == p.Unit {

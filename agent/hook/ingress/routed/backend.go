@@ -117,7 +117,7 @@ func (f *file) notListening(in Container, patience time.Duration, format string,
 	if hasData {
 		patience = hook.MigrationMax
 	}
-	setting := "a health check with a longer HealthStartPeriod= (start_period in a compose file)"
+	setting := "a HealthCheck= with a longer start-period="
 	if composed.Read(f.name, f.text).Exists() {
 		setting = "a healthcheck with a longer start_period"
 	}

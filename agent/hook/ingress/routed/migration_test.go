@@ -36,7 +36,7 @@ func TestAProgramWithDataHasTenMinutesToListen(t *testing.T) {
 				}
 				m.reported(time.Second + lookMax)
 				r, _ := m.Expose(web, run)
-				if r.Backend.InGrace || !c.starting && !strings.Contains(r.Backend.Problem, "start_period") {
+				if r.Backend.InGrace || !c.starting && !strings.Contains(r.Backend.Problem, " with a longer start") {
 					t.Errorf("after ten minutes: %v", r.Backend)
 				}
 			})

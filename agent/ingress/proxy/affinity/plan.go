@@ -29,6 +29,13 @@ type member struct {
 	outgoing bool
 }
 
+// replica is a unit together with its stand-in, once both have the new version. Otherwise the border would
+// move back when the stand-in stops.
+type replica struct {
+	ingress.Copy
+	outgoing bool
+}
+
 func isStaying(m member) bool { return !m.outgoing }
 
 // New returns nil if any instance of the route may get any request. ready has one element for each
@@ -42,17 +49,14 @@ func New[T comparable](r ingress.Route, ready []T) *Plan[T] {
 	if r.Sticky {
 		p.cookie = "__Host-instance-" + r.Service
 	}
-	replicas := map[ingress.Copy]member{}
+	replicas := map[replica]member{}
 	isWithdrawn := func(in ingress.Instance) bool { return !in.Ready }
 	for n, in := range slices.DeleteFunc(slices.Clone(r.Instances), isWithdrawn) {
 		id := strconv.FormatUint(hash(string(in.Unit), string(in.Machine)), 36)
 		p.members[ready[n]] = member{id, in.Version, in.Outgoing}
-		// A unit and its stand-in are one replica, or the border would move back when the stand-in stops.
-		replica := in.Copy
-		replica.Unit, _ = in.Unit.StandsInFor()
-		if _, isKnown := replicas[replica]; !isKnown || !in.Outgoing {
-			replicas[replica] = p.members[ready[n]]
-		}
+		key := replica{in.Copy, in.Outgoing}
+		key.Unit, _ = in.Unit.StandsInFor()
+		replicas[key] = p.members[ready[n]]
 	}
 	outgoing := 0
 	for _, m := range replicas {

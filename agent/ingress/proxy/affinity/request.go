@@ -44,12 +44,17 @@ func hash(parts ...string) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
+// OnlyReads reports whether a request can also be sent to another version.
+func OnlyReads(in *http.Request) bool {
+	isRead := in.Method == http.MethodGet || in.Method == http.MethodHead
+	return isRead && in.ContentLength == 0 && in.Header["Upgrade"] == nil
+}
+
 // IsMissing reports whether an answer says that its version lacks a file which a page of another
 // version may need. Servers of single-page applications send their start page in place of a 404.
 func IsMissing(in *http.Request, res *http.Response) bool {
-	onlyReads := (in.Method == http.MethodGet || in.Method == http.MethodHead) && in.ContentLength == 0
 	purpose := purposeOf(in)
-	if !onlyReads || purpose == page || in.Header["Upgrade"] != nil {
+	if !OnlyReads(in) || purpose == page {
 		return false
 	}
 	isHTML := res.StatusCode == http.StatusOK && strings.HasPrefix(res.Header.Get("Content-Type"), "text/html")

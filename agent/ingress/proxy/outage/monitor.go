@@ -73,7 +73,7 @@ func (m *Monitor) Begin(w *Watch) {
 
 // End notes that a request has got the header of its answer, or never will.
 func (m *Monitor) End(w *Watch, v Visit) {
-	prints := v.fingerprints()
+	prints := v.Fingerprints()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.unanswered--

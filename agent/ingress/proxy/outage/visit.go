@@ -26,12 +26,10 @@ func OutcomeOf(status int) Outcome {
 	switch {
 	case status < http.StatusBadRequest:
 		return Served
-	case status < http.StatusInternalServerError:
-		return Rejected
-	case status == http.StatusNotImplemented, status == http.StatusHTTPVersionNotSupported:
-		return Rejected
+	case ingress.IsServerError(status):
+		return Failed
 	}
-	return Failed
+	return Rejected
 }
 
 // Visit is a request with its outcome. If it has Failed, that counts without a probe in three cases:
@@ -57,13 +55,14 @@ const (
 	writesMin  = 3
 )
 
-// subscriber returns the addresses that count as one caller. With IPv6, that is a whole network.
-func (v Visit) subscriber() netip.Prefix {
+// Subscriber returns the addresses that count as one caller. With IPv6, that is a whole network.
+func (v Visit) Subscriber() netip.Prefix {
 	const subscriberBits = 48
 	return netip.PrefixFrom(v.Client, min(v.Client.BitLen(), subscriberBits)).Masked()
 }
 
-func (v Visit) isWrite() bool {
+// IsWrite says that its method is meant to change data.
+func (v Visit) IsWrite() bool {
 	switch v.Request.Method {
 	case http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete:
 		return true
@@ -71,19 +70,19 @@ func (v Visit) isWrite() bool {
 	return false
 }
 
-// fingerprints are hashes of a request.
-type fingerprints struct {
-	target uint64 // of its method, host and path
-	exact  uint64 // of all of it; zero if its body is not known
+// Fingerprints are hashes of a request.
+type Fingerprints struct {
+	Target uint64 // of its method, host and path
+	Exact  uint64 // of all of it; zero if its body is not known
 	caller uint64 // of its subscriber
 }
 
-// habit stands for all of the caller's requests for the target.
-func (f fingerprints) habit() uint64 { return f.target + f.caller }
+// Habit stands for all of the caller's requests for the target.
+func (f Fingerprints) Habit() uint64 { return f.Target + f.caller }
 
 // successesMin is how often a request must work to count as one that can be repeated.
 func (v Visit) successesMin() uint64 {
-	if v.isWrite() {
+	if v.IsWrite() {
 		return writesMin
 	}
 	return 1
@@ -92,18 +91,19 @@ func (v Visit) successesMin() uint64 {
 // seed is random, so that nobody can make a bad request look like one that has worked.
 var seed = maphash.MakeSeed()
 
-func (v Visit) fingerprints() fingerprints {
+// Fingerprints returns the hashes of its request.
+func (v Visit) Fingerprints() Fingerprints {
 	in := v.Request
-	prints := fingerprints{target: maphash.Comparable(seed, [3]string{in.Method, in.Host, in.URL.Path})}
-	prints.caller = maphash.Comparable(seed, v.subscriber())
+	prints := Fingerprints{Target: maphash.Comparable(seed, [3]string{in.Method, in.Host, in.URL.Path})}
+	prints.caller = maphash.Comparable(seed, v.Subscriber())
 	if in.ContentLength != 0 && v.Body == nil {
 		return prints
 	}
-	prints.exact = maphash.Comparable(seed, [4]string{in.Method, in.Proto, in.Host, in.RequestURI})
-	prints.exact += maphash.Bytes(seed, v.Body)
+	prints.Exact = maphash.Comparable(seed, [4]string{in.Method, in.Proto, in.Host, in.RequestURI})
+	prints.Exact += maphash.Bytes(seed, v.Body)
 	for name, values := range in.Header {
 		for _, value := range values {
-			prints.exact += maphash.Comparable(seed, [2]string{name, value})
+			prints.Exact += maphash.Comparable(seed, [2]string{name, value})
 		}
 	}
 	return prints
@@ -163,7 +163,7 @@ func (s *streak) add(v Visit, isCredible, isRegular bool) {
 		s.failure.Unproven = true
 	}
 	s.last = time.Now()
-	client := v.subscriber()
+	client := v.Subscriber()
 	if !s.isCredible && !slices.Contains(s.clients, client) {
 		s.clients = append(s.clients, client)
 	}

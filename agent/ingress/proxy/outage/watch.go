@@ -76,7 +76,7 @@ func (w *Watch) raiseDoubt() {
 	}
 }
 
-func (w *Watch) noteVisit(v Visit, prints fingerprints) {
+func (w *Watch) noteVisit(v Visit, prints Fingerprints) {
 	switch v.Outcome {
 	case Served:
 		w.noteSuccess(v, prints)
@@ -99,15 +99,15 @@ func (w *Watch) noteVisit(v Visit, prints fingerprints) {
 	}
 }
 
-func (w *Watch) extendStreaks(v Visit, prints fingerprints) {
-	isKnown := w.worked.hasCounted(prints.exact, v.successesMin())
-	hasWorked := isKnown || w.worked.hasCounted(prints.habit(), 1)
-	isRegular := w.worked.hasCounted(prints.habit(), writesMin)
+func (w *Watch) extendStreaks(v Visit, prints Fingerprints) {
+	isKnown := w.worked.hasCounted(prints.Exact, v.successesMin())
+	hasWorked := isKnown || w.worked.hasCounted(prints.Habit(), 1)
+	isRegular := w.worked.hasCounted(prints.Habit(), writesMin)
 	isCredible := isKnown || v.IsTrusted
 	if hasWorked || v.IsTrusted {
 		w.streak.add(v, isCredible, isRegular)
 	}
-	if hasWorked && v.isWrite() {
+	if hasWorked && v.IsWrite() {
 		w.writeStreak.add(v, isCredible, isRegular)
 		w.writeStreak.failure.OnlyWrites = true
 	}
@@ -115,8 +115,8 @@ func (w *Watch) extendStreaks(v Visit, prints fingerprints) {
 
 // shouldHaveWorked tells a visitor's failed request from a scanner's. On a route that has served
 // nobody yet, they look alike.
-func (w *Watch) shouldHaveWorked(v Visit, prints fingerprints) bool {
-	if w.worked == nil || w.worked.has(prints.target) {
+func (w *Watch) shouldHaveWorked(v Visit, prints Fingerprints) bool {
+	if w.worked == nil || w.worked.has(prints.Target) {
 		return true
 	}
 	return w.worked.has(prints.caller) && v.Request.URL.Path != w.Route.Path
@@ -127,7 +127,7 @@ func (w *Watch) needsVisitors(probed ingress.Failure) bool {
 	return isErrorAnswer(probed) && !w.front.hasWorked
 }
 
-func (w *Watch) noteSuccess(v Visit, prints fingerprints) {
+func (w *Watch) noteSuccess(v Visit, prints Fingerprints) {
 	if v.Request.Method == http.MethodGet && v.Request.RequestURI == w.Route.Path {
 		w.front = frontPage{hasWorked: true}
 	}
@@ -137,17 +137,17 @@ func (w *Watch) noteSuccess(v Visit, prints fingerprints) {
 	}
 	w.doubt = doubt{}
 	w.streak = streak{}
-	if v.isWrite() {
+	if v.IsWrite() {
 		w.writeStreak = streak{}
 	}
 	if w.worked == nil {
 		w.worked = new(fingerprintSet)
 		w.front.isUntried = v.ProbesPage && !w.OfWrites && !w.front.hasWorked
 	}
-	w.worked.add(prints.target)
+	w.worked.add(prints.Target)
 	w.worked.add(prints.caller)
-	w.worked.count(prints.exact, v.successesMin())
-	w.worked.count(prints.habit(), v.successesMin())
+	w.worked.count(prints.Exact, v.successesMin())
+	w.worked.count(prints.Habit(), v.successesMin())
 }
 
 func isErrorAnswer(f ingress.Failure) bool {

@@ -28,8 +28,6 @@ type Release struct {
 	Others []deploy.Goal // of units that the release doesn't change
 	// Replaced has the previous texts of the units that get another one; see [deploy.Goal].
 	Replaced map[unit.Name]unit.Hash
-	// Routed are the units whose sites have to work afterwards; see [Flags.Sites].
-	Routed []unit.Name
 	// Confirming are the units whose routes have to take writes afterwards; see [Flags.Writes].
 	Confirming []unit.Name
 }
@@ -166,7 +164,7 @@ func (w *waiter) releasing() bool { return w.release != nil && w.release.Release
 
 // observeSet takes the release's present state from its set.
 func (w *waiter) observeSet(set api.Set) error {
-	w.canRollBack = slices.ContainsFunc(set.Releases, func(r api.Release) bool { return r.State == api.ReleaseGood })
+	w.canRollBack = slices.ContainsFunc(set.Releases, api.Release.IsComplete)
 	r := &w.release.Release
 	i := slices.IndexFunc(set.Releases, func(other api.Release) bool { return other.ID == r.ID })
 	if i < 0 {
@@ -233,14 +231,10 @@ func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 	if r.Failure != nil { // the unit may be between two failures
 		return w.releaseError(ctx, client)
 	}
-	if err := (&Flags{Timeout: w.timeout}).Sites(ctx, w.p, client, w.verb, w.release.Routed); err != nil {
-		return err
+	if f := r.Unknown; f != nil {
+		return notKnown(w.verb, fmt.Sprintf("release %d of %s is", r.Number, w.release.Set), f.Unit, f.Cause)
 	}
-	if err := w.checkChanged(ctx, client); err != nil {
-		return err
-	}
-	takesWrites := (&Flags{Timeout: w.timeout}).Writes(ctx, w.p, client, w.release.Confirming)
-	if w.warnOfCrashes(ctx, client) || !takesWrites {
+	if takesWrites := (&Flags{Timeout: w.timeout}).Writes(ctx, w.p, client, w.release.Confirming); !takesWrites {
 		return nil
 	}
 	if w.noticed != "" || w.live.Terminal() {

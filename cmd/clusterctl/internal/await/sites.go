@@ -15,8 +15,8 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// A unit without a health check can settle while it fails all its visitors. The proxies know that, so the
-// command does not succeed then. Nothing is rolled back for it: a program may answer 503 while it migrates.
+// A command that restarts nothing has no watch that would probe the routes. If the proxies know that one of them
+// is down, the command does not succeed.
 
 // outageGrace is how long a proxy may take to notice a repair.
 const outageGrace = 20 * time.Second
@@ -52,7 +52,7 @@ func outagesOf(sites []ingress.Site, verb string, units []unit.Name) error {
 			continue
 		}
 		what, next := attention.DescribeOutage(site)
-		const format = "%s: the units run, but %s is down: %s; see %s\nnothing was rolled back; for that, give the unit a health check, or run clusterctl rollback"
+		const format = "%s: the units run, but %s is down: %s; see %s"
 		errs = append(errs, cli.Failure(api.ExitFailed, format, verb, site.Name, what, next))
 	}
 	return errors.Join(errs...)

@@ -95,7 +95,8 @@ type waiter struct {
 	timeout time.Duration
 	over    <-chan time.Time // when that has passed; nil: there is no limit
 
-	backedUp map[unit.Name]bool // see noteBackedUp; true while the unit is held
+	unknown  map[unit.Name]string // see noteUnknown
+	backedUp map[unit.Name]bool   // see noteBackedUp; true while the unit is held
 
 	watches     Watches
 	release     *Release // nil: the goals belong to none
@@ -117,6 +118,7 @@ func newWaiter(p *cli.Program, verb string, goals []deploy.Goal, timeout time.Du
 		errs: make([]error, len(goals)), since: map[unit.Name]time.Time{}, refused: map[unit.Name][]string{}, runs: map[unit.Name]time.Time{},
 		live: p.Live(), began: map[unit.Name]time.Time{}, tried: map[unit.Name][]attempt{}, backs: map[string]*rollback{}}
 	w.backedUp, w.pulls = map[unit.Name]bool{}, map[unit.Name]string{}
+	w.unknown = map[unit.Name]string{}
 	w.redraw = time.NewTimer(output.RedrawEvery)
 	if w.timeout = timeout; timeout > 0 {
 		w.over = time.After(timeout)
@@ -300,6 +302,7 @@ func (w *waiter) observe(u api.Unit, now time.Time) {
 		w.noteRefused(u)
 	}
 	w.noteTried(u)
+	w.noteUnknown(u)
 	w.noteBackedUp(*g, u)
 	if r := u.Rollout; r != nil && r.Failed != "" && r.Generation >= g.Generation && g.Back == nil {
 		g.Back = r

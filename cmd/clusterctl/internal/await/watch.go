@@ -15,9 +15,8 @@ import (
 
 // Watch is how a client judges a service that neither a release nor a rollout watches.
 type Watch struct {
-	Length        time.Duration                 // for which it has to stay active
-	Restarts      map[registry.MachineID]uint32 // that it had before
-	IgnoresHealth bool
+	Length   time.Duration                 // for which it has to stay active
+	Restarts map[registry.MachineID]uint32 // that it had before
 
 	end time.Time // zero: it has not been seen active yet
 }
@@ -34,7 +33,10 @@ func (ws Watches) Wait(
 	if err := w.watch(ctx, client); err != nil {
 		return err
 	}
-	return w.result(ctx, client)
+	if err := w.result(ctx, client); err != nil {
+		return err
+	}
+	return w.unknownErrors()
 }
 
 // judge returns the outcome of a goal, given that without a watch.
@@ -77,7 +79,7 @@ func (w *Watch) failure(s *api.UnitState) string {
 		return deploy.ListenerOverdue
 	case s.Watch == api.WatchFailed:
 		return cmp.Or(s.WatchReason, s.Ingress)
-	case s.Health == "unhealthy" && s.Active == "active" && !w.IgnoresHealth:
+	case s.Health == "unhealthy" && s.Active == "active":
 		return "it is unhealthy: " + s.HealthReason
 	}
 	return ""
@@ -85,7 +87,7 @@ func (w *Watch) failure(s *api.UnitState) string {
 
 func (w *Watch) awaitsCheck(s *api.UnitState) bool {
 	isUnchecked := s.Watch == api.WatchOpen || s.Watch == api.WatchDoubted || s.NotListening
-	return isUnchecked || s.Health == "starting" && !w.IgnoresHealth
+	return isUnchecked || s.Health == "starting"
 }
 
 // until returns when an active unit has run for long enough, given that time without a watch.

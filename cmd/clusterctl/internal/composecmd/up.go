@@ -20,11 +20,13 @@ import (
 type upOptions struct {
 	detach, wait, noDeps, build, recreate, removeOrphans, dryRun, noPrecheck bool
 
-	interrupt   *bool
-	pull, why   string
-	waitSeconds uint
-	logs        logOptions
-	scale       replicaCounts
+	interrupt *bool
+
+	allowsStatusChange *bool
+	pull, why          string
+	waitSeconds        uint
+	logs               logOptions
+	scale              replicaCounts
 }
 
 func (c *command) newUp() *cobra.Command {
@@ -51,6 +53,7 @@ Without -d, it then prints their output until all have ended. Ctrl-C ends only t
 	flags.StringVarP(&o.why, "message", "m", "", "reason for the change, stored with it")
 	flags.Var(&o.scale, "scale", "run this many replicas, instead of the number in the file; can be repeated")
 	o.interrupt = await.AddInterruptFlag(cmd)
+	o.allowsStatusChange = await.AddStatusChangeFlag(cmd)
 	o.logs.addFormatFlags(cmd, "")
 	ignore(cmd, "yes,y quiet-pull quiet-build menu")
 	lack(cmd, "abort-on-container-exit abort-on-container-failure exit-code-from=", "for a service's exit code, use clusterctl compose run --rm SERVICE")
@@ -76,6 +79,9 @@ Without -d, it then prints their output until all have ended. Ctrl-C ends only t
 
 func (o *upOptions) applyFlags() []string {
 	flags := []string{fmt.Sprint("--rebuild=", o.build), fmt.Sprint("--dry-run=", o.dryRun), fmt.Sprintf("--timeout=%ds", o.waitSeconds), "--message=" + o.why}
+	if o.allowsStatusChange != nil && *o.allowsStatusChange {
+		flags = append(flags, "--allow-status-change")
+	}
 	if o.interrupt != nil && *o.interrupt {
 		flags = append(flags, "--interrupt")
 	}

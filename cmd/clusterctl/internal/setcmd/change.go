@@ -45,6 +45,9 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 	if err != nil {
 		return err
 	}
+	if len(numbers) == 0 && c.Data == nil && c.saysRolledBack(set) {
+		return nil
+	}
 	present, err := contentOf(ctx, c.Client, c.Set, 0)
 	if err != nil {
 		return fmt.Errorf("rollback: %w", err)
@@ -78,7 +81,7 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 		if !c.DryRun {
 			unitreport.ConcludeUnchanged(c.Program)
 		}
-		return nil
+		return c.acceptRollback(ctx, set)
 	}
 	_, _ = io.WriteString(c.Stdout, fmt.Sprintf("Set %s: back to release %s\n%s", c.Set, describe(to), text)) // a closed pipe ends the program
 	if c.DryRun {
@@ -145,7 +148,7 @@ func (c Change) rollbackTarget(ctx context.Context, set api.Set, present content
 		switch {
 		case r.State == api.ReleaseFailed && inEffect == "":
 			inEffect = r.Digest
-		case r.State != api.ReleaseGood, rejected[r.Number]:
+		case !r.IsComplete(), rejected[r.Number]:
 		case r.Number == restored:
 			restored = r.BackTo
 		case isBusy, inEffect != "" && r.Digest != inEffect:
@@ -169,7 +172,7 @@ func (c Change) rollbackTarget(ctx context.Context, set api.Set, present content
 func rejectedReleases(newestFirst []api.Release) map[uint64]bool {
 	rejected := map[uint64]bool{}
 	for i, rollback := range newestFirst {
-		tookEffect := rollback.State == api.ReleaseGood || rollback.State == api.ReleaseFailed
+		tookEffect := rollback.IsComplete() || rollback.State == api.ReleaseFailed
 		if rollback.BackTo == 0 || !tookEffect {
 			continue
 		}

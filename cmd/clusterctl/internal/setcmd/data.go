@@ -77,7 +77,7 @@ func successor(newestFirst []api.Release, number uint64) (id string) {
 func beforeFailedAttempts(newestFirst []api.Release) (api.Release, bool) {
 	for i, r := range newestFirst {
 		if r.State != api.ReleaseRolledBack || r.BackTo != 0 {
-			return r, i > 0 && r.State == api.ReleaseGood
+			return r, i > 0 && r.IsComplete()
 		}
 	}
 	return api.Release{}, false

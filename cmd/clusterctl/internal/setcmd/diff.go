@@ -35,7 +35,8 @@ func Diff(ctx context.Context, p *cli.Program, client *api.Client, name string, 
 	}
 	set = set.Begun()
 	if len(numbers) == 0 {
-		i := slices.IndexFunc(set.Releases[1:], func(r api.Release) bool { return r.State == api.ReleaseGood || r.State == api.ReleaseFailed })
+		hasStayed := func(r api.Release) bool { return r.IsComplete() || r.State == api.ReleaseFailed }
+		i := slices.IndexFunc(set.Releases[1:], hasStayed)
 		if i < 0 {
 			return cli.Failure(api.ExitFailed, "diff --set %s: no release was in effect before release %d; see clusterctl history --set %[1]s", name, set.Latest().Number)
 		}

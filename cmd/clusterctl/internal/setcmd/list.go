@@ -1,6 +1,7 @@
 package setcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -70,10 +71,8 @@ func releaseColumns(bool) []output.Column[api.Release] {
 		{Name: "changed", Cell: changes},
 		{Name: "why", Cell: func(r api.Release) string { return r.Why }},
 		{Name: "failure", Cell: func(r api.Release) string {
-			if r.Failure == nil {
-				return ""
-			}
-			return strings.TrimPrefix(string(r.Failure.Unit)+": "+r.Failure.Cause, ": ")
+			f := cmp.Or(r.Failure, r.Unknown, &api.ReleaseFailure{})
+			return strings.TrimPrefix(string(f.Unit)+": "+f.Cause, ": ")
 		}},
 	}
 }
@@ -108,7 +107,8 @@ func History(cmd *cobra.Command, p *cli.Program, client *api.Client, name string
 	}
 	if !cmd.Flags().Changed("fields") {
 		table.Fields = []string{"release", "state", "since", "who", "changed", "why"}
-		if slices.ContainsFunc(set.Releases, func(r api.Release) bool { return r.Failure != nil }) && output.IsTerminal(p.Stdout) {
+		hasCause := func(r api.Release) bool { return cmp.Or(r.Failure, r.Unknown) != nil }
+		if slices.ContainsFunc(set.Releases, hasCause) && output.IsTerminal(p.Stdout) {
 			defer p.Note("to see why a release failed: clusterctl history --set %s -o wide", name)
 		}
 	}

@@ -87,6 +87,7 @@ systemctl cat writes them.`,
 	noSnapshot := flags.Bool("allow-no-snapshot", false, "begin the release even if a snapshot of its volumes fails")
 	lifetime := flags.String("lifetime", "", "with --as: purge the set this long after its last apply, such as 72h or 7d; none: never")
 	interrupt := await.AddInterruptFlag(cmd)
+	statusChange := await.AddStatusChangeFlag(cmd)
 	allow := unitfile.AddAllowUnknown(cmd)
 	why := cli.AddMessageFlag(cmd)
 	stdin := unitfile.AddName(cmd)
@@ -112,6 +113,7 @@ systemctl cat writes them.`,
 		a.jobTimeout, a.rebuild, a.needsSnapshot = *jobTimeout, *rebuild, !*noSnapshot
 		a.pull, a.noPrecheck = *pull, *noPrecheck
 		a.interrupt = *interrupt
+		a.request.AllowStatusChange = *statusChange
 		a.lifetime.asked = asked
 		a.isSetNamed = *set != ""
 		return a.run(cmd.Context(), target, applyOptions{args: args, stdin: *stdin, yes: *yes, dry: *dry, wait: wait})
@@ -519,7 +521,7 @@ func (a *application) print() {
 	}
 	a.lifetime.print(out)
 	a.provision.Print(out)
-	fmt.Fprint(out, setcmd.DataLines(a.dataEffects()))
+	fmt.Fprint(out, a.plan.SecretLines(), setcmd.DataLines(a.dataEffects()))
 	if a.checked != nil {
 		fmt.Fprint(out, setcmd.RouteLines(a.checked.Routes), a.p.ProtectionLines(*a.checked))
 	}

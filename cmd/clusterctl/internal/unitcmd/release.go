@@ -72,7 +72,7 @@ func (a *application) releaseRequest() api.ReleaseRequest {
 	return api.ReleaseRequest{Units: a.releaseUnits(), Files: a.request.Files, Why: a.request.Why, AllowUnknown: a.request.AllowUnknown, LeftOut: a.env.LeftOut,
 		Images: a.images, JobTimeout: a.jobTimeout, Basis: a.basis, AssumeSecrets: a.request.AssumeSecrets,
 		NeedsSnapshot: a.needsSnapshot, Interrupt: a.interrupt, Shown: a.shown(), Origin: a.origin,
-		DroppedGuards: a.droppedGuards()}
+		DroppedGuards: a.droppedGuards(), AllowStatusChange: a.request.AllowStatusChange}
 }
 
 // shown returns the limits for a second plan, which the cluster makes if the release has to wait.

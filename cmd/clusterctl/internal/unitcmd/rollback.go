@@ -172,6 +172,10 @@ func rollbackTarget(
 				fmt.Fprintf(p.Stdout, "Unit %s is as in version %d already\n", a.name, to.Number)
 				continue
 			}
+		case len(h.Versions) > 1 && h.Versions[1].Failed != "": // or "apply || rollback" would go one version too far
+			fmt.Fprintf(p.Stdout, "Unit %s runs version %d: version %d was rolled back already\n", a.name, present.Number, h.Versions[1].Number)
+			p.Note("clusterctl: note: %s stays as it is; to go further back, name a version: see clusterctl history %[1]s", a.name)
+			continue
 		case !ok && len(asked) == 1 && slices.ContainsFunc(h.Versions, isRejected):
 			return request, nil, cli.Failure(api.ExitFailed, "rollback %s: no earlier version is kept, except those that a rollback has left; to return to one, give its number; see clusterctl history %[1]s", a.name)
 		case !ok && len(asked) == 1:

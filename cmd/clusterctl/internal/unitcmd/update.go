@@ -30,7 +30,7 @@ type update struct {
 
 	// replaced has the present texts of the units that get another one.
 	replaced map[unit.Name]unit.Hash
-	// routed and confirming are as in [await.Release].
+	// routed is for [await.Flags.Sites], in a change that is no release. confirming is as in [await.Release].
 	routed, confirming []unit.Name
 	// warnsOfSites makes a site that is down a warning, for the commands whose exit code ignores that.
 	warnsOfSites bool
@@ -121,7 +121,6 @@ func (u update) release(ctx context.Context, request api.ReleaseRequest, r await
 		return changes
 	})
 	r.Replaced = u.replaced
-	r.Routed = u.routed
 	r.Confirming = u.confirming
 	return u.wait.Release(ctx, u.p, u.client, u.verb, r)
 }

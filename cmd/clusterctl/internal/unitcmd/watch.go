@@ -12,7 +12,6 @@ import (
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/composed"
 )
 
 // An apply of single files makes no release, and neither does one that changes nothing. The client then
@@ -29,7 +28,7 @@ func (a *application) watchStarts() await.Watches {
 		if !isService || s.Change.Target != api.TargetLaunched || options.UpdateSettle == 0 {
 			continue
 		}
-		w := &await.Watch{Length: registry.StartWatch, IgnoresHealth: ignoresHealth(s, options)}
+		w := &await.Watch{Length: registry.StartWatch}
 		if hasFailed := a.units[s.Name].Target == api.TargetLaunched; hasFailed || s.Runs().SetsUpdateSettle() {
 			w.Length = options.UpdateSettle
 		}
@@ -74,14 +73,11 @@ func (a *application) watchSuspects(now time.Time) ([]deploy.Goal, await.Watches
 		if !isService || options.UpdateSettle == 0 {
 			continue
 		}
-		w := &await.Watch{Restarts: map[registry.MachineID]uint32{}, IgnoresHealth: ignoresHealth(s, options)}
+		w := &await.Watch{Restarts: map[registry.MachineID]uint32{}}
 		for _, c := range u.States {
 			w.Restarts[c.Machine] = c.Restarts
 			if hasCrashed(c, now) {
 				w.Length = max(w.Length, options.UpdateSettle, untilNextCrash(c, now))
-			}
-			if c.Health == "unhealthy" && w.IgnoresHealth {
-				a.p.Note("clusterctl: warning: %s runs, but its healthcheck fails: %s", s.Name, c.HealthReason)
 			}
 		}
 		watches[s.Name] = w
@@ -133,8 +129,12 @@ func (a *application) warnOfRootlessChecks() {
 		if slices.Contains([]string{"", "root", "0"}, user.Text) {
 			continue
 		}
+		options, _ := s.Runs().Options(s.Name) // a wrong one is refused
+		if _, isChecked := options.HealthCheck(); isChecked {
+			continue
+		}
 		if slices.ContainsFunc(s.Runs().RunFlags("health-cmd"), func(command string) bool { return command != "none" }) {
-			a.p.Note("clusterctl: warning: %s: with User= in [Service], its health is not watched after its start, so a failing version can count as good; set the container's user instead", s.Name)
+			a.p.Note("clusterctl: warning: %s: with User= in [Service], the container's own health check is not run after its start; write the check as HealthCheck= in [X-Cluster]", s.Name)
 		}
 	}
 }
@@ -152,12 +152,6 @@ func serviceOptions(s deploy.Step) (unit.Options, bool) {
 	f := s.Runs()
 	options, err := f.Options(s.Name)
 	return options, err == nil && !f.IsOneshot() && !f.IsOverlay(s.Name)
-}
-
-// ignoresHealth is for a compose service whose health nothing depends on; docker ignores that too.
-func ignoresHealth(s deploy.Step, options unit.Options) bool {
-	service := composed.Read(s.Name, s.Runs())
-	return service.Exists() && !service.MustBeHealthy && !options.Routing().Serves()
 }
 
 // routedUnits returns the changed units that may have a route; all such units, if the plan changes nothing.

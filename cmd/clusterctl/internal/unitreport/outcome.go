@@ -1,6 +1,7 @@
 package unitreport
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
@@ -21,6 +22,7 @@ type State string
 // The states.
 const (
 	Good       State = api.ReleaseGood
+	NotKnown   State = api.ReleaseNotKnown
 	Unchanged  State = "unchanged"           // the plan was empty, and no unit has failed
 	InProgress State = api.ReleaseInProgress // the command has not waited for the end
 	RolledBack State = api.ReleaseRolledBack
@@ -72,6 +74,8 @@ func outcomeOf(hasWaited bool, err error) Outcome {
 	switch cli.ExitCode(err) {
 	case api.ExitTimeout, api.ExitCanceled, api.ExitNoAnswer:
 		return Outcome{State: InProgress}
+	case api.ExitUnconfirmed:
+		return Outcome{State: NotKnown, Failure: &Failure{Reason: err.Error()}}
 	}
 	switch {
 	case err != nil:
@@ -82,12 +86,12 @@ func outcomeOf(hasWaited bool, err error) Outcome {
 	return Outcome{State: Good}
 }
 
-// outcomeOfRelease doesn't call a release good by its record alone: the command also checks the
-// release's sites, and the units that it has not changed.
+// outcomeOfRelease doesn't call a release good by its record alone: the command also waits for
+// the units that the release has not changed.
 func outcomeOfRelease(r api.Release, hasWaited bool, err error) Outcome {
 	o := outcomeOf(hasWaited, err)
 	o.Release = r.Number
-	if f := r.Failure; f != nil {
+	if f := cmp.Or(r.Failure, r.Unknown); f != nil {
 		o.Failure = &Failure{Unit: f.Unit, Machine: f.Hostname, Reason: f.Cause}
 	}
 	switch r.State {

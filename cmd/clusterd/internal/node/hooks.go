@@ -8,8 +8,10 @@ import (
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/healthcheck/extra"
+	"github.com/clusterd/clusterd/agent/healthcheck/orders"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/bundle"
+	"github.com/clusterd/clusterd/agent/hook/checks"
 	"github.com/clusterd/clusterd/agent/hook/containers"
 	"github.com/clusterd/clusterd/agent/hook/depends"
 	"github.com/clusterd/clusterd/agent/hook/image/pull"
@@ -33,6 +35,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/ingress/relay"
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/agent/service"
 	copies "github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/agent/volume/statedir"
@@ -71,7 +74,10 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 			Containers:  d.containers,
 			RemoveLayer: containers.RemoveWith(d.NsrunPath),
 		}),
-		trial.New(env, trial.Checks{Health: d.checkHealth, Listens: routes.Listens}),
+		trial.New(env, trial.Checks{
+			Health: d.checkHealth, Listens: routes.Listens,
+			Routes: d.askForEvidence, HasIngress: func() bool { return !d.proxy.Disabled() },
+		}),
 		recovery.New(env, recovery.Config{OrdinaryBoot: d.peers.OrdinaryBoot, OldLeaseMax: time.Minute + d.MachineLease}),
 		program.New(env, program.Config{Dir: unitbundle.ProgramsDir, Pull: puller, Tool: peers.NewTool(d.NsrunPath)}),
 		published.New(env, d.clusterPorts()),
@@ -79,7 +85,15 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 			Dirs: statedir.System(), Volumes: d.containers,
 			UnitDir: d.driver.UnitDir(), DropIn: agent.DropInName,
 		}),
+		checks.New(env, orders.SystemDir, d.installHealthService),
 	}
+}
+
+func (d *daemon) installHealthService() error {
+	if !hostsServices() {
+		return nil
+	}
+	return service.Health().Ensure(service.Options{Program: d.NsrunPath})
 }
 
 // extraCheckMax ends the wait for a health service that hangs. Checks have their own timeouts.

@@ -34,6 +34,7 @@ type routing struct {
 	port        uint16 // RoutePort=
 	byDefault   bool   // see [registry.Unit.ConfirmsByDefault]
 	isClosed    bool   // see [registry.IsClosed]
+	rollout     uint64 // the generation of the update that is under way; zero: there is none
 }
 
 // routingOf returns the routes of a unit's newest file and, during a rollout, of the one before.
@@ -49,6 +50,7 @@ func routingOf(p *status.Snapshot, name unit.Name, u *registry.Unit) (all routin
 		all.claims = unreadableClaims(name, p.View.File(unit.Hash(u.GetFile())))
 	}
 	if registry.UnderWay(u) {
+		all.rollout = u.Generation
 		all.add(p, name, u.GetRollout().GetBefore().GetFile(), previous)
 		all.yieldPorts(p.Files.About(p.View, unit.Hash(u.GetFile()), name).Ports())
 	}

@@ -54,6 +54,7 @@ func (h *host) remake(
 		r.NamedOnly = slices.ContainsFunc(claims, func(c claim) bool { return naming.Binds(c.Rule, isClosed) })
 		if r.Redirect == "" {
 			confirming.fill(&r, known)
+			r.Change = changeOf(p, name, paths[path])
 		}
 		h.entry.Routes = append(h.entry.Routes, r)
 		if slices.ContainsFunc(claims, func(c claim) bool { return c.ClusterCertificate }) {
@@ -185,6 +186,8 @@ func routeOf(name route.Route, units []*routed) ingress.Route {
 		entry.Relayed = in.Relayed
 		entry.ByUnit = in.ByUnit
 		entry.ProxyProtocol = in.ProxyProtocol
+		entry.Trial = in.Trial
+		entry.IsUnproven = in.IsUnproven
 		if isChanging {
 			entry.Version = in.Version.ID
 			entry.Outgoing = in.Version.Outgoing

@@ -83,6 +83,8 @@ func (x *index) note(p *status.Snapshot, key string) registry.MachineID {
 	case registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix:
 		x.markMachine(m)
 		return m
+	case registry.SetsPrefix:
+		x.markSet(rest)
 	case registry.DatasetsPrefix:
 		x.readDataset(p, rest)
 	case registry.ReachedPrefix:
