@@ -41,7 +41,8 @@ type About struct {
 	makers       []unit.Name // the units of the .volume files whose volumes it uses
 	dependencies []unit.Name // the services that it needs, or starts after
 	after        []string    // see unit.Options
-	staysRunning bool        // it is a service, and no job
+	writesData   bool
+	staysRunning bool // it is a service, and no job
 	description  string
 	Global       bool
 	Overlay      bool                      // it is an overlay network
@@ -81,8 +82,8 @@ type About struct {
 // StaysRunning says that the unit is a service, and no job.
 func (a About) StaysRunning() bool { return a.staysRunning }
 
-// HasData says that the unit has a volume or a writable directory.
-func (a About) HasData() bool { return len(a.data) > 0 }
+// WritesData says that the unit has a volume or a writable directory.
+func (a About) WritesData() bool { return a.writesData }
 
 // Ports are the ports that the unit needs on its machine.
 func (a About) Ports() []unit.Port { return a.ports }
@@ -181,6 +182,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		}
 		o, err := f.Options(name)
 		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)
+		about.writesData = len(runs.Volumes(name))+len(runs.PossibleVolumes(name))+len(runs.Directories(name)) > 0
 		about.OwnVolumes = ownVolumes(name, runs, &o)
 		about.Routing = o.Routing()
 		about.bypass = runs.Bypass(name, &o)

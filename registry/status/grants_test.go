@@ -77,8 +77,8 @@ func confirmedDead(m registry.MachineID) func(*grantCase) {
 
 func TestAUnitOnAGrantGetsCalls(t *testing.T) {
 	const (
-		runs       = "active, named, rank 4 at 10.48.1.2"
-		lastResort = "active, named, rank 3 at 10.48.1.2"
+		runs       = "active, named, rank 5 at 10.48.1.2"
+		lastResort = "active, named, rank 4 at 10.48.1.2"
 		lost       = "unknown, left out, rank 0 at invalid IP"
 	)
 	for _, tt := range []struct {

@@ -103,6 +103,9 @@ func (p *Snapshot) instance(name unit.Name, m registry.MachineID, locate func(*r
 	if reported && s.Active == api.Unknown {
 		s.MachineIs, s.Reported, s.Active, s.Health, s.Withdrawn = api.StateSilent, true, o.GetActive(), o.GetHealth(), o.GetWithdrawn()
 		s.PodUnready = o.GetPodUnready()
+		s.Untried = o.GetUntried()
+		s.WatchReason = o.GetWatchReason()
+		s.Frozen = o.GetFrozen()
 		file = p.fileOfCopy(name, unit.Hash(o.GetFile()), p.record(registry.AssignmentKey(m, name)))
 	}
 	if wakes && reported {
@@ -128,6 +131,9 @@ func (p *Snapshot) instance(name unit.Name, m registry.MachineID, locate func(*r
 	default:
 		if in.Rank, in.Why = p.rankCopy(name, s); leaseless {
 			in.Rank = LastResort
+		}
+		if leaseless && p.isUnproven(name, s) {
+			in.Rank = Unproven
 		}
 	}
 	if in.Address.IsValid() && p.notReady(onceHealthy(s)) == "" {

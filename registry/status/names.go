@@ -62,6 +62,7 @@ const (
 	Unfit      Rank = iota
 	Departing       // it is to leave its machine, which has not withdrawn it yet; only on overlay networks
 	Unready         // a compose service that is starting or unhealthy; under docker, its name leads to it
+	Unproven        // a new version that is in doubt; an old one is better, even if its machine is silent
 	LastResort      // an instance that may be gone is better than none
 	Preferred
 )
@@ -73,14 +74,17 @@ func (r Rank) Serves(best Rank) bool { return r != Unfit && r >= best }
 // a unit that has taken its name: two databases would each get half of the writes.
 func (p *Snapshot) rankCopy(name unit.Name, s api.UnitState) (Rank, string) {
 	rank, why := p.rankPlace(name, s)
+	if rank != Unfit && p.isUnproven(name, s) {
+		return Unproven, cmp.Or(s.WatchReason, "its routes have not passed their probes yet")
+	}
 	if rank == Preferred && registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetTarget() == registry.Target_GONE {
 		return LastResort, "it is destroyed"
 	}
-	isUnproven := s.WatchReason != "" || s.Untried
-	if rank == Preferred && isUnproven && p.hasRollout(name) {
-		return LastResort, cmp.Or(s.WatchReason, "its routes have not passed their probes yet")
-	}
 	return rank, why
+}
+
+func (p *Snapshot) isUnproven(name unit.Name, s api.UnitState) bool {
+	return (s.WatchReason != "" || s.Untried) && p.hasRollout(name)
 }
 
 // hasRollout says that copies with another version may serve in place of a unit or stand-in.

@@ -94,6 +94,20 @@ func TestInstances(t *testing.T) {
 	})
 }
 
+func TestUntriedVersionGetsNoVisitors(t *testing.T) {
+	untried := slices.Concat(
+		web2.submitted(func(u *registry.Unit) { u.Rollout = &registry.Rollout{Generation: 1} }),
+		report(func(o *registry.Observed) { o.Untried = true }),
+	)
+	with := func(more ...registry.Op) ops { return slices.Concat(untried, more) }
+	checkChanges(t, []change{
+		{name: "beside an old one", write: untried, want: notReady},
+		{name: "whose machine has no lease", write: with(drop(registry.AliveKey("a"))), want: notReady},
+		{name: "nor has its own", write: with(drop(registry.AliveKey("a")), drop(registry.AliveKey("b"))), want: notReady},
+		{name: "unless it is alone", write: with(web1.reported(withdrawn)), want: "shop/ (web@1=.1:80) web@2=.2:80"},
+	})
+}
+
 func TestReportsAreNotTrusted(t *testing.T) {
 	slices := ops{put(registry.SliceKey("n.network", "a"), &registry.Slice{Prefix: "10.48.1.0/24"}), put(registry.SliceKey("n.network", "b"), &registry.Slice{Prefix: "10.48.2.0/24"})}
 	member := func(address string) ops {

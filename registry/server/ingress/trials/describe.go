@@ -27,7 +27,7 @@ func Describe(p *status.Snapshot, name unit.Name) evidence.Report {
 	isNew := release != nil && u.GetRelease().GetId() == release.Id && u.Release.Watched
 	r := evidence.Report{
 		IsUpdate: registry.UnderWay(u) || release != nil && !isNew,
-		HasData:  p.Files.About(p.View, unit.Hash(u.GetFile()), name).HasData(),
+		HasData:  p.Files.About(p.View, unit.Hash(u.GetFile()), name).WritesData(),
 		Upstream: upstreamOf(p, name, u, release),
 	}
 	r.IsUnchanged = release != nil && !isNew && !registry.UnderWay(u) && u.GetChangedUnixMs() < release.SubmittedUnixMs
