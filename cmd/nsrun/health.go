@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	goruntime "runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -194,6 +195,7 @@ func (a *app) serveChecks() error {
 		return attr
 	}
 	log := slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
+	goruntime.GOMAXPROCS(1) // checks mostly wait, and further threads would spin for each
 	probes := prober.New(prober.Config{Dir: orders.SystemDir, Containers: a.dir, Manager: prober.Systemd{}, Log: log})
 	if os.Getenv("NSRUN_DIR") == "" { // a directory for trying things has no units
 		go probes.Run(ctx)

@@ -103,11 +103,22 @@ func request(conn *os.File, probe health.Probe) error {
 		return err
 	}
 	_ = conn.SetReadDeadline(time.Now().Add(bodyWait))
-	_, _ = response.Discard(responseMax) // only the status counts
+	if _, err := response.Discard(responseMax); errors.Is(err, io.EOF) { // only the status counts
+		skipGoodbye(conn)
+	}
 	if status >= 400 {
 		return fmt.Errorf("status %d", status)
 	}
 	return nil
+}
+
+// skipGoodbye makes Close reset a connection that the program has closed already, which takes the kernel less work.
+func skipGoodbye(conn *os.File) {
+	if raw, err := conn.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			_ = unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
+		})
+	}
 }
 
 var errNoHTTP = errors.New("the response is no HTTP/1; check such a port with tcp://")
