@@ -39,8 +39,9 @@ func TestComposeReleases(t *testing.T) {
 }
 
 func checkNeverPassed(w *world, db, app texts) {
-	w.up(db(badCheck), app(""), good, time.Minute)
+	w.up(db(badCheck), app(""), registry.ReleasePhase_RELEASE_FAILED, time.Minute)
 	w.up(db(badCheck+" 2"), app(""), good, time.Minute)
+	w.expectUnknown("no earlier version has passed it")
 	w.up(db(checked), app(""), good, time.Minute)
 	for _, m := range w.machines { // the next leader knows that it has passed
 		m.restart()
@@ -82,13 +83,15 @@ func exitsUntilDatabaseListens(w *world, db, app texts) {
 
 func optionalDependency(w *world, db, app texts) {
 	const optional = "Optional=yes"
-	switch w.dice("fault").IntN(3) {
+	switch w.dice("fault").IntN(4) {
 	case 0:
-		w.up(db(pick(w.dice("check"), badCheck, ""), optional), app("", awaitsHealth), good, 20*time.Second)
+		w.up(db("", optional), app("", awaitsHealth), good, 20*time.Second)
 	case 1:
 		w.up(db(crashes, optional), app("", awaitsHealth), registry.ReleasePhase_RELEASE_FAILED, 20*time.Second)
 	case 2:
 		w.up(db("broken\nType=oneshot", optional), app(""), registry.ReleasePhase_RELEASE_FAILED, 20*time.Second)
+	case 3:
+		w.up(db(badCheck, optional), app("", awaitsHealth), registry.ReleasePhase_RELEASE_FAILED, 20*time.Second)
 	}
 	w.expectActive(application, true, "without an optional dependency")
 }
