@@ -24,7 +24,8 @@ func (rs *Controller) ConditionOf(u *state.Unit) steps.Condition {
 		}
 		copies++
 		if rs.isDead(id) && (!launched || is.OnSeveral() || u.Pending != nil) {
-			c.FailsOver = launched && !is.OnSeveral() && (a.Fenced || is.Options.Fencing == unit.FencingLease)
+			isFenced := a.Fenced || is.Options.Fencing == unit.FencingLease
+			c.FailsOver = launched && !is.OnSeveral() && isFenced
 			continue
 		}
 		c.Told = c.Told && (!a.Live() || a.Generation >= u.Record.GetGeneration())

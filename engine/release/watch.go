@@ -50,7 +50,8 @@ func (rs *Controller) isRenewed(m *steps.Member, u *state.Unit) bool {
 	hasNewText := !rs.Files.Alike(m.Before.GetVersion().GetFile(), u.Record.File)
 	hasNewSecret := !maps.Equal(m.Before.GetVersion().GetSecrets(), u.Record.Secrets)
 	isRouted := rs.isRouted(u) // others may only have reloaded it
-	return hasNewText || u.Record.RestartGeneration == u.Record.Generation || hasNewSecret && isRouted
+	isRestarted := hasNewText || u.Record.RestartGeneration == u.Record.Generation
+	return isRestarted || hasNewSecret && isRouted
 }
 
 func hasCrashed(u *state.Unit) bool {

@@ -205,7 +205,8 @@ func (w *world) readyInstances() []siteInstance {
 		for _, name := range slices.Sorted(maps.Keys(m.systemd.runs)) {
 			r := m.systemd.runs[name]
 			o, _ := registry.Decode[registry.Observed](w.latest[registry.ObservedKey(m.id, name)])
-			isReported := o.Serves() && o.GetBackend() != nil && !o.Withdrawn && o.MainStartUnixUs == r.since.UnixMicro()
+			isRouted := o.Serves() && o.GetBackend() != nil && !o.Withdrawn
+			isReported := isRouted && o.MainStartUnixUs == r.since.UnixMicro()
 			if r.active != "active" || !isReported {
 				continue
 			}

@@ -54,7 +54,8 @@ func (ms *Machines) Reached(u *Unit) bool {
 // Attained says whether a unit is active where it was assigned, or has done its work.
 func Attained(a *registry.Assignment, o *registry.Observed) bool {
 	isDone := o.State() == registry.InstanceFinished
-	return a.Target != registry.Target_GONE && o.Serves() || a.Target == registry.Target_LAUNCHED && isDone
+	serves := a.Target != registry.Target_GONE && o.Serves()
+	return serves || a.Target == registry.Target_LAUNCHED && isDone
 }
 
 // RunningUnclaimed lists the machines that run a unit without an assignment,

@@ -124,7 +124,8 @@ func (e evidence) next() (time.Time, bool) {
 			at = mark
 		}
 	}
-	isOpen := e.failures > 0 || e.latest.waits || e.latest.unknown != "" || e.latest.goesOn
+	lacksEvidence := e.latest.waits || e.latest.unknown != ""
+	isOpen := e.failures > 0 || lacksEvidence || e.latest.goesOn
 	return at, isOpen || e.last.Before(e.end().Add(followMax))
 }
 
@@ -166,7 +167,8 @@ func (e evidence) verdict() verdict {
 func (v verdict) differsFrom(was verdict) bool {
 	hasReason := was.why == "" && v.why != ""
 	isUnknownNews := (was.unknown == "") != (v.unknown == "")
-	return v.state != was.state || v.isUntried != was.isUntried || hasReason || isUnknownNews
+	hasNewState := v.state != was.state || v.isUntried != was.isUntried
+	return hasNewState || hasReason || isUnknownNews
 }
 
 // beforeListening is the verdict on a run that does not serve yet. The report has the reason already.

@@ -190,7 +190,8 @@ func (t *target) probe(ctx context.Context, among []*instance, wanted func(evide
 	end := time.Now().Add(burstMax)
 	return evidence.Burst(func(got evidence.Responses) (int, ingress.Cause, bool) {
 		n := got.Total()
-		isOver := n >= wanted(got) || n > 0 && t.isTCP() || time.Now().After(end)
+		hasEnough := n >= wanted(got) || n > 0 && t.isTCP()
+		isOver := hasEnough || time.Now().After(end)
 		if isOver || len(among) == 0 {
 			return 0, "", false
 		}

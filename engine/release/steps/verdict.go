@@ -22,7 +22,9 @@ type Front struct {
 func (r *Release) UpdatesService() bool {
 	return slices.ContainsFunc(r.members(), func(m *Member) bool {
 		isTaken := r.at(m, registry.ReleaseStage_STAGE_TAKEN)
-		return isTaken && m.ranBefore() && !m.Job && (m.Watch > 0 || r.isUpdating(m))
+		isRunningService := m.ranBefore() && !m.Job
+		isRestarted := m.Watch > 0 || r.isUpdating(m)
+		return isTaken && isRunningService && isRestarted
 	})
 }
 
@@ -115,6 +117,7 @@ func (r *Release) NotAfter(m *Member) (others []*Member) {
 
 // MayBeAwaited says that a unit is to run, and that neither a health check nor a route shows it to be ready.
 func (m *Member) MayBeAwaited() bool {
-	isReady := m.State == Done || m.State == Well && (m.Confirmed || m.Listens)
+	showsReadiness := m.Confirmed || m.Listens
+	isReady := m.State == Done || m.State == Well && showsReadiness
 	return m.Want.GetTarget() == registry.Target_LAUNCHED && !isReady
 }

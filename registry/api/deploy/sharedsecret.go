@@ -55,7 +55,8 @@ func mayBeDatabase(name unit.Name, f *unit.File) bool {
 	o, err := f.Options(name)
 	_, isInstance := name.Template()
 	isSingle := !isInstance && !o.Global && o.Quorum() == ""
-	return err == nil && staysRunning(name, f) && isSingle && !o.Routing().Serves()
+	isService := err == nil && staysRunning(name, f)
+	return isService && isSingle && !o.Routing().Serves()
 }
 
 func comesAfter(name unit.Name, f *unit.File) (earlier []unit.Name) {

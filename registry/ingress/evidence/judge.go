@@ -124,7 +124,8 @@ func (j *Judge) Next(r Report, now time.Time) (v Verdict) {
 	case r.Missing != "":
 		return j.await(r.Missing, noProxyMax, true, now)
 	}
-	j.isLimited = j.isLimited || j.hasWorked && j.wasLimited && slices.ContainsFunc(r.Routes, Route.isRefusedForNow)
+	staysLimited := j.wasLimited && slices.ContainsFunc(r.Routes, Route.isRefusedForNow)
+	j.isLimited = j.isLimited || j.hasWorked && staysLimited
 	j.wasLimited = slices.ContainsFunc(r.Routes, func(route Route) bool { return route.New.Limited > 0 })
 	j.isPassedOver = slices.ContainsFunc(r.Routes, func(route Route) bool { return route.Visits.areAllOld() })
 	for _, route := range r.Routes {

@@ -30,7 +30,8 @@ func Describe(p *status.Snapshot, name unit.Name) evidence.Report {
 		HasData:  p.Files.About(p.View, unit.Hash(u.GetFile()), name).WritesData(),
 		Upstream: upstreamOf(p, name, u, release),
 	}
-	r.IsUnchanged = release != nil && !isNew && !registry.UnderWay(u) && u.GetChangedUnixMs() < release.SubmittedUnixMs
+	predatesRelease := release != nil && u.GetChangedUnixMs() < release.SubmittedUnixMs
+	r.IsUnchanged = predatesRelease && !isNew && !registry.UnderWay(u)
 	switch {
 	case release.GetAllowsStatusChange(), u.GetRollout().GetAllowsStatusChange():
 		r.Strictness = evidence.AnyResponse
