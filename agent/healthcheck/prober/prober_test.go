@@ -68,8 +68,13 @@ func TestFailingUnitIsRestartedUnlessFrozen(t *testing.T) {
 	needs.Root(t)
 	var status, requests atomic.Int64
 	status.Store(http.StatusOK)
+	checked := make(chan struct{}, 1)
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		requests.Add(1)
+		select {
+		case checked <- struct{}{}:
+		default:
+		}
 		w.WriteHeader(int(status.Load()))
 	}))
 	defer site.Close()
@@ -88,12 +93,14 @@ func TestFailingUnitIsRestartedUnlessFrozen(t *testing.T) {
 	go New(Config{Dir: dir, Manager: manager, Log: slog.New(slog.DiscardHandler)}).Run(t.Context())
 	await := func(what string, holds func(orders.Result) bool) {
 		t.Helper()
-		for end := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
+		for end := time.After(time.Minute); ; {
 			r, _ := dir.Result("web.service")
 			if r.PID == int(manager.pid.Load()) && holds(r) {
 				return
 			}
-			if time.Now().After(end) {
+			select {
+			case <-checked: // so the result of the check before is written
+			case <-end:
 				t.Fatalf("%s: last seen %+v, after %d restarts", what, r, manager.restarts.Load())
 			}
 		}
