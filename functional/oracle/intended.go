@@ -21,6 +21,10 @@ var Intended = []Row{
 		"stays stopped", "starts", func(_ *Project, d Difference) bool {
 			return d.Kind == "running" && d.Step == Reboot && d.Docker == ""
 		}},
+	{"`up -d` with a `healthcheck` that never passes", "succeeds",
+		"starts the services, and [fails](#dependencies-and-health-checks)", func(p *Project, d Difference) bool {
+			return d.Key == failure && d.Here == failsCheck && slices.ContainsFunc(p.services(), hasMissingCheck)
+		}},
 	{"the capabilities `MKNOD` and `AUDIT_WRITE`", "granted", "only with `cap_add`", func(p *Project, d Difference) bool {
 		isAdded := slices.ContainsFunc(p.model.Services[d.Service].CapAdd, func(name string) bool { return strings.HasSuffix(name, d.Subject) })
 		isMissing := d.Kind == "capability" && d.Here == "" && !isAdded
@@ -54,4 +58,9 @@ var Intended = []Row{
 			arrives := d.Docker != "no" && d.Here != "no"
 			return d.Kind == probe.Resolves && arrives && !isDirect
 		}},
+}
+
+// hasMissingCheck says that a service's check runs a program that our images lack.
+func hasMissingCheck(s types.ServiceConfig) bool {
+	return s.HealthCheck != nil && slices.Contains(s.HealthCheck.Test, "/missing")
 }

@@ -100,8 +100,8 @@ func (r *run) observe(step Step, write bool) error {
 	var all []*asked
 	for _, m := range r.members {
 		report := Report{}
-		if m.History.Failed(step) {
-			report[failure] = "fails"
+		if how := m.History[step][failure]; how != "" {
+			report[failure] = how
 		}
 		m.History[step] = report
 		for _, s := range m.services() {

@@ -43,6 +43,12 @@ func running(service string) Key { return Key{service, probe.Topic{Kind: "runnin
 // failure is the key that a report has if the step's command has failed.
 var failure = Key{"*", probe.Topic{Kind: "command"}}
 
+// The values of that key. After failsCheck, the services run, and so the later steps are compared too.
+const (
+	fails      = "fails"
+	failsCheck = "fails for a health check"
+)
+
 // Report has the facts about a project after a step. No value is empty.
 type Report map[Key]string
 
@@ -74,8 +80,8 @@ func (r Report) hasStopped(k Key) bool {
 // History has a project's report after each step.
 type History map[Step]Report
 
-// Failed says whether the command of a step has failed.
-func (h History) Failed(step Step) bool { return h[step][failure] != "" }
+// Failed says whether the command of a step has failed, and not for a health check.
+func (h History) Failed(step Step) bool { return h[step][failure] == fails }
 
 const gone = "(none)"
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"sync"
 	"syscall"
@@ -71,6 +72,8 @@ func (r *run) steps(ctx context.Context) (map[string]*Result, error) {
 	return results, nil
 }
 
+var failedCheck = regexp.MustCompile(`release \d+ .*(it is unhealthy|its healthcheck fails)`)
+
 func (r *run) take(ctx context.Context, step Step) error {
 	verb := string(step)
 	switch step {
@@ -95,7 +98,10 @@ func (r *run) take(ctx context.Context, step Step) error {
 		out, err := r.shell(ctx, "m1", fmt.Sprintf("cd %s && exec %s -p %s -f %s -f %s %s", quote(m.dir()), r.compose, m.Name, quote(path.Base(m.File)), m.overridePath(), verb))
 		if err != nil {
 			m.Output += fmt.Sprintf("== %s\n%s", step, out)
-			m.History[step] = Report{failure: "fails"}
+			m.History[step] = Report{failure: fails}
+			if failedCheck.MatchString(out) {
+				m.History[step][failure] = failsCheck
+			}
 		}
 	})
 	return ctx.Err()

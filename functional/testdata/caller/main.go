@@ -1,6 +1,6 @@
 // Command caller is both ends of calls on a network, for tests and benchmarks.
 //
-//	caller serve NAME      answers lines on TCP and UDP with NAME, the caller's address and the line
+//	caller serve NAME      answers lines on TCP and UDP with NAME, the caller's address and the line, and HTTP with 204
 //	caller tcp HOST        makes one call and prints the answer; udp does the same by UDP
 //	caller brief tcp HOST  the same, but it waits only two seconds, and prints "failed:" before an error
 //	caller hold HOST       makes a call, keeps the connection, and prints how it ends
@@ -102,6 +102,10 @@ func serve(name string) {
 			defer c.Close()
 			in := bufio.NewReaderSize(c, 1<<16)
 			for line, err := in.ReadString('\n'); err == nil; line, err = in.ReadString('\n') {
+				if strings.HasSuffix(line, " HTTP/1.1\r\n") { // a release probes a routed port
+					io.WriteString(c, "HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
+					return
+				}
 				if line == "bulk\n" {
 					n, _ := io.CopyBuffer(struct{ io.Writer }{io.Discard}, struct{ io.Reader }{in}, make([]byte, 1<<20))
 					line = fmt.Sprintln(n)
