@@ -1,0 +1,99 @@
+package functional
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// pageSite needs nothing of its machine, so a deployer may run it. It responds with 404 unless its page is index.html.
+const pageSite = `services:
+  web:
+    image: busybox
+    init: true
+    command: sh -c 'echo shop %s >/tmp/%s; exec httpd -f -p 8080 -h /tmp'
+    deploy: {replicas: %d}
+    x-cluster: {Route: shop.example.test, RoutePort: 8080}
+`
+
+// deployedSite is a site without a health check, which a deployer updates from m1.
+type deployedSite struct {
+	*cluster
+	replicas, releases int
+}
+
+func newDeployedSite(t *testing.T, name string, machines, replicas int) *deployedSite {
+	s := &deployedSite{cluster: uncheckedCluster(t, name, machines), replicas: replicas}
+	s.must("m1", "sh", "-c", "cd /root && mkdir shop && clusterd operator ci --role deployer --set shop && sync")
+	s.ctl("grant", "--set", "shop", "--host", "shop.example.test")
+	s.apply("index.html", "", 0)
+	return s
+}
+
+func (s *deployedSite) apply(page, flags string, wantCode int) {
+	s.Helper()
+	s.releases++
+	s.pipe("m1", fmt.Appendf(nil, pageSite, fmt.Sprint(s.releases), page, s.replicas), "cat >/root/shop/compose.yaml")
+	const deployer = "clusterctl --endpoint https://10.77.0.11:7421 --cert ci.crt --key ci.key --ca ci-ca.crt"
+	if out, code := s.on("m1", "sh", "-c", "cd /root && "+deployer+" apply -y ./shop "+flags); code != wantCode {
+		s.Fatalf("release %d: want exit code %d, got %d:\n%s", s.releases, wantCode, code, out)
+	}
+}
+
+// begin returns a machine on which the new version runs, once it does.
+func (s *deployedSite) begin(page string) (canary string) {
+	s.Helper()
+	s.apply(page, "--no-block", 0)
+	s.eventually("the new version runs", 2*soon, func() (string, bool) {
+		for _, canary = range s.running() {
+			const script = `cat /proc/[0-9]*/cmdline 2>/dev/null | grep -qa "[s]hop $0 >"`
+			if _, code := s.on(canary, "sh", "-c", script, fmt.Sprint(s.releases)); code == 0 {
+				return "", true
+			}
+		}
+		return "", false
+	})
+	return canary
+}
+
+// ends waits for the verdict, and for the visitors of each running machine to get the page of a release.
+func (s *deployedSite) ends(verdict string, served int) {
+	s.Helper()
+	row := fmt.Sprintf(`\n%d\s+%s`, s.releases, verdict)
+	s.types("", []typed{{"the verdict", "clusterctl history --set shop", 4 * time.Minute, 0, row}})
+	for _, m := range s.running() {
+		v := s.visit(s.machineCalled(m).Address, false)
+		s.eventually(fmt.Sprint(m, " serves release ", served), 2*soon, func() (string, bool) {
+			body, err := v.request("GET", "https://shop.example.test/")
+			return fmt.Sprint(body, err), strings.TrimPrefix(body, "shop ") == fmt.Sprint(served)
+		})
+	}
+}
+
+func TestVerdictOutlastsPowerCuts(t *testing.T) {
+	s := newDeployedSite(t, "cutwatch", 3, 2)
+	s.apply("lost.html", "", 9)
+	s.ends("rolled back", 1)
+	cut := func(machine, verdict string, served int) {
+		t.Helper()
+		s.cutPower(machine)
+		s.ends(verdict, served)
+		s.powerOn(machine)
+		s.awaitRejoined()
+		s.ends(verdict, served)
+	}
+	cut(s.begin("lost.html"), "rolled back", 1)
+	s.begin("lost.html")
+	cut(s.engineLeader(), "rolled back", 1)
+	canary := s.begin("index.html")
+	cut(canary, "good", s.releases)
+}
+
+func TestVerdictOutlastsAReboot(t *testing.T) {
+	s := newDeployedSite(t, "bootwatch", 1, 1)
+	s.rebootOnly(s.begin("lost.html"))
+	s.ends("rolled back", 1)
+	s.rebootOnly(s.begin("index.html"))
+	s.ends("good", s.releases)
+}
