@@ -13,18 +13,19 @@ const pageSite = `services:
     image: busybox
     init: true
     command: sh -c 'echo shop %s >/tmp/%s; exec httpd -f -p 8080 -h /tmp'
-    deploy: {replicas: %d}
+    deploy: {%s}
     x-cluster: {Route: shop.example.test, RoutePort: 8080}
 `
 
 // deployedSite is a site without a health check, which a deployer updates from m1.
 type deployedSite struct {
 	*cluster
-	replicas, releases int
+	deploy   string // the keys below that one
+	releases int
 }
 
-func newDeployedSite(t *testing.T, name string, machines, replicas int) *deployedSite {
-	s := &deployedSite{cluster: uncheckedCluster(t, name, machines), replicas: replicas}
+func newDeployedSite(t *testing.T, name string, machines int, deploy string) *deployedSite {
+	s := &deployedSite{cluster: uncheckedCluster(t, name, machines), deploy: deploy}
 	s.must("m1", "sh", "-c", "cd /root && mkdir shop && clusterd operator ci --role deployer --set shop && sync")
 	s.ctl("grant", "--set", "shop", "--host", "shop.example.test")
 	s.apply("index.html", "", 0)
@@ -34,7 +35,7 @@ func newDeployedSite(t *testing.T, name string, machines, replicas int) *deploye
 func (s *deployedSite) apply(page, flags string, wantCode int) {
 	s.Helper()
 	s.releases++
-	s.pipe("m1", fmt.Appendf(nil, pageSite, fmt.Sprint(s.releases), page, s.replicas), "cat >/root/shop/compose.yaml")
+	s.pipe("m1", fmt.Appendf(nil, pageSite, fmt.Sprint(s.releases), page, s.deploy), "cat >/root/shop/compose.yaml")
 	const deployer = "clusterctl --endpoint https://10.77.0.11:7421 --cert ci.crt --key ci.key --ca ci-ca.crt"
 	if out, code := s.on("m1", "sh", "-c", "cd /root && "+deployer+" apply -y ./shop "+flags); code != wantCode {
 		s.Fatalf("release %d: want exit code %d, got %d:\n%s", s.releases, wantCode, code, out)
@@ -72,7 +73,7 @@ func (s *deployedSite) ends(verdict string, served int) {
 }
 
 func TestVerdictOutlastsPowerCuts(t *testing.T) {
-	s := newDeployedSite(t, "cutwatch", 3, 2)
+	s := newDeployedSite(t, "cutwatch", 3, "replicas: 2")
 	s.apply("lost.html", "", 9)
 	s.ends("rolled back", 1)
 	cut := func(machine, verdict string, served int) {
@@ -91,7 +92,10 @@ func TestVerdictOutlastsPowerCuts(t *testing.T) {
 }
 
 func TestVerdictOutlastsAReboot(t *testing.T) {
-	s := newDeployedSite(t, "bootwatch", 1, 1)
+	s := newDeployedSite(t, "bootwatch", 1, "")
+	s.rebootOnly(s.begin("lost.html"))
+	s.ends("rolled back", 1)
+	s.deploy = "update_config: {order: stop-first}" // so no old instance is left to compare with
 	s.rebootOnly(s.begin("lost.html"))
 	s.ends("rolled back", 1)
 	s.rebootOnly(s.begin("index.html"))

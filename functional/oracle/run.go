@@ -72,7 +72,7 @@ func (r *run) steps(ctx context.Context) (map[string]*Result, error) {
 	return results, nil
 }
 
-var failedCheck = regexp.MustCompile(`release \d+ .*(it is unhealthy|its healthcheck fails)`)
+var failedCheck = regexp.MustCompile(`release \d+ .*(never passed its healthcheck|its healthcheck fails)`)
 
 func (r *run) take(ctx context.Context, step Step) error {
 	verb := string(step)

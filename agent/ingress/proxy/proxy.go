@@ -123,7 +123,7 @@ func (p *Proxy) update(table *ingress.Table) bool {
 	next := newRouting(table, old, p.newInstance)
 	ready := map[*instance]bool{}
 	for t := range next.targets {
-		t.followChange()
+		p.followChange(t)
 		for _, i := range t.ready {
 			ready[i] = true
 		}

@@ -34,16 +34,27 @@ func (s saved) lacks(guards ingress.GuardSum) bool {
 	return !s.isAbsent && guards != "" && guards != s.guards
 }
 
-func readTable(dir string) (*ingress.Table, error) {
+// savedTable is the content of that file. Zero stands for none.
+type savedTable struct {
+	*ingress.Table
+	Baselines map[string]savedBaseline `json:"baselines,omitempty"`
+}
+
+func readTable(dir string) (savedTable, error) {
 	text, err := os.ReadFile(filepath.Join(dir, tableFile))
 	if err != nil {
-		return nil, err
+		return savedTable{}, err
 	}
-	var table ingress.Table
+	table := savedTable{Table: &ingress.Table{}}
 	if err := json.Unmarshal(text, &table); err != nil {
-		return nil, err
+		return savedTable{}, err
 	}
-	return &table, nil
+	return table, nil
+}
+
+func (p *Proxy) resume(from savedTable) {
+	p.update(from.Table)
+	p.routing.Load().restoreBaselines(from.Baselines)
 }
 
 // load serves the last table of an earlier process.
@@ -51,8 +62,8 @@ func (p *Proxy) load() error {
 	table, err := readTable(p.StateDir)
 	p.saved.Store(&saved{isAbsent: errors.Is(err, fs.ErrNotExist), guards: table.GuardSum()})
 	spare, _ := readTable(p.RunDir) // there is none while the disk works
-	if spare != nil && (table == nil || !spare.OlderThan(table)) {
-		p.update(spare)
+	if spare.Table != nil && (table.Table == nil || !spare.OlderThan(table.Table)) {
+		p.resume(spare)
 		p.markUnsaved()
 		return nil
 	}
@@ -60,7 +71,7 @@ func (p *Proxy) load() error {
 		err = p.disk.chmod(filepath.Join(p.StateDir, tableFile), 0o600)
 	}
 	if err == nil {
-		p.update(table)
+		p.resume(table)
 	}
 	return err
 }
@@ -86,10 +97,11 @@ func (p *Proxy) saveTables(ctx context.Context) {
 		case <-ctx.Done():
 			isDue, isLast, pause = isDue || len(p.unsaved) > 0, true, nil
 		}
-		table, file := p.routing.Load().table, p.saved.Load()
+		routing := p.routing.Load()
+		table := routing.table
 		mayWait := pause != nil && table.GuardSum() == tried
 		if isDue && !mayWait && !p.isRetired.Load() { // the file of a retired proxy is its successor's
-			next := p.save(table, *file)
+			next := p.save(savedTable{table, routing.baselines()}, *p.saved.Load())
 			p.saved.Store(&next)
 			isDue, tried, pause = next.problem != "", table.GuardSum(), time.After(time.Second)
 		}
@@ -98,7 +110,7 @@ func (p *Proxy) saveTables(ctx context.Context) {
 
 // save keeps a table that the disk refuses in the runtime directory, and then removes a file that
 // lacks its guards.
-func (p *Proxy) save(table *ingress.Table, file saved) saved {
+func (p *Proxy) save(table savedTable, file saved) saved {
 	text, _ := json.Marshal(table) // it came as JSON
 	name, spare := filepath.Join(p.StateDir, tableFile), filepath.Join(p.RunDir, tableFile)
 	err := p.disk.write(p.StateDir, name, text)

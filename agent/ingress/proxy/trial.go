@@ -19,70 +19,11 @@ import (
 const (
 	// burstMax ends a series of probes early, so that a slow page gets only a few.
 	burstMax = time.Second
-	// baselineWait is how long the stop of an old instance waits for the probes that it has got.
-	baselineWait = 2 * time.Second
 	// probedAtOnce is how many routes of a unit are probed side by side.
 	probedAtOnce = 8
 	// probeStartMax leaves further routes without probes, so that the failures of the first are reported in time.
 	probeStartMax = 3 * time.Second
 )
-
-// baseline is how a route has responded when a change began.
-type baseline struct {
-	change    string
-	done      chan struct{}
-	responses evidence.Responses // complete once done is closed
-	lastOld   evidence.LastOld
-}
-
-// atRest stands for the baseline of a route without a change.
-var atRest = &baseline{}
-
-// await returns the responses if they are complete; b may be nil. With waits, they may take until ctx ends.
-func (b *baseline) await(ctx context.Context, waits bool) evidence.Responses {
-	if b == nil || b == atRest {
-		return evidence.Responses{}
-	}
-	if waits {
-		select {
-		case <-b.done:
-		case <-ctx.Done():
-		}
-	}
-	select {
-	case <-b.done:
-		return b.responses
-	default:
-		return evidence.Responses{}
-	}
-}
-
-// followChange is called before t serves. A change that takes over from another one finds no old instance if
-// they are all being watched, and keeps the baseline of the first.
-func (t *target) followChange() {
-	t.visits.Keep(func(run visits.Run) bool { return t.watched(run) != nil })
-	known := t.baseline.Load()
-	old := t.oldInstances(t.ready)
-	if len(old) == 0 { // the only one may be withdrawn already
-		old = t.oldInstances(t.all)
-	}
-	if len(old) == 0 && known == atRest { // the watch of the change before has yet to end
-		old = t.all
-	}
-	hasBaseline := known != nil && known != atRest
-	switch {
-	case t.change.ID == "":
-		t.baseline.Store(atRest)
-	case hasBaseline && (known.change == t.change.ID || len(old) == 0):
-	default:
-		b := &baseline{change: t.change.ID, done: make(chan struct{})}
-		t.baseline.Store(b)
-		go func() {
-			defer close(b.done)
-			b.responses = t.probe(context.Background(), old, func(evidence.Responses) int { return t.change.Probes })
-		}()
-	}
-}
 
 func (t *target) oldInstances(among []*instance) []*instance {
 	return slices.DeleteFunc(slices.Clone(among), func(i *instance) bool { return i.trial.Load() != 0 })
@@ -96,15 +37,6 @@ func (t *target) watched(run visits.Run) *instance {
 		}
 	}
 	return nil
-}
-
-// awaitBaselines keeps an instance from stopping while it is probed.
-func awaitBaselines(ctx context.Context, routes []*counters) {
-	ctx, cancel := context.WithTimeout(ctx, baselineWait)
-	defer cancel()
-	for _, r := range routes {
-		r.baseline.Load().await(ctx, true)
-	}
 }
 
 // Evidence is the answer to [evidence.ProxyCall].
@@ -123,7 +55,7 @@ func (p *Proxy) Evidence(ctx context.Context, q evidence.Query) evidence.Finding
 			if time.Since(began) > probeStartMax {
 				request.Probes = 0
 			}
-			route := t.evidence(ctx, run, request)
+			route := p.evidenceOf(ctx, t, run, request)
 			mu.Lock()
 			defer mu.Unlock()
 			found.Routes = append(found.Routes, route)
@@ -155,7 +87,7 @@ func (p *Proxy) awaitRun(ctx context.Context, run visits.Run) (targets []*target
 	return targets
 }
 
-func (t *target) evidence(ctx context.Context, run visits.Run, q evidence.Request) evidence.Route {
+func (p *Proxy) evidenceOf(ctx context.Context, t *target, run visits.Run, q evidence.Request) evidence.Route {
 	r := evidence.Route{Name: t.name, IsTCP: t.isTCP()}
 	i := t.watched(run)
 	if i == nil { // a later table has ended the watch
@@ -166,7 +98,11 @@ func (t *target) evidence(ctx context.Context, run visits.Run, q evidence.Reques
 	// Some servers lock out a client whose connections keep ending without a word.
 	skipsProbes := q.Probes == 0 || r.IsTCP && q.Probes == evidence.ProbesFew
 	b := t.baseline.Load()
-	r.Before = b.await(ctx, q.Probes > 0)
+	r.Before = b.await(ctx, q.Probes > 0 && !b.isLate)
+	r.MissedBefore = b.isLate && r.Before.Total() == 0
+	if r.MissedBefore && b.isDone() {
+		p.takeBaseline(t, b, t.oldInstances(t.ready), true)
+	}
 	if !skipsProbes {
 		r.New = t.probe(ctx, []*instance{i}, func(soFar evidence.Responses) int {
 			if soFar.DiffersFrom(r.Before) {

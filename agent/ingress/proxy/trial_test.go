@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,24 +13,82 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress/evidence"
 )
 
+var someChange = ingress.Change{ID: "next", Probes: 4}
+
+func (r *rig) change(c ingress.Change, instances ...ingress.Instance) {
+	r.Helper()
+	r.options = map[string]ingress.Route{"shop.test": {Change: c}}
+	r.route(routes{"shop.test": instances})
+}
+
+// watchedWith404 is the new version.
+func (r *rig) watchedWith404() ingress.Instance {
+	bad := r.instance("new", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) })
+	bad.Trial = 2
+	return bad
+}
+
+func (r *rig) evidenceOf(i ingress.Instance) evidence.Route {
+	r.Helper()
+	found := r.p.Evidence(r.Context(), evidence.Query{Copy: i.Copy, Request: evidence.Request{Run: i.Trial, Probes: 4}})
+	if len(found.Routes) != 1 || found.Routes[0].New.Rejected == 0 {
+		r.Fatalf("%+v", found)
+	}
+	return found.Routes[0]
+}
+
 // The next release of a queue may begin before the end of the previous watch is reported.
 func TestBaselineOfAnInstanceThatIsStillWatched(t *testing.T) {
 	r := newRig(t)
 	old := r.named("old")
 	old.Trial = 1
-	bad := r.instance("new", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) })
-	bad.Trial = 2
-	send := func(change ingress.Change, instances ...ingress.Instance) {
-		r.revision++
-		routes := []ingress.Route{{Path: "/", Change: change, Instances: instances}}
-		r.p.update(&ingress.Table{Revision: r.revision, Hosts: []ingress.Host{{Name: "shop.test", Routes: routes}}})
+	bad := r.watchedWith404()
+	r.change(ingress.Change{}, old)
+	r.change(someChange, old)
+	r.change(someChange, old, bad)
+	if found := r.evidenceOf(bad); found.Before.OK != 4 {
+		t.Errorf("%+v", found)
 	}
-	change := ingress.Change{ID: "next", Probes: 4}
-	send(ingress.Change{}, old)
-	send(change, old)
-	send(change, old, bad)
-	found := r.p.Evidence(t.Context(), evidence.Query{Copy: bad.Copy, Request: evidence.Request{Run: 2, Probes: 4}})
-	if len(found.Routes) != 1 || found.Routes[0].Before.OK != 4 || found.Routes[0].New.Rejected == 0 {
+}
+
+func TestBaselineOutlastsARestart(t *testing.T) {
+	r := newRig(t)
+	old := r.named("old")
+	r.change(ingress.Change{}, old)
+	r.change(someChange, old)
+	r.until("the baseline is saved", func() bool {
+		saved, _ := readTable(r.p.StateDir)
+		return len(saved.Baselines) > 0
+	})
+	next := startRig(t, func(p *Proxy) { p.StateDir = r.p.StateDir })
+	next.revision = r.revision
+	bad := next.watchedWith404()
+	next.change(someChange, bad)
+	if found := next.evidenceOf(bad); found.Before.OK != 4 || found.MissedBefore {
+		t.Errorf("%+v", found)
+	}
+}
+
+func TestMissedBaselineIsTakenFromAnOldInstanceThatWorks(t *testing.T) {
+	r := newRig(t)
+	var answered atomic.Int64
+	starting := r.instance("old", func(w http.ResponseWriter, _ *http.Request) {
+		if answered.Add(1) <= int64(2*someChange.Probes) {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	})
+	bad := r.watchedWith404()
+	r.change(someChange, bad)
+	found := r.evidenceOf(bad)
+	if !found.MissedBefore {
+		t.Errorf("without an old instance: %+v", found)
+	}
+	r.change(someChange, starting, bad)
+	r.until("there is a baseline", func() bool {
+		found = r.evidenceOf(bad)
+		return !found.MissedBefore
+	})
+	if found.Before.OK != 4 || found.Before.Failed > 0 {
 		t.Errorf("%+v", found)
 	}
 }

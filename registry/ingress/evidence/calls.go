@@ -80,6 +80,8 @@ type Route struct {
 	Before Responses `json:"before,omitzero"`
 	Old    Responses `json:"old,omitzero"`
 	New    Responses `json:"new,omitzero"`
+	// MissedBefore says that a proxy lacks Before, because it got no tables when the change began.
+	MissedBefore bool `json:"missedBefore,omitempty"`
 
 	Visits Visits `json:"visits,omitzero"`
 }
@@ -137,6 +139,7 @@ func (r *Report) Add(f Findings) {
 		}
 		route := &r.Routes[i]
 		route.Before.merge(found.Before)
+		route.MissedBefore = route.MissedBefore || found.MissedBefore
 		route.Old.merge(found.Old)
 		route.New.merge(found.New)
 		route.Visits.merge(found.Visits)

@@ -162,6 +162,9 @@ func (j *Judge) judgeProbes(r Report, route Route, now time.Time) Verdict {
 	oldWorks := route.Old.Total() > 0 && !route.Old.DiffersFrom(route.Before)
 	wasBroken := r.IsUnchanged && route.Before.failsAlways() // the release is not about this route
 	switch {
+	case r.IsUpdate && route.needsMissedBefore(r.Strictness): // an old instance may be about to start again
+		what = route.Name + " " + route.New.describeFailure(Tally{})
+		return j.await(what+", and the ingress has missed how the previous version responded", startMax, true, now)
 	case result == works, result == limited && j.hasWorked, result == uncompared && wasBroken:
 		return Verdict{}
 	case result == doubtful:

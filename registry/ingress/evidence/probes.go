@@ -71,6 +71,9 @@ func (r Responses) DiffersFrom(before Responses) bool {
 	return r.tally(before.mostlyServes()).Failed > 0
 }
 
+// MostlyFail does not count a 4xx as a failure.
+func (r Responses) MostlyFail() bool { return r.tally(false).MostlyFails() }
+
 func (r Responses) mostlyServes() bool { return r.OK > r.Rejected }
 
 func (r *Responses) merge(other Responses) {
@@ -143,6 +146,13 @@ func (r Route) isRefusedForNow() bool {
 
 func (r Route) countsRejections(strictness Strictness) bool {
 	return strictness == Strict && r.Before.mostlyServes()
+}
+
+// needsMissedBefore says that the watched run responds in a way that only the old version's responses can judge.
+func (r Route) needsMissedBefore(strictness Strictness) bool {
+	isMissed := r.MissedBefore && r.Before.Total() == 0
+	isInQuestion := r.New.tally(strictness == Strict).MostlyFails() && !r.New.isSilent()
+	return isMissed && isInQuestion && strictness != AnyResponse
 }
 
 // compareProbes also returns how the watched run fails.
