@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/visits"
@@ -13,13 +14,15 @@ const baselineWait = 2 * time.Second
 
 // baseline is how a route has responded when a change began.
 type baseline struct {
-	change string
-	// isLate says that the proxy got no tables then. Old instances may have restarted since, so only one that
-	// works gives it responses.
-	isLate    bool
-	done      chan struct{}
-	responses evidence.Responses // complete once done is closed
-	lastOld   evidence.LastOld
+	change string // only followChange uses it
+	// isLate says that the proxy has not seen the change begin. Old instances may have restarted since, or be
+	// broken by it, so their responses count only if they work.
+	isLate  bool
+	lastOld evidence.LastOld
+
+	done      chan struct{} // closed once the fields below are set
+	responses evidence.Responses
+	wasMissed bool
 }
 
 // atRest stands for the baseline of a route without a change.
@@ -48,6 +51,8 @@ func (b *baseline) await(ctx context.Context, waits bool) evidence.Responses {
 	return b.responses
 }
 
+func (b *baseline) mayBeMissed() bool { return b.isLate || b.isDone() && b.wasMissed }
+
 // followChange is called before t serves. A change that takes over from another one finds no old instance if
 // they are all being watched, and keeps the baseline of the first.
 func (p *Proxy) followChange(t *target) {
@@ -57,18 +62,28 @@ func (p *Proxy) followChange(t *target) {
 	if len(old) == 0 { // the only one may be withdrawn already
 		old = t.oldInstances(t.all)
 	}
+	isLate := p.lostAt.Load() != nil
 	if len(old) == 0 && known == atRest { // the watch of the change before has yet to end
-		old = t.all
+		old = slices.DeleteFunc(slices.Clone(t.all), func(i *instance) bool { return i.isUnproven.Load() })
+		isLate = isLate || len(old) < len(t.all)
 	}
 	hasBaseline := known != nil && known != atRest
+	takesOver := len(old) == 0 && !isLate
 	switch {
 	case t.change.ID == "":
 		t.baseline.Store(atRest)
-	case hasBaseline && known.change == t.change.ID:
-	case p.lostAt.Load() != nil: // the table may be stale, and another version may have an old instance's address
-		p.takeBaseline(t, known, nil, true)
-	case !hasBaseline || len(old) > 0:
-		p.takeBaseline(t, known, old, false)
+	case hasBaseline && (known.change == t.change.ID || takesOver):
+		known.change = t.change.ID
+		p.catchUp(t, known)
+	default:
+		p.takeBaseline(t, known, old, isLate)
+	}
+}
+
+// catchUp tries again to take a baseline that was missed.
+func (p *Proxy) catchUp(t *target, known *baseline) {
+	if old := t.oldInstances(t.ready); known.isDone() && known.wasMissed && len(old) > 0 {
+		p.takeBaseline(t, known, old, true)
 	}
 }
 
@@ -80,7 +95,8 @@ func (p *Proxy) takeBaseline(t *target, known *baseline, old []*instance, isLate
 	}
 	go func() {
 		got := t.probe(context.Background(), old, func(evidence.Responses) int { return t.change.Probes })
-		if !isLate || !got.MostlyFail() {
+		b.wasMissed = got.FindNobody() || isLate && !got.Work()
+		if !b.wasMissed {
 			b.responses = got
 		}
 		close(b.done)
@@ -101,8 +117,8 @@ func awaitBaselines(ctx context.Context, routes []*counters) {
 
 // savedBaseline outlasts a restart of the proxy, after which the old version may be gone.
 type savedBaseline struct {
-	Change    string             `json:"change"`
 	Responses evidence.Responses `json:"responses"`
+	LastOld   evidence.Responses `json:"lastOld,omitzero"`
 }
 
 // baselines returns those that have responses, by route.
@@ -110,7 +126,7 @@ func (r *routing) baselines() map[string]savedBaseline {
 	all := map[string]savedBaseline{}
 	for t := range r.targets {
 		if b := t.baseline.Load(); b.isDone() && b.responses.Total() > 0 {
-			all[t.name] = savedBaseline{b.change, b.responses}
+			all[t.name] = savedBaseline{b.responses, b.lastOld.Failed()}
 		}
 	}
 	return all
@@ -119,7 +135,8 @@ func (r *routing) baselines() map[string]savedBaseline {
 func (r *routing) restoreBaselines(all map[string]savedBaseline) {
 	for t := range r.targets {
 		if s, isSaved := all[t.name]; isSaved {
-			b := &baseline{change: s.Change, done: make(chan struct{}), responses: s.Responses}
+			b := &baseline{change: t.change.ID, done: make(chan struct{}), responses: s.Responses}
+			b.lastOld.Complete(&evidence.Route{Before: s.Responses, Old: s.LastOld})
 			close(b.done)
 			t.baseline.Store(b)
 		}

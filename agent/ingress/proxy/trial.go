@@ -99,10 +99,8 @@ func (p *Proxy) evidenceOf(ctx context.Context, t *target, run visits.Run, q evi
 	skipsProbes := q.Probes == 0 || r.IsTCP && q.Probes == evidence.ProbesFew
 	b := t.baseline.Load()
 	r.Before = b.await(ctx, q.Probes > 0 && !b.isLate)
-	r.MissedBefore = b.isLate && r.Before.Total() == 0
-	if r.MissedBefore && b.isDone() {
-		p.takeBaseline(t, b, t.oldInstances(t.ready), true)
-	}
+	r.MissedBefore = r.Before.Total() == 0 && b.mayBeMissed()
+	p.catchUp(t, b)
 	if !skipsProbes {
 		r.New = t.probe(ctx, []*instance{i}, func(soFar evidence.Responses) int {
 			if soFar.DiffersFrom(r.Before) {
@@ -111,11 +109,16 @@ func (p *Proxy) evidenceOf(ctx context.Context, t *target, run visits.Run, q evi
 			return q.Probes
 		})
 	}
-	if r.New.DiffersFrom(r.Before) && !r.IsTCP {
+	differs := r.New.DiffersFrom(r.Before) || r.MissedBefore && r.New.Rejected > 0 // another proxy may have Before
+	if differs && !r.IsTCP {
 		r.Old = t.probe(ctx, t.oldInstances(t.ready), func(evidence.Responses) int { return r.New.Total() })
 	}
 	if r.Before.Total() > 0 {
+		was := b.lastOld.Failed()
 		b.lastOld.Complete(&r)
+		if b.lastOld.Failed() != was {
+			p.markUnsaved()
+		}
 	}
 	r.Visits = t.visits.Read(run, q.Round)
 	return r

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -25,6 +26,7 @@ func (r *rig) change(c ingress.Change, instances ...ingress.Instance) {
 func (r *rig) watchedWith404() ingress.Instance {
 	bad := r.instance("new", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) })
 	bad.Trial = 2
+	bad.IsUnproven = true
 	return bad
 }
 
@@ -53,20 +55,57 @@ func TestBaselineOfAnInstanceThatIsStillWatched(t *testing.T) {
 
 func TestBaselineOutlastsARestart(t *testing.T) {
 	r := newRig(t)
-	old := r.named("old")
+	var isBroken atomic.Bool
+	old := r.instance("old", func(w http.ResponseWriter, _ *http.Request) {
+		if isBroken.Load() {
+			w.WriteHeader(http.StatusNotFound)
+		}
+	})
+	bad := r.watchedWith404()
 	r.change(ingress.Change{}, old)
-	r.change(someChange, old)
+	r.change(someChange, old, bad)
+	r.evidenceOf(bad)
+	isBroken.Store(true)
+	r.evidenceOf(bad)
+	takesOver := ingress.Change{ID: "takes over", Probes: 4}
+	r.change(takesOver, bad)
 	r.until("the baseline is saved", func() bool {
 		saved, _ := readTable(r.p.StateDir)
-		return len(saved.Baselines) > 0
+		return saved.Table != nil && saved.Revision == r.revision && len(saved.Baselines) > 0
 	})
 	next := startRig(t, func(p *Proxy) { p.StateDir = r.p.StateDir })
 	next.revision = r.revision
-	bad := next.watchedWith404()
-	next.change(someChange, bad)
-	if found := next.evidenceOf(bad); found.Before.OK != 4 || found.MissedBefore {
+	bad = next.watchedWith404()
+	next.change(takesOver, bad)
+	if found := next.evidenceOf(bad); found.Before.OK != 4 || found.Old.Rejected == 0 || found.MissedBefore {
 		t.Errorf("%+v", found)
 	}
+}
+
+// A proxy that is frozen for some seconds skips tables, or gets one after its old instance has stopped.
+func TestDelayedProxyMissesTheBaseline(t *testing.T) {
+	for _, skips := range []bool{true, false} {
+		r := startRig(t)
+		stopped := r.named("old")
+		closed := r.listen("127.0.0.1:0")
+		stopped.Address = netip.MustParseAddrPort(closed.Addr().String())
+		closed.Close()
+		bad := r.watchedWith404()
+		r.change(ingress.Change{}, stopped)
+		if !skips {
+			r.change(someChange, stopped)
+		}
+		r.change(someChange, bad)
+		if found := r.evidenceOf(bad); !found.MissedBefore {
+			t.Errorf("skips tables: %v; %+v", skips, found)
+		}
+	}
+}
+
+func TestFirstTableGivesABaseline(t *testing.T) {
+	r := newRig(t)
+	r.change(someChange, r.named("old"))
+	r.until("it is probed", func() bool { return len(r.p.routing.Load().baselines()) > 0 })
 }
 
 func TestMissedBaselineIsTakenFromAnOldInstanceThatWorks(t *testing.T) {
@@ -74,7 +113,7 @@ func TestMissedBaselineIsTakenFromAnOldInstanceThatWorks(t *testing.T) {
 	var answered atomic.Int64
 	starting := r.instance("old", func(w http.ResponseWriter, _ *http.Request) {
 		if answered.Add(1) <= int64(2*someChange.Probes) {
-			w.WriteHeader(http.StatusServiceUnavailable)
+			w.WriteHeader(http.StatusNotFound)
 		}
 	})
 	bad := r.watchedWith404()

@@ -51,6 +51,8 @@ func TestProbes(t *testing.T) {
 		{"a first release has errors", Route{New: got(48, 500)}, Report{}, "not known"},
 		{"a first release is new to the proxy", Route{MissedBefore: true, New: got(16, 404)}, Report{}, "passes"},
 		{"the old responses are missed", Route{MissedBefore: true, New: got(16, 404)}, Report{IsUpdate: true}, "waits"},
+		{"also for some 404", Route{MissedBefore: true, New: got(8, 200, 8, 404)}, Report{IsUpdate: true}, "waits"},
+		{"also for 429", Route{MissedBefore: true, New: got(1, 429)}, Report{IsUpdate: true}, "waits"},
 		{"and are not needed", Route{MissedBefore: true, New: got(16, 200)}, Report{IsUpdate: true}, "passes"},
 		{"another proxy has them", Route{MissedBefore: true, Before: ok, New: got(16, 404)},
 			Report{IsUpdate: true}, "fails after 30s"},

@@ -22,3 +22,10 @@ func (l *LastOld) Complete(r *Route) {
 		r.Old = l.failed
 	}
 }
+
+// Failed returns the remembered probes.
+func (l *LastOld) Failed() Responses {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.failed
+}

@@ -71,8 +71,14 @@ func (r Responses) DiffersFrom(before Responses) bool {
 	return r.tally(before.mostlyServes()).Failed > 0
 }
 
-// MostlyFail does not count a 4xx as a failure.
-func (r Responses) MostlyFail() bool { return r.tally(false).MostlyFails() }
+// Work says that most probes have got a 2xx or 3xx.
+func (r Responses) Work() bool { return 2*r.OK > r.Total() }
+
+// FindNobody says that the probed instances were gone.
+func (r Responses) FindNobody() bool {
+	isGone := r.Failure.Cause == ingress.CauseRefused || r.Failure.Cause == ingress.CauseUnreachable
+	return r.failsAlways() && isGone
+}
 
 func (r Responses) mostlyServes() bool { return r.OK > r.Rejected }
 
@@ -108,7 +114,7 @@ func (r Responses) mayBeStarting() bool {
 
 // describeFailure completes a sentence whose subject is the route.
 func (r Responses) describeFailure(t Tally) string {
-	what := fmt.Sprint("responds with ", cmp.Or(r.Failure.Status, r.Rejection))
+	what := fmt.Sprint("responds with ", cmp.Or(r.Failure.Status, r.Rejection, http.StatusTooManyRequests))
 	switch r.Failure.Cause {
 	case ingress.CauseTimeout:
 		what = fmt.Sprintf("does not respond within %v", ProbeTimeout)
@@ -151,7 +157,8 @@ func (r Route) countsRejections(strictness Strictness) bool {
 // needsMissedBefore says that the watched run responds in a way that only the old version's responses can judge.
 func (r Route) needsMissedBefore(strictness Strictness) bool {
 	isMissed := r.MissedBefore && r.Before.Total() == 0
-	isInQuestion := r.New.tally(strictness == Strict).MostlyFails() && !r.New.isSilent()
+	isLimited := r.New.Total() == 0 && r.New.Limited > 0
+	isInQuestion := isLimited || r.New.tally(strictness == Strict).exceeds(Tally{}) && !r.New.isSilent()
 	return isMissed && isInQuestion && strictness != AnyResponse
 }
 
