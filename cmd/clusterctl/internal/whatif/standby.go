@@ -53,10 +53,10 @@ func hasConfirmed(all []api.Volume, volume string, m api.Move) bool {
 func standby(m api.Move, lags map[string]time.Duration, confirmed []string) (text string) {
 	for _, volume := range m.Standby {
 		switch lag, known := lags[volume]; {
-		case known && lag < NoLag:
-			text += fmt.Sprintf("; volume %s would lose nothing at present", volume)
 		case slices.Contains(confirmed, volume):
 			text += fmt.Sprintf("; volume %s would lose no confirmed write", volume)
+		case known && lag < NoLag:
+			text += fmt.Sprintf("; volume %s would lose nothing at present", volume)
 		case !known:
 			text += fmt.Sprintf("; volume %s would lose its last writes, and its lag is not known", volume)
 		default:
