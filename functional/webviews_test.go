@@ -26,7 +26,7 @@ services:
     labels: {caddy: shop.example.org, caddy.reverse_proxy: "{{upstreams 80}}"}
     healthcheck: {test: "true", interval: 2s}
     deploy: {replicas: 3}
-    x-cluster: {UpdateSettle: 2s}
+    x-cluster: {UpdateSettle: 2s, Publish: true}
   cache: {<<: *base, command: httpd -f}
   worker: {<<: *base, command: httpd -f, deploy: {replicas: 4}}
   db: {<<: *base, command: httpd -f, volumes: ["orders:/data"], x-cluster: {Copies: 2, MaxLoss: 1min, Prefer: hostname=m2}}
@@ -34,7 +34,11 @@ volumes: {orders: {}}
 -- wiki/compose.yaml --
 x-base: &base {image: busybox, restart: always, stop_signal: SIGKILL, command: httpd -f}
 services:
-  app: {<<: *base, volumes: ["pages:/etc"], environment: [VIRTUAL_HOST=wiki.example.org, VIRTUAL_PORT=80], x-cluster: {Prefer: hostname=m2}}
+  app:
+    <<: *base
+    volumes: ["pages:/etc"]
+    environment: [VIRTUAL_HOST=wiki.example.org, VIRTUAL_PORT=80]
+    x-cluster: {Prefer: hostname=m2, Publish: true}
   search: *base
 volumes: {pages: {}}
 -- monitoring/compose.yaml --
