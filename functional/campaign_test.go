@@ -2,6 +2,7 @@ package functional
 
 import (
 	"flag"
+	"fmt"
 	"time"
 )
 
@@ -22,3 +23,7 @@ func beginCampaign(count int) (goesOn func(made int) bool) {
 		return made < count
 	}
 }
+
+// campaignLab names the lab of a campaign, so that several seeds can run at once. A whole seed can be
+// too long for a lab's name.
+func campaignLab(kind string) string { return fmt.Sprint(kind, "-", *seed%1_000_000) }

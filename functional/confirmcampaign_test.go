@@ -36,8 +36,8 @@ const (
 )
 
 // TestNoConfirmedWriteIsLost hits stores with random faults, on machines that lose cached writes. Each
-// must take orders again without an operator, and have all that it has confirmed. No event may say
-// anything false. Without flags, it leaves the costly faults to the tests below.
+// must take orders again without an operator, unless no copy is proven, and have all that it has confirmed.
+// No event may say anything false. Without flags, it leaves the costly faults to the tests below.
 //
 // The clients log each confirmation. A long run has five stores, and makes power cuts, partitions,
 // pauses, drains, bursts, second deaths, and hung, full and reverted disks. Every other fault comes
@@ -185,8 +185,8 @@ func (p confirmCampaign) run(t *testing.T) (lost int) {
 	if len(faults) == 0 {
 		t.Fatalf("-confirm-kinds %s matches no fault", p.kinds)
 	}
-	takeTurn(t)
-	c := ownCluster(t, servers(lab.Options{Name: fmt.Sprint(p.name, "-", *seed), Machines: machines}))
+	takeBusyTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: campaignLab(p.name), Machines: machines}))
 	stores := p.openStores(c)
 	defer c.sampleSideBySide(regularsOf(stores)...)()
 	begun := time.Now()

@@ -3,7 +3,6 @@ package functional
 import (
 	"context"
 	"flag"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -88,7 +87,7 @@ type trialRound struct {
 //test:data three databases
 func TestDatabasesSurvive(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, servers(lab.Options{Name: fmt.Sprint("databases-", *seed)}))
+	c := ownCluster(t, servers(lab.Options{Name: campaignLab("databases")}))
 	c.push(threeDatabases)
 	c.everywhere("mkdir", "-p", "/srv/acks")
 	defer func() {

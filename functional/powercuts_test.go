@@ -50,7 +50,7 @@ type powerCuts struct {
 //test:data what was reported as done
 func TestRandomPowerCuts(t *testing.T) {
 	takeTurn(t)
-	c := ownCluster(t, lab.Options{Name: fmt.Sprintf("cuts-%d", *seed), Machine: lab.Kind{DiskBytes: 6 << 30}})
+	c := ownCluster(t, lab.Options{Name: campaignLab("cuts"), Machine: lab.Kind{DiskBytes: 6 << 30}})
 	p := &powerCuts{cluster: c, random: rand.New(rand.NewPCG(*seed, 0)), machines: c.running(), expected: map[string]string{}}
 	kinds := []struct {
 		prepare func() operation

@@ -39,7 +39,7 @@ const restLimit = 90 * time.Second
 //test:campaign faults of power, network, disks, systemd and clusterd
 func TestOneCopyAfterRandomFaults(t *testing.T) {
 	takeTurn(t)
-	name := fmt.Sprintf("faults-%d-%d", *seed, *broken) // several can run at once
+	name := campaignLab(fmt.Sprint("faults-", *broken))
 	c := ownCluster(t, lab.Options{Name: name, Machines: *broken, Machine: lab.Kind{DiskBytes: 1 << 30}})
 	r := &randomFaults{cluster: c, names: c.running(), dir: t.TempDir(), out: t.Output(), begun: time.Now()}
 	r.load()
