@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/apps"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
@@ -209,6 +211,23 @@ func (r *confirmRound) revertUnseen() {
 	r.revert()
 	pause(r.cluster, 2*pastDeadlines)
 	r.turnOn(r.target.holder)
+	for _, s := range r.stores {
+		if s.holder == r.victim && slices.Equal(s.standbys, []string{r.target.holder}) {
+			r.promoteUnproven(s)
+		}
+	}
+}
+
+// promoteUnproven is the operator of a store that has the opposite roles: its holder was reverted, and its only
+// standby has rebooted. No copy can show that the standby was not reverted too, so the cluster must ask.
+func (r *confirmRound) promoteUnproven(s *watchedStore) {
+	r.eventually("status offers to promote "+s.volume(), recoveryLimit, func() (string, bool) {
+		status, err := r.listedStatus()
+		offers := func(p apps.Problem) bool { return strings.HasSuffix(p.Next, "volume promote "+s.volume()) }
+		return fmt.Sprint(status.Problems, err), slices.ContainsFunc(status.Problems, offers)
+	})
+	r.ctl("volume", "promote", s.volume(), "--yes")
+	r.lasted += ", with a promotion of " + s.name
 }
 
 // moveToWorker makes the first of two deaths one that etcd does not notice.
