@@ -80,7 +80,8 @@ type Route struct {
 	Before Responses `json:"before,omitzero"`
 	Old    Responses `json:"old,omitzero"`
 	New    Responses `json:"new,omitzero"`
-	// MissedBefore says that a proxy lacks Before, because it got no tables when the change began.
+	// MissedBefore says that a proxy lacks Before, because it got no tables when the change began, or
+	// reached no old instance.
 	MissedBefore bool `json:"missedBefore,omitempty"`
 
 	Visits Visits `json:"visits,omitzero"`
