@@ -81,7 +81,7 @@ func handler(s store) http.HandlerFunc {
 		}
 		var ids []string
 		body, err := io.ReadAll(r.Body)
-		if r.Method == http.MethodGet {
+		if r.Method == http.MethodGet || r.Method == http.MethodOptions { // the ingress probes with either
 			ids, err = s.list(r.FormValue("from"))
 		} else if err == nil {
 			err = s.add(string(body))
