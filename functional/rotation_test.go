@@ -233,6 +233,8 @@ func (c *cluster) keysLeaveWith(others []string, at string) {
 		voters, _, err := c.members(at)
 		return fmt.Sprint(voters, err), len(voters) == 3
 	})
+	// The removed machine may have held the volume. If its only standby lost power too, an operator would have to act.
+	c.inSync("till_data")
 	interrupted := make(chan result, 1)
 	go func() { interrupted <- c.try("machine", "rotate-keys", "--yes") }()
 	c.eventually("the second phase", 2*time.Minute, func() (string, bool) {
