@@ -423,6 +423,7 @@ func (a *Agent) watchManager(ctx context.Context) {
 	retry(ctx, func() bool {
 		err := a.Manager.Watch(ctx, func(u unit.Name, s Status) {
 			a.timers.noteShutdown(ctx, u, s)
+			a.executor.runEnds.note(s)
 			a.post(ctx, func() {
 				if m := a.units[u]; m != nil && m.state.Status != s {
 					a.noteStatus(u, m, s)

@@ -26,6 +26,7 @@ type executor struct {
 	staleness *staleness
 	hooks     hook.List
 	schedules *schedule.Tracker
+	runEnds   runEnds
 	// withdrawFirst makes a Stop or Restart withdraw the units that it stops.
 	withdrawFirst func(context.Context, *withdrawal, *Request)
 	// showProgress reports what a unit's steps wait for.

@@ -257,7 +257,9 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		m.reported = o.Generation
 		a.reporter.setThrottled(u, m.changesUnattended(u))
 		a.reporter.set(u, o, runEnded || rerouted || done && !m.working && !repeats)
-		if runEnded || rerouted || e.Begun == o.Generation && o.Active == "inactive" && o.Reason == "" {
+		endedHere := e.Begun == o.Generation && o.Active == "inactive" && o.Reason == ""
+		mustNotRunAgain := endedHere || o.Gone && m.worked
+		if runEnded || rerouted || mustNotRunAgain {
 			hook.Signal(a.reporter.ended)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
@@ -160,11 +161,39 @@ func (s Status) atWork() bool {
 	return running(s.Active) && s.Sub != "auto-restart" && s.Sub != "auto-restart-queued"
 }
 
-// The pause between two looks at a running job grows from runPollFirst to runPollMax.
 const (
-	runPollFirst = 50 * time.Millisecond
-	runPollMax   = time.Second
+	// startReportPause lets the report of a start arrive that came just before a hold.
+	startReportPause = 50 * time.Millisecond
+	// failureReportPause lets the report of a failed run reach the cluster.
+	failureReportPause = time.Second
 )
+
+// runEnds wakes the steps that wait for the end of a run. They must not poll: if the machine lost its
+// power between a run's success and the report of it, the job would run again.
+type runEnds struct {
+	mu    sync.Mutex
+	ended chan struct{} // nil: nobody waits
+}
+
+// next returns a channel that is closed when a unit has stopped working.
+func (e *runEnds) next() <-chan struct{} {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.ended == nil {
+		e.ended = make(chan struct{})
+	}
+	return e.ended
+}
+
+// note takes a unit's new status.
+func (e *runEnds) note(s Status) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.ended != nil && !s.atWork() {
+		close(e.ended)
+		e.ended = nil
+	}
+}
 
 // holdRuns keeps the step's jobs from starting until ctx ends, or the task's own unit is started.
 func (x *executor) holdRuns(ctx context.Context, t *task, s Action) error {
@@ -176,8 +205,9 @@ func (x *executor) holdRuns(ctx context.Context, t *task, s Action) error {
 // awaitRuns returns when none of the step's jobs is at work.
 func (x *executor) awaitRuns(ctx context.Context, t *task, s Action) error {
 	var awaited unit.Name
-	// The first pause lets the report of a start arrive that came just before the hold.
-	for pause := runPollFirst; backoff.Sleep(ctx, pause); pause = min(2*pause, runPollMax) {
+	backoff.Sleep(ctx, startReportPause)
+	for ctx.Err() == nil {
+		ended := x.runEnds.next()
 		states, err := x.Manager.Observe(ctx, s.Runs)
 		if err != nil {
 			return err
@@ -192,6 +222,10 @@ func (x *executor) awaitRuns(ctx context.Context, t *task, s Action) error {
 			x.Log.Info("change waits for a running job", "unit", t.unit.Name, "machine", x.ID, "job", awaited)
 			x.showProgress(ctx, t.unit.Name, runReason(awaited, s.Desired))
 		}
+		select {
+		case <-ended:
+		case <-ctx.Done():
+		}
 	}
 	return ctx.Err()
 }
@@ -200,7 +234,7 @@ func (x *executor) awaitRuns(ctx context.Context, t *task, s Action) error {
 func (x *executor) endWait(ctx context.Context, u hook.Unit, job Status) {
 	x.showProgress(ctx, u.Name, registry.Reason{})
 	if job.Active == "failed" {
-		backoff.Sleep(ctx, runPollMax)
+		backoff.Sleep(ctx, failureReportPause)
 	}
 }
 

@@ -128,7 +128,7 @@ func (c *cluster) submit(u unit.Name, target registry.Target, takes time.Duratio
 // TestJobsSucceedOnce has jobs run while machines are drained, rebooted and cut off
 // from power, clusterds restarted and leaders changed.
 func TestJobsSucceedOnce(t *testing.T) {
-	seeds.Simulation{Share: 45, Live: simulateJobs}.Run(t)
+	seeds.Simulation{Share: 45, Regressions: []uint64{414303007}, Live: simulateJobs}.Run(t)
 }
 
 func simulateJobs(t *testing.T, trial seeds.Trial) seeds.Outcome {
