@@ -264,10 +264,11 @@ func (a *Agent) Run(ctx context.Context) error {
 			stop(err)
 			return
 		}
-		past := a.reporter.readPreviousBoot(ctx)
+		past, thisBoot := a.reporter.readEarlier(ctx)
 		awaitChecks(ctx, a.ChecksListed)
 		admit := sync.OnceFunc(func() {
 			a.restorePreviousBoot(past)
+			resumeTimings(a.units, thisBoot)
 			a.verified = true
 			a.updateFrozen(ctx)
 		})

@@ -106,6 +106,8 @@ type Status struct {
 	OOMKills    uint32
 	LastOOM     time.Time
 	OutOfMemory bool
+	// OutputBlocked says that its container waits, because its output can't be written.
+	OutputBlocked bool
 }
 
 // Loaded says whether the service manager has the unit in memory.

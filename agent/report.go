@@ -86,6 +86,7 @@ func report(name unit.Name, v view, incarnation string) *registry.Observed {
 	if running(s.Active) {
 		o.Health, o.HealthReason = v.health.Status, v.health.Why
 		o.Frozen = s.Frozen
+		o.OutputBlocked = s.OutputBlocked
 	}
 	o.MainStartUnixUs, o.SinceUnixUs = micros(s.MainStart), micros(s.Since)
 	return o

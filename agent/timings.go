@@ -4,15 +4,75 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/unit"
 )
 
-// timings measures what systemd does not keep: how long a unit's start has waited, and how long
-// its previous run lasted. With these, status tells a stuck start and the end of a crash loop.
+// timings measures what systemd does not keep: how long a unit's start has waited, how long its previous
+// run lasted, since when it is dead, and how often it is killed for memory. With these, status tells when
+// a problem begins and ends.
 type timings struct {
 	waitingSince time.Time
 	runStart     time.Time // of the last run that was seen
 	hasEnded     bool      // the end of that run was seen, too
 	previousRun  time.Duration
+	deadSince    time.Time
+	deadIn       uint64 // the generation of deadSince
+	kills        memoryKills
+}
+
+// resume continues the measurements of an earlier clusterd in this boot. Without them, a problem that
+// was repaired would begin again.
+func (t *timings) resume(o *registry.Observed) {
+	t.runStart = fromMicros(o.MainStartUnixUs)
+	t.hasEnded = o.Sub == "auto-restart"
+	t.previousRun = time.Duration(o.PreviousRunMs) * time.Millisecond
+	t.deadSince = fromMicros(o.DeadSinceUnixUs)
+	t.deadIn = o.Generation
+	t.kills = memoryKills{o.OomKills, fromMicros(o.LastOomUnixUs), time.Duration(o.OomPauseMs) * time.Millisecond}
+}
+
+func fromMicros(us int64) time.Time {
+	if us == 0 {
+		return time.Time{}
+	}
+	return time.UnixMicro(us)
+}
+
+// noteDeath adds to the report of a launched unit since when it is inactive. Whether it may be is for status to say.
+func (t *timings) noteDeath(o *registry.Observed, want *Desired, now time.Time) {
+	switch isDead := want.launches() && o.Generation == want.Generation && o.Active == "inactive"; {
+	case !isDead:
+		t.deadSince = time.Time{}
+	case t.deadSince.IsZero() || t.deadIn != o.Generation:
+		t.deadSince = now
+		t.deadIn = o.Generation
+	}
+	o.DeadSinceUnixUs = micros(t.deadSince)
+}
+
+// memoryKills is the series of a unit's latest kills for memory.
+type memoryKills struct {
+	count uint32
+	last  time.Time
+	pause time.Duration // the longest in the series; 0: it has one kill
+}
+
+// after returns the series once the service manager has counted these kills. Its time of the last kill
+// counts only for a new one: after a restart of clusterd, it is the time of that restart.
+func (k memoryKills) after(count uint32, last time.Time) memoryKills {
+	if count == 0 {
+		return memoryKills{}
+	}
+	if count <= k.count {
+		return memoryKills{count, k.last, k.pause}
+	}
+	next := memoryKills{count: count, last: last}
+	if pause := last.Sub(k.last); k.count > 0 && pause < registry.OOMPauseMax {
+		next.pause = max(k.pause, pause, time.Millisecond)
+	} else if count-k.count > 1 {
+		next.pause = time.Millisecond
+	}
+	return next
 }
 
 // annotate notes a unit's state, and adds the measurements to its report.
@@ -23,6 +83,11 @@ func (t *timings) annotate(o *registry.Observed, s Status, now time.Time) {
 		t.waitingSince = now
 	}
 	o.WaitingSinceUnixUs = micros(t.waitingSince)
+	if !o.Gone {
+		t.kills = t.kills.after(s.OOMKills, s.LastOOM)
+		o.LastOomUnixUs = micros(t.kills.last)
+		o.OomPauseMs = t.kills.pause.Milliseconds()
+	}
 	t.noteRun(s)
 	if s.Restarts > 0 && t.previousRun > 0 {
 		o.PreviousRunMs = max(t.previousRun.Milliseconds(), 1)
@@ -44,5 +109,14 @@ func (t *timings) noteRun(s Status) {
 	if s.Sub == "auto-restart" && !t.hasEnded && s.Since.After(t.runStart) {
 		t.previousRun = s.Since.Sub(t.runStart)
 		t.hasEnded = true
+	}
+}
+
+// resumeTimings gives units the measurements in their last reports.
+func resumeTimings(units map[unit.Name]*managed, reports map[unit.Name]*registry.Observed) {
+	for name, o := range reports {
+		if m := units[name]; m != nil {
+			m.timings.resume(o)
+		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 )
@@ -44,6 +46,55 @@ func TestDelayedStartIsAWaitWithABeginning(t *testing.T) {
 		m.timings.annotate(o, Status{}, time.UnixMicro(int64(i+1)))
 		if o.WaitingSinceUnixUs != step.want {
 			t.Errorf("step %d: it waits since %d, want %d", i, o.WaitingSinceUnixUs, step.want)
+		}
+	}
+}
+
+func TestTimingsOutlastClusterd(t *testing.T) {
+	then := time.Unix(1e9, 0)
+	want := &Desired{Target: registry.Target_LAUNCHED}
+	report := func(measured *timings, s Status, now time.Time) *registry.Observed {
+		o := &registry.Observed{Active: s.Active, Sub: s.Sub, MainStartUnixUs: micros(s.MainStart), OomKills: s.OOMKills}
+		measured.annotate(o, s, now)
+		measured.noteDeath(o, want, now)
+		return o
+	}
+	for _, active := range []string{"active", "inactive"} {
+		var first, second timings
+		report(&first, Status{Active: "active", MainStart: then, OOMKills: 1, LastOOM: then}, then)
+		later := then.Add(3 * time.Second)
+		s := Status{Active: active, Restarts: 7, MainStart: later, OOMKills: 2, LastOOM: later}
+		before := report(&first, s, later)
+		isMeasured := before.PreviousRunMs == 3000 && before.OomPauseMs == 3000
+		if !isMeasured || (before.DeadSinceUnixUs != 0) != (active == "inactive") {
+			t.Errorf("%s: the first clusterd reports %v", active, before)
+		}
+		second.resume(before)
+		s.LastOOM = then.Add(time.Hour) // when the next clusterd has read the count
+		if after := report(&second, s, s.LastOOM); !proto.Equal(before, after) {
+			t.Errorf("%s: the report was %v, and is %v", active, before, after)
+		}
+	}
+}
+
+func TestKillsForMemoryRepeat(t *testing.T) {
+	var kills memoryKills
+	for _, step := range []struct {
+		name    string
+		count   uint32
+		minute  int64
+		pauseMs int64
+	}{
+		{"one kill", 1, 0, 0},
+		{"another one, a day later", 2, 1440, 0},
+		{"a third one soon", 3, 1445, 300_000},
+		{"the longest pause counts", 4, 1446, 300_000},
+		{"a new version", 0, 1447, 0},
+		{"two at once", 2, 1448, 1},
+	} {
+		kills = kills.after(step.count, time.Unix(1e9+60*step.minute, 0))
+		if got := kills.pause.Milliseconds(); got != step.pauseMs {
+			t.Errorf("%s: the pause is %d ms, want %d", step.name, got, step.pauseMs)
 		}
 	}
 }

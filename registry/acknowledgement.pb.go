@@ -35,6 +35,7 @@ type Acknowledgement struct {
 	Who           string                 `protobuf:"bytes,6,opt,name=who,proto3" json:"who,omitempty"`
 	Why           string                 `protobuf:"bytes,7,opt,name=why,proto3" json:"why,omitempty"`
 	UnixMs        int64                  `protobuf:"varint,8,opt,name=unix_ms,json=unixMs,proto3" json:"unix_ms,omitempty"`
+	Code          string                 `protobuf:"bytes,9,opt,name=code,proto3" json:"code,omitempty"` // of the problem; empty: the record is from 0.5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -125,11 +126,18 @@ func (x *Acknowledgement) GetUnixMs() int64 {
 	return 0
 }
 
+func (x *Acknowledgement) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
 var File_registry_acknowledgement_proto protoreflect.FileDescriptor
 
 const file_registry_acknowledgement_proto_rawDesc = "" +
 	"\n" +
-	"\x1eregistry/acknowledgement.proto\x12\x11clusterd.registry\"\xc4\x01\n" +
+	"\x1eregistry/acknowledgement.proto\x12\x11clusterd.registry\"\xd8\x01\n" +
 	"\x0fAcknowledgement\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x14\n" +
@@ -138,7 +146,8 @@ const file_registry_acknowledgement_proto_rawDesc = "" +
 	"\x03bad\x18\x05 \x01(\bR\x03bad\x12\x10\n" +
 	"\x03who\x18\x06 \x01(\tR\x03who\x12\x10\n" +
 	"\x03why\x18\a \x01(\tR\x03why\x12\x17\n" +
-	"\aunix_ms\x18\b \x01(\x03R\x06unixMsB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
+	"\aunix_ms\x18\b \x01(\x03R\x06unixMs\x12\x12\n" +
+	"\x04code\x18\t \x01(\tR\x04codeB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
 var (
 	file_registry_acknowledgement_proto_rawDescOnce sync.Once

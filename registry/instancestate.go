@@ -1,6 +1,9 @@
 package registry
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
 // InstanceState is how an instance of a unit is, by its machine's report. Rollouts, releases, reboots, quorums
 // and clients all start from it. Whether the report is of the wanted version is the caller's question.
@@ -69,3 +72,6 @@ func (o *Observed) State() InstanceState {
 
 // Serves is [InstanceState.Serves].
 func (o *Observed) Serves() bool { return o.State().Serves() }
+
+// OOMPauseMax is the pause after which a kill for memory no longer repeats the one before it.
+const OOMPauseMax = time.Hour

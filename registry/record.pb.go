@@ -3022,6 +3022,9 @@ type Observed struct {
 	WatchUnknown       string                 `protobuf:"bytes,171,opt,name=watch_unknown,json=watchUnknown,proto3" json:"watch_unknown,omitempty"`                                                // why the extra checks can't tell whether its routes work
 	Frozen             bool                   `protobuf:"varint,172,opt,name=frozen,proto3" json:"frozen,omitempty"`                                                                               // an operator has frozen its processes
 	NotListening       bool                   `protobuf:"varint,132,opt,name=not_listening,json=notListening,proto3" json:"not_listening,omitempty"`                                               // it is slow to listen, as its previous run here did, and has no health check to say so
+	DeadSinceUnixUs    int64                  `protobuf:"varint,820,opt,name=dead_since_unix_us,json=deadSinceUnixUs,proto3" json:"dead_since_unix_us,omitempty"`                                  // since when it is inactive although it was launched; 0: it is not
+	OomPauseMs         int64                  `protobuf:"varint,821,opt,name=oom_pause_ms,json=oomPauseMs,proto3" json:"oom_pause_ms,omitempty"`                                                   // the longest pause between its latest kills for memory; 0: the last kill was a single one
+	OutputBlocked      bool                   `protobuf:"varint,822,opt,name=output_blocked,json=outputBlocked,proto3" json:"output_blocked,omitempty"`                                            // its container waits, because its output can't be written
 	Exited             bool                   `protobuf:"varint,150,opt,name=exited,proto3" json:"exited,omitempty"`                                                                               // it is a compose service that has finished, by exiting with code 0 unasked
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -3375,6 +3378,27 @@ func (x *Observed) GetFrozen() bool {
 func (x *Observed) GetNotListening() bool {
 	if x != nil {
 		return x.NotListening
+	}
+	return false
+}
+
+func (x *Observed) GetDeadSinceUnixUs() int64 {
+	if x != nil {
+		return x.DeadSinceUnixUs
+	}
+	return 0
+}
+
+func (x *Observed) GetOomPauseMs() int64 {
+	if x != nil {
+		return x.OomPauseMs
+	}
+	return 0
+}
+
+func (x *Observed) GetOutputBlocked() bool {
+	if x != nil {
+		return x.OutputBlocked
 	}
 	return false
 }
@@ -5218,7 +5242,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\afailure\x18\x03 \x01(\tR\afailure\x12\x1f\n" +
 	"\vstopping_on\x18\x04 \x01(\tR\n" +
 	"stoppingOn\x12\x1e\n" +
-	"\vstop_max_ms\x18\x05 \x01(\x03R\tstopMaxMs\"\xe7\r\n" +
+	"\vstop_max_ms\x18\x05 \x01(\x03R\tstopMaxMs\"\xe0\x0e\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -5271,7 +5295,11 @@ const file_registry_record_proto_rawDesc = "" +
 	"\auntried\x18\xaa\x01 \x01(\bR\auntried\x12$\n" +
 	"\rwatch_unknown\x18\xab\x01 \x01(\tR\fwatchUnknown\x12\x17\n" +
 	"\x06frozen\x18\xac\x01 \x01(\bR\x06frozen\x12$\n" +
-	"\rnot_listening\x18\x84\x01 \x01(\bR\fnotListening\x12\x17\n" +
+	"\rnot_listening\x18\x84\x01 \x01(\bR\fnotListening\x12,\n" +
+	"\x12dead_since_unix_us\x18\xb4\x06 \x01(\x03R\x0fdeadSinceUnixUs\x12!\n" +
+	"\foom_pause_ms\x18\xb5\x06 \x01(\x03R\n" +
+	"oomPauseMs\x12&\n" +
+	"\x0eoutput_blocked\x18\xb6\x06 \x01(\bR\routputBlocked\x12\x17\n" +
 	"\x06exited\x18\x96\x01 \x01(\bR\x06exited\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -23,6 +23,15 @@ func (f *File) MayEnd() bool {
 	return !stays && restart.Text != "always" && restart.Text != "on-success"
 }
 
+// MayIdle says whether the unit may find that there is nothing to do: by a condition, or with MayExit=.
+func (f *File) MayIdle(n Name) bool {
+	if slices.ContainsFunc(f.Keys("Unit"), func(key string) bool { return strings.HasPrefix(key, "Condition") }) {
+		return true
+	}
+	o, err := f.Options(n)
+	return err == nil && o.MayExit
+}
+
 // IsOneshot says whether the unit has Type=oneshot, so that its start ends when its work is done.
 func (f *File) IsOneshot() bool {
 	kind, _ := f.Last("Service", "Type")

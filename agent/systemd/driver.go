@@ -64,6 +64,10 @@ type Driver struct {
 	added    chan struct{} // a unit is tracked that was not before
 	reloaded chan struct{} // systemd has read all units again
 
+	services        map[godbus.ObjectPath]*failedRuns // the per-machine services whose signals are listened to
+	servicesChanged chan struct{}
+	blocked         []string // the units whose output is blocked
+
 	reloading sync.Mutex
 	begun     atomic.Uint64 // how many reloads were begun
 	complete  uint64        // the last one that ended well; guarded by reloading
@@ -76,6 +80,8 @@ type tracked struct {
 	status  agent.Status
 	kills   oom.Count
 	signals uint64 // how many came
+
+	isBlocked bool // on its output
 }
 
 // New makes a Driver; it connects when it is first used.
@@ -87,6 +93,7 @@ func New(c Config) *Driver {
 		unitDir: c.UnitDir, nsrun: c.Nsrun, log: c.Log, calls: make(chan struct{}, callsMax),
 		tracked: map[unit.Name]*tracked{}, paths: map[godbus.ObjectPath]unit.Name{}, unreported: map[unit.Name]bool{}, news: make(chan struct{}, 1),
 		unseen: map[unit.Name][]link{}, starts: map[unit.Name]<-chan string{}, reloaded: make(chan struct{}, 1), added: make(chan struct{}, 1),
+		services: map[godbus.ObjectPath]*failedRuns{}, servicesChanged: make(chan struct{}, 1),
 	}
 	d.tools = tools.New(tools.Config{UnitDir: c.UnitDir, Nsrun: c.Nsrun, Restarts: d.restarts, Log: c.Log,
 		HasOwn: func(u unit.Name) bool { return d.taken(u) != "" }})

@@ -78,6 +78,7 @@ func (t *tracked) reported(u unit.Name) agent.Status {
 	const oomKill = "oom-kill"
 	s := withPause(continuity.System, u, t.status)
 	s.OOMKills, s.LastOOM, s.OutOfMemory = t.kills.Kills(), t.kills.Last, t.kills.EndedRun || s.Result == oomKill
+	s.OutputBlocked = t.isBlocked
 	// With OOMPolicy=continue systemd only names the signal. Programs that read the result
 	// know oom-kill, which it gives otherwise on cgroup v2.
 	if t.kills.EndedRun && (s.Result == "signal" || s.Result == "exit-code") && onlyCgroupV2() {

@@ -56,7 +56,8 @@ func (d *Driver) Observe(ctx context.Context, units []unit.Name) (map[unit.Name]
 
 // track begins to listen to a unit's signals. The lock is held.
 func (d *Driver) track(u unit.Name) {
-	d.tracked[u], d.paths[unitPath(u)] = &tracked{}, u
+	d.tracked[u] = &tracked{isBlocked: slices.Contains(d.blocked, string(u))}
+	d.paths[unitPath(u)] = u
 	select {
 	case d.added <- struct{}{}:
 	default:
@@ -297,6 +298,7 @@ func (d *Driver) signal(b *bus, s *dbus.Signal) {
 			})
 		}
 	case changed:
+		d.noteService(s)
 		d.mu.Lock()
 		u, ok := d.paths[s.Path]
 		d.mu.Unlock()

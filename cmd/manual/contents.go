@@ -32,7 +32,7 @@ var (
 			"storage", "replication", "confirm", "snapshots", "fencing", "tested-apps",
 			"security", "grants", "dashboard",
 			"settings", "membership", "cluster-store", "failures", "systems", "versions", "changelog",
-			"metrics", "logging", "notifications", "scripts", "api", "limits",
+			"metrics", "logging", "problems", "notifications", "scripts", "api", "limits",
 		}},
 	}
 

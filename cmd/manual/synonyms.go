@@ -39,6 +39,7 @@ var synonyms = map[string]string{
 	"notifications":  "notify alerts ntfy slack discord",
 	"placement":      "replicas replica scale scaling affinity constraints",
 	"postgres":       "postgresql database mysql mariadb",
+	"problems":       "problem acknowledge crash-loop",
 	"previews":       "preview review-apps",
 	"quadlet":        "podman",
 	"secrets":        "secret env environment-variables password passwords",

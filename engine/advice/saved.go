@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/snapshot"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -79,6 +80,12 @@ func (p *savedCluster) calls() http.Handler {
 	})
 	handle(mux, api.WatchCall, func(_ context.Context, in api.WatchRequest) ([]api.Unit, error) {
 		return p.status().UnitsNamed(in.Names), nil // none ever changes
+	})
+	handle(mux, attention.Call, func(ctx context.Context, _ api.None) ([]attention.Report, error) {
+		saved := p.status()
+		c := attention.Cluster{Machines: saved.AllMachines(nil), Units: saved.Units(nil), Now: saved.Now}
+		subjects := api.Within("the saved cluster", http.StripPrefix(api.PathPrefix, mux))
+		return []attention.Report{attention.Evaluate(ctx, c, subjects)}, nil
 	})
 	mux.HandleFunc(pattern(api.FileCall), p.file)
 	for path, show := range status.Answers() {

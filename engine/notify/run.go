@@ -86,6 +86,7 @@ func (c Config) look(ctx context.Context, view registry.View, seen tracker) (_ t
 	next := seen.after(found, time.Now())
 	next.absences = seen.absences.after(problems.Read(view), found, next.now)
 	c.endAcknowledgements(limited, view, next)
+	c.narrowAcknowledgements(limited, view, found)
 	return next, true
 }
 

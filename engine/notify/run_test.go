@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
 	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/registry/version"
 )
 
 // world is a cluster with the receivers a and b. a is always up.
@@ -138,7 +139,16 @@ func play(t *testing.T, steps string) *world {
 		}
 		if words[0] == "acknowledge" {
 			p := w.problems[0].Marked(problems.Acknowledgements{})
-			w.put(p.ID.Key(), &registry.Acknowledgement{Subject: p.Subject, Machine: string(p.Machine), Bad: p.Bad})
+			a := &registry.Acknowledgement{Code: string(p.Code), Subject: p.Subject, Machine: string(p.Machine), Bad: p.Bad}
+			if len(words) > 1 { // as in 0.5, whose IDs had the text
+				a.Code = ""
+				p.ID = problems.NewID(p.What)
+			}
+			w.put(p.ID.Key(), a)
+			continue
+		}
+		if words[0] == "floor" {
+			w.put(registry.FloorKey, &registry.Floor{Release: uint32(version.Current)})
 			continue
 		}
 		if words[0] == "mute" {
@@ -207,6 +217,9 @@ func TestRun(t *testing.T) {
 		{name: "after a mute, only what still stands", steps: "mute 10m; 5m m1=dead m2=dead; 20m m1=dead", a: "+2-0 +0-1", b: "+1-0"},
 		{name: "also if it was told before", steps: "1m m1=dead; mute 1h; 5m m1=dead; mute 0s; 5m m1=dead", a: "+1-0", b: "+1-0 +1-0"},
 		{name: "an end during a mute is told after it", steps: "1m m1=dead; mute 10m; 11m", a: "+1-0 +0-1"},
+		{name: "an acknowledgement of 0.5 holds", steps: "1s m1=disk80; acknowledge 0.5; 5m m1=disk80; floor; 5m m1=disk85"},
+		{name: "until its problem changes", steps: "1s m1=disk80; acknowledge 0.5; floor; 1m m1=disk80; 5m m1=disk95", a: "+1-0"},
+		{name: "or ends", steps: "1s m1=disk80; acknowledge 0.5; 1m m1=disk80; 2m; 5m m1=disk80", a: "+1-0"},
 		{name: "a full record has room for a death", steps: "2m many=5000; 1m many=5000 m1=dead; 1m", a: "+1001-0 +1-0 +0-1002"},
 	} {
 		t.Run(row.name, func(t *testing.T) {

@@ -209,10 +209,7 @@ func endingIn(name unit.Name, f *unit.File) Ending {
 			return JobAgain
 		}
 		return JobOnce
-	case slices.ContainsFunc(f.Keys("Unit"), func(key string) bool { return strings.HasPrefix(key, "Condition") }):
-		return MayIdle
-	}
-	if o, err := f.Options(name); err == nil && o.MayExit {
+	case f.MayIdle(name):
 		return MayIdle
 	}
 	return NeverEnds

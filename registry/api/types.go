@@ -141,6 +141,16 @@ type UnitState struct {
 	// memory. OutOfMemory says that such a kill ended the last run that has ended.
 	OOMKills    uint32 `json:"oomKills,omitempty"`
 	OutOfMemory bool   `json:"outOfMemory,omitempty"`
+	// LastOOM is the time of the latest kill. OOMPause is the longest pause between the latest kills; 0: the
+	// latest was a single one.
+	LastOOM  time.Time     `json:"lastOOM,omitzero"`
+	OOMPause time.Duration `json:"oomPauseNanoseconds,omitempty"`
+	// DeadSince is since when it is inactive, if it should run and nothing is going to start it. StoppedWith is
+	// the inactive unit that it is bound to, if any.
+	DeadSince   time.Time `json:"deadSince,omitzero"`
+	StoppedWith unit.Name `json:"stoppedWith,omitempty"`
+	// OutputBlocked says that its container waits, because its output can't be written.
+	OutputBlocked bool `json:"outputBlocked,omitempty"`
 	// Withdrawn says that it is about to be stopped, and gets no new calls.
 	Withdrawn bool `json:"withdrawn,omitempty"`
 	// PodUnready says why a running pod gets no calls: one of its containers is not ready.

@@ -17,7 +17,8 @@ type List struct {
 	Routes  []RouteState  `json:"routes"`          // by host, path and set
 	Stale   time.Duration `json:"stale,omitempty"` // how old it is, if the registry doesn't answer
 	// Warnings name the machines that don't follow the routes' options; a fix follows a semicolon.
-	Warnings []string `json:"warnings,omitempty"`
+	Warnings     []string `json:"warnings,omitempty"`
+	WarningKinds []string `json:"-"` // one for each warning
 }
 
 // RouteState is a route as the units of one set name it.
@@ -40,7 +41,8 @@ type RouteState struct {
 	Confirm  bool       `json:"confirm,omitempty"` // answers wait for the standbys
 	Guards   string     `json:"guards,omitempty"`  // those in force, as in Route=; empty: it is public
 	// Warnings say where the guards in force are not those of its files, or lack their service; a fix follows a semicolon.
-	Warnings []string `json:"warnings,omitempty"`
+	Warnings     []string `json:"warnings,omitempty"`
+	WarningKinds []string `json:"-"` // one for each warning
 
 	// These are the options in force, which may come from another route.
 	ConfirmAlways bool `json:"confirmAlways,omitempty"`
@@ -93,11 +95,32 @@ type InstanceState struct {
 
 // Problem is something about a route, a routed unit or a certificate that needs attention.
 type Problem struct {
+	// Kind stays the same while the problem lasts, and differs from the others with the same About.
+	Kind string `json:"kind"`
+
 	Unit     unit.Name `json:"unit,omitempty"` // set if an instance of it runs, and gets no requests
 	About    string    `json:"about"`
 	Text     string    `json:"text"`
 	Fix      string    `json:"fix,omitempty"`
 	Unusable bool      `json:"unusable,omitempty"` // visitors are not served
+}
+
+// The words with which some kinds of a [Problem] begin.
+const (
+	ProblemCertificate = "certificate"
+	ProblemIngress     = "ingress" // it is about the ingress as a whole, or one of its machines
+)
+
+// Warn adds a warning. kind is as in [Problem].
+func (r *RouteState) Warn(kind, sentence string) {
+	r.Warnings = append(r.Warnings, sentence)
+	r.WarningKinds = append(r.WarningKinds, kind)
+}
+
+// Warn adds a warning. kind is as in [Problem].
+func (l *List) Warn(kind, sentence string) {
+	l.Warnings = append(l.Warnings, sentence)
+	l.WarningKinds = append(l.WarningKinds, kind)
 }
 
 // Problems is the answer of [ProblemsCall].

@@ -24,7 +24,7 @@ const (
 
 // Overview is the answer of [Call].
 type Overview struct {
-	// Problems are those of machines and units; attention.Complete adds the others.
+	// Problems are those of machines and units. Only clusterctl 0.5 reads them; see [attention.Call].
 	Problems     []attention.Problem `json:"problems"`
 	ProblemCount int                 `json:"problemCount"`
 	Units        Counts              `json:"units"`
@@ -132,23 +132,6 @@ func Of(machines []api.Machine, units iter.Seq[api.Unit], intended problems.Ackn
 	}
 	o.Sets, o.SetCount = worst(sets, SetsMax, func(s *Set) (string, int) { return s.Name, s.Counts.rank() }), len(sets)
 	return o
-}
-
-// addProblems keeps the first problems by their rank: the bad ones first. An acknowledged one that is
-// left out is not counted.
-func (o *Overview) addProblems(more []attention.Problem, intended problems.Acknowledgements) {
-	for _, p := range more {
-		p = p.Marked(intended)
-		at := slices.IndexFunc(o.Problems, func(kept attention.Problem) bool { return p.Rank() < kept.Rank() })
-		if at < 0 {
-			at = len(o.Problems)
-		}
-		o.Problems = slices.Insert(o.Problems, at, p)
-		if len(o.Problems) <= ProblemsMax || o.Problems[ProblemsMax].Acknowledged == nil {
-			o.ProblemCount++
-		}
-		o.Problems = o.Problems[:min(len(o.Problems), ProblemsMax)]
-	}
 }
 
 // IsShown is false for templates and overlay networks that are well: they run no program.

@@ -48,6 +48,14 @@ func StateOf(u *api.Unit, s *api.UnitState, now time.Time) State {
 	}
 	problem, troubled := attention.OfUnit(api.Unit{States: []api.UnitState{*s}}, now)
 	switch {
+	case problem.Code == attention.CodeRestarted:
+		return State{"restarted", Busy}
+	case problem.Code == attention.CodeOutOfMemory:
+		return State{"out of memory", Warn}
+	case problem.Code == attention.CodeUnitDead:
+		return State{"dead", Bad}
+	case problem.Code == attention.CodeOutputBlocked:
+		return State{"blocked", Bad}
 	case problem.Undecided:
 		return State{"starting", Busy}
 	case problem.IsStuck():
@@ -105,7 +113,7 @@ func StateOfMachine(m api.Machine) State {
 	switch problem, troubled := attention.OfMachine(m); {
 	case problem.Undecided:
 		return State{"rebooting", Busy}
-	case troubled && m.State == api.StateAlive && problem.Bad:
+	case troubled && m.State == api.StateAlive && problem.Bad, len(attention.OfServices(m)) > 0:
 		return State{"faulty", Bad}
 	case m.State == api.StateAlive && (troubled || len(m.PathFaults)+len(m.Gaps) > 0):
 		return State{"degraded", Warn}

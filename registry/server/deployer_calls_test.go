@@ -24,6 +24,7 @@ import (
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/registry/volume/edits"
 	"github.com/clusterd/clusterd/unit"
@@ -300,6 +301,7 @@ func TestViewerSeesWhatDeployerDoesNot(t *testing.T) {
 	for _, call := range []api.Spec{api.Spec(api.UnitsCall), api.Spec(api.UnitCall), api.Spec(api.FileCall), api.Spec(api.WatchCall),
 		api.Spec(api.StatusCall), api.Spec(api.JournalCall), api.Spec(api.ReadJournalCall), api.Spec(api.ExplainCall), api.Spec(api.SimulateCall),
 		api.Spec(api.ImagesCall), api.Spec(api.UsageCall), api.Spec(api.VolumesCall), api.Spec(api.DataProblemsCall), api.Spec(api.DryRunApplyCall),
+		api.Spec(attention.Call),
 		api.Spec(usage.PastCall), api.Spec(overlay.ListCall), api.Spec(overlay.ProblemsCall), api.Spec(ingress.ListCall), api.Spec(ingress.ProblemsCall)} {
 		shown := false
 		i := slices.IndexFunc(r.server.table, func(r handler.Route) bool { return r.Spec == call })

@@ -15,7 +15,7 @@ import (
 
 // A read waits for freshWait, unless its client is patient; see [api.HeaderPatience]. Such a read
 // outlasts a stall of the registry. A silence of more than stallMax is an outage: reads then get
-// their old answers quickly again, because status makes a dozen of them, and is needed most then.
+// their old answers quickly again, because status makes several of them, and is needed most then.
 // Only a client with a timeout of its own waits longer, in requests of stallMax each.
 const stallMax = handler.WriteWait
 
@@ -62,6 +62,11 @@ func (s *stall) age(lastAnswer time.Time) time.Duration {
 
 // freshForReader waits for the registry as long as the call's client wants.
 func (c *Control) freshForReader(ctx context.Context) (*status.Snapshot, error) {
+	if p := handler.SnapshotOf(ctx); p != nil && p.Stale > 0 {
+		return nil, registry.ErrNoAnswer
+	} else if p != nil {
+		return p, nil
+	}
 	age := c.stall.age(time.Now().Add(-c.Copy.Age()))
 	until, isPatient := ctx.Value(patienceKey{}).(time.Time)
 	if !isPatient {

@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/credentials"
 	"github.com/clusterd/clusterd/registry/server/exec"
 	"github.com/clusterd/clusterd/registry/server/fences"
+	"github.com/clusterd/clusterd/registry/server/findings"
 	"github.com/clusterd/clusterd/registry/server/fleet"
 	"github.com/clusterd/clusterd/registry/server/grants"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -72,7 +73,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 	keys.Dir = s.Keep
 	watcher := cmp.Or[registry.Watcher](c.ClientWatcher, c.Store)
 	certs := certificates.Handlers{Env: e, Writer: w, Watcher: watcher, Authority: c.Authority, Table: c.ingress.Table}
-	return slices.Concat(
+	all := slices.Concat(
 		s.ownRoutes(),
 		admission.Routes(remover, keys),
 		answers.Routes(e, w),
@@ -127,6 +128,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		volumes.Routes(e, seen, w, remote, s.Volumes, c.ForeseeMove, releases.Rollbacks{Applier: applier}, replica.Lister{Remote: remote, Authority: c.Authority}),
 		operations.Routes(seen, w),
 	)
+	return append(all, findings.Finder{Whole: e, Seen: seen, Subjects: all}.Route())
 }
 
 func (s *Server) applier(c *Control, e *handler.Env, w *handler.Writer, remote *handler.Remote) apply.Applier {

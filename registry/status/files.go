@@ -43,6 +43,7 @@ type About struct {
 	after        []string    // see unit.Options
 	writesData   bool
 	staysRunning bool // it is a service, and no job
+	mayRest      bool // see the function of that name
 	description  string
 	Global       bool
 	Overlay      bool                      // it is an overlay network
@@ -172,6 +173,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		about.Data = forecast.UnitOf(name, runs)
 		about.dependencies = dependenciesIn(name, runs)
 		about.staysRunning = isService(name) && !runs.IsOneshot() && !about.Overlay
+		about.mayRest = about.Overlay || mayRest(name, runs)
 		about.ports = runs.Ports(name)
 		about.access = exposure.AccessOf(name, runs)
 		if MayNameNetwork(rec.Value) {

@@ -22,9 +22,9 @@ func (p *Snapshot) Networks() (names []unit.Network) {
 }
 
 // NetworkProblem makes a problem of a sentence that has its fix after the first semicolon.
-func NetworkProblem(n unit.Network, sentence string) overlay.Problem {
+func NetworkProblem(n unit.Network, kind, sentence string) overlay.Problem {
 	text, fix, _ := strings.Cut(sentence, "; ")
-	return overlay.Problem{Network: n, Text: text, Fix: fix}
+	return overlay.Problem{Kind: kind, Network: n, Text: text, Fix: fix}
 }
 
 // NetworkProblems are those that the leader and the machines have recorded, by network.
@@ -35,12 +35,12 @@ func (p *Snapshot) NetworkProblems() []overlay.Problem {
 		if err != nil {
 			r = &registry.Network{Problem: err.Error()}
 		}
-		if problem := NetworkProblem(n, r.GetProblem()); problem.Text != "" {
+		if problem := NetworkProblem(n, "unusable", r.GetProblem()); problem.Text != "" {
 			problem.Unusable = true
 			all = append(all, problem)
 		}
 		if r.GetFull() != "" {
-			all = append(all, NetworkProblem(n, r.GetFull()))
+			all = append(all, NetworkProblem(n, "full", r.GetFull()))
 		}
 	}
 	for m, rec := range registry.Under[registry.MachineID](p.View, registry.TunnelsPrefix) {
@@ -48,15 +48,16 @@ func (p *Snapshot) NetworkProblems() []overlay.Problem {
 		for _, held := range t.GetNetworks() {
 			n := unit.Network(held.GetName())
 			if held.GetRefusal() != "" && p.record(registry.NetworkKey(n)).Key != "" && p.record(registry.RemovedKey(m)).Key == "" {
-				all = append(all, NetworkProblem(n, "machine "+p.Called(m)+" refuses it: "+held.GetRefusal()))
+				all = append(all, NetworkProblem(n, "refused "+string(m),
+					"machine "+p.Called(m)+" refuses it: "+held.GetRefusal()))
 			}
 			if p.isUngiven(m, held) {
-				all = append(all, NetworkProblem(n, "machine "+p.Called(m)+
+				all = append(all, NetworkProblem(n, "ungiven "+string(m), "machine "+p.Called(m)+
 					" reports a slice that it was not given, and is kept out; adopt or destroy its members there, or remove that machine"))
 			}
 		}
 		if i := slices.IndexFunc(t.GetNetworks(), p.isUnrecorded); i >= 0 && p.record(registry.RemovedKey(m)).Key == "" {
-			all = append(all, NetworkProblem(unit.Network(t.Networks[i].Name), "machine "+p.Called(m)+
+			all = append(all, NetworkProblem(unit.Network(t.Networks[i].Name), "unrecorded "+string(m), "machine "+p.Called(m)+
 				" holds addresses of it, but the registry has no such network; submit its .network file, or destroy its members there, or remove that machine"))
 		}
 	}

@@ -97,6 +97,10 @@ func readObserved(s *api.UnitState, rec registry.Record, info *Machine) *registr
 	s.NotListening = o.GetNotListening()
 	s.ListenerOverdue = o.IsListenerOverdue()
 	s.Restarts, s.OOMKills, s.OutOfMemory = o.GetRestarts(), o.GetOomKills(), o.GetOutOfMemory()
+	s.LastOOM = fromMicros(o.GetLastOomUnixUs())
+	s.OOMPause = time.Duration(o.GetOomPauseMs()) * time.Millisecond
+	s.DeadSince = fromMicros(o.GetDeadSinceUnixUs())
+	s.OutputBlocked = o.GetOutputBlocked()
 	s.Since, s.LastTrigger, s.NextTrigger = fromMicros(o.GetSinceUnixUs()), fromMicros(o.GetLastTriggerUnixUs()), fromMicros(o.GetNextTriggerUnixUs())
 	return o
 }

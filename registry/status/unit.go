@@ -66,6 +66,7 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 	u.OldImages = p.oldImages(name, r, about)
 	markLostWork(&u, r.GetRelease().GetWork())
 	markFinished(&u, r)
+	p.markDead(&u, r, about)
 	if u.Target == api.TargetGone && len(states) == 0 {
 		// Its record is only a note for machines that may still come back with the unit.
 		return api.Unit{Name: name, Template: u.Template}

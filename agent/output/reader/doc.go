@@ -20,4 +20,9 @@
 //   - A file on a slow disk holds up its own program only: see follow.go.
 //   - Whole lines go out, as long as they fit. How they are filed under the unit,
 //     also when its program has ended already, is in sender.go.
+//
+// # A wait is reported
+//
+// A program whose sink takes nothing has to wait. The reader names its unit to systemd, and clusterd makes
+// that a problem. If the reader itself hangs, systemd's watchdog replaces it. See stall.go.
 package reader

@@ -41,6 +41,7 @@ func (r *Reader) copy(s *stream) (over bool) {
 			switch {
 			case err == nil:
 				s.failed = false
+				s.moves.Add(1)
 			case full(err): // a terminal or a named pipe that somebody made non-blocking
 				unix.Poll([]unix.PollFd{{Fd: int32(s.sink), Events: unix.POLLOUT}}, -1)
 			default:

@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -69,12 +70,16 @@ func (r *Reader) Run(replaced func() bool) error {
 	if err != nil {
 		return err
 	}
-	if err := r.store.notify("READY=1"); err != nil {
+	if err := r.ready(); err != nil {
 		return err
 	}
 	events := make([]unix.EpollEvent, 64)
-	for {
-		n, err := unix.EpollWait(r.poll, events, -1)
+	for due := time.Now().Add(reportEvery); ; {
+		if time.Until(due) <= 0 {
+			r.report()
+			due = time.Now().Add(reportEvery)
+		}
+		n, err := unix.EpollWait(r.poll, events, int(max(time.Until(due), 0).Milliseconds())+1)
 		if err != nil && err != unix.EINTR {
 			return fmt.Errorf("wait for output: %w", err)
 		}

@@ -124,7 +124,7 @@ func (k *keeper) hear() {
 			return
 		}
 		said := string(text[:n])
-		k.ready = k.ready || said == "READY=1"
+		k.ready = k.ready || strings.HasPrefix(said, "READY=1\n")
 		_, name, _ := strings.Cut(said, "FDNAME=")
 		if strings.HasPrefix(said, "FDSTOREREMOVE=1") {
 			left := k.stored[:0]

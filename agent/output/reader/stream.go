@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -21,6 +22,9 @@ type stream struct {
 	journal bool // the sink is a socket, and takes a writer's name
 	waits   bool // the sink was full
 	failed  bool // it took nothing, and that was reported
+
+	moves atomic.Uint64 // how often the sink has taken data
+	stall stall         // guarded by the reader's lock
 
 	introduced time.Time // when journald was last told to ask who writes
 	since      int       // bytes sent after that
@@ -51,6 +55,7 @@ func (s *stream) move() (over bool, err error) {
 			return false, err
 		}
 		s.failed = false
+		s.moves.Add(1)
 	}
 }
 

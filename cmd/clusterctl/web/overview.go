@@ -45,9 +45,12 @@ func openOverview(v *visit) func() (page, error) {
 		if err != nil {
 			return page{}, err
 		}
-		all := attention.Complete(v.Context(), v.client, slices.Clone(o.Problems), o.Stale)
+		report, err := attention.Ask(v.Context(), v.client)
+		if err != nil {
+			return page{}, err
+		}
 		p := overviewPage{Overview: o, Releases: map[string]releaseRow{}}
-		p.showProblems(groupsOf(all), o.ProblemCount-len(o.Problems))
+		p.showProblems(groupsOf(report.Problems))
 		if len(o.Machines) > 0 && o.Stale == 0 { // a deployer sees no machines
 			p.Survives = survives(survival.Request{})
 		}
@@ -74,12 +77,12 @@ func groupsOf(all []attention.Problem) []attention.Group {
 	return attention.Groups(all, overview.ProblemsMax)
 }
 
-// showProblems sets the verdict and the groups. unlisted is how many problems the server has left out.
-func (p *overviewPage) showProblems(groups []attention.Group, unlisted int) {
+// showProblems sets the verdict and the groups.
+func (p *overviewPage) showProblems(groups []attention.Group) {
 	outages, others := attention.CutOutages(groups)
 	p.Groups = slices.Concat(outages[:min(len(outages), overview.ProblemsMax)], others[:min(len(others), overview.ProblemsMax)])
-	p.Unlisted = unlisted + len(groups) - len(p.Groups)
-	word := attention.Verdict(groups, unlisted)
+	p.Unlisted = len(groups) - len(p.Groups)
+	word := attention.Verdict(groups)
 	p.Verdict = overview.State{Word: strings.ToUpper(word[:1]) + word[1:], Grade: overview.Good}
 	if len(groups) > 0 && groups[0].Acknowledged == nil {
 		p.Verdict.Grade = severityOf(groups[0].Problem).Grade

@@ -20,7 +20,7 @@ func TestOverviewBeginsWithTheOutage(t *testing.T) {
 		{About: "image", What: "<scarce>", Cause: "m1"},
 		{About: "m1", What: "dead", Subject: "m1", Bad: true},
 		{About: "shop.test", What: "is down", Bad: true, Outage: true},
-	}), 0)
+	}))
 	got := fmt.Sprint(newPage("", "overview.html", p).render(overview.Caller{}))
 	const want = `(?s)state bad">2 problems need.*Error:.*shop.test.*m1.*class="effects".*&lt;scarce&gt;.*</ul>.*In progress:.*blog`
 	if !regexp.MustCompile(want).MatchString(got) {
@@ -47,7 +47,7 @@ func TestOverviewSaysWhatTheClusterSurvives(t *testing.T) {
 func TestOverviewShowsAnAcknowledgedProblemWithoutCountingIt(t *testing.T) {
 	var p overviewPage
 	intended := &problems.Acknowledgement{Who: "ann", Why: "<spare>"}
-	p.showProblems(groupsOf([]attention.Problem{{About: "m1", What: "dead", Bad: true, Acknowledged: intended}}), 0)
+	p.showProblems(groupsOf([]attention.Problem{{About: "m1", What: "dead", Bad: true, Acknowledged: intended}}))
 	got := fmt.Sprint(newPage("", "overview.html", p).render(overview.Caller{}))
 	if !regexp.MustCompile(`(?s)state good">All is well.*dead.*acknowledged by ann.*&lt;spare&gt;`).MatchString(got) {
 		t.Errorf("the page:\n%s", got)

@@ -1,6 +1,9 @@
 package problems
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -29,8 +32,15 @@ type ID string
 // IDBytes is the length of an [ID], before it is encoded.
 const IDBytes = 6
 
+// NewID returns the ID of a problem with these parts.
+func NewID(parts ...string) ID {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
+	return ID(hex.EncodeToString(sum[:IDBytes]))
+}
+
 // Acknowledgement says that a problem is intended. The server sets Who, Why and At.
 type Acknowledgement struct {
+	Code    string             `json:"code,omitempty"`
 	Subject string             `json:"subject,omitempty"`
 	About   string             `json:"about,omitempty"`
 	Machine registry.MachineID `json:"machine,omitempty"`
@@ -43,6 +53,8 @@ type Acknowledgement struct {
 // Acknowledgements are all of a cluster.
 type Acknowledgements struct {
 	ByID map[ID]Acknowledgement `json:"acknowledged"`
+	// CarriedOver has the IDs of the acknowledgements of 0.5, by the IDs of their subjects.
+	CarriedOver map[ID]ID `json:"carriedOver,omitempty"`
 }
 
 // Key returns the key of a problem's acknowledgement.
@@ -54,9 +66,10 @@ func Read(view registry.View) Acknowledgements {
 	for id, rec := range registry.Under[ID](view, registry.AcknowledgedPrefix) {
 		if a, err := registry.Decode[registry.Acknowledgement](rec); err == nil {
 			all.ByID[id] = Acknowledgement{
-				Subject: a.Subject, About: a.About, Machine: registry.MachineID(a.Machine), Bad: a.Bad,
+				Code: a.Code, Subject: a.Subject, About: a.About, Machine: registry.MachineID(a.Machine), Bad: a.Bad,
 				Who: a.Who, Why: a.Why, At: time.UnixMilli(a.UnixMs),
 			}
+			all.carryOver(id, all.ByID[id])
 		}
 	}
 	return all

@@ -44,7 +44,7 @@ func Read(p *status.Snapshot) *Summary {
 		case !m.Reachable(): // a proxy needs no clusterd
 			s.serving++
 		case fault != "":
-			s.addProblem(host, "serves no visitors: "+fault.Explain(host))
+			s.addProblem("down", host, "serves no visitors: "+fault.Explain(host))
 		default:
 			s.serving++
 			s.addFailures(host, m.Record)
@@ -59,15 +59,16 @@ func (s *Summary) addDead(name api.MachineName, addresses []netip.Addr) {
 	}
 }
 
-func (s *Summary) addProblem(host, sentence string) {
+func (s *Summary) addProblem(kind, host, sentence string) {
 	text, fix, _ := strings.Cut(sentence, "; ")
-	s.Problems = append(s.Problems, ingress.Problem{About: "ingress on " + host, Text: text, Fix: fix})
+	kind = ingress.ProblemIngress + " " + kind
+	s.Problems = append(s.Problems, ingress.Problem{Kind: kind, About: "ingress on " + host, Text: text, Fix: fix})
 }
 
 func (s *Summary) addFailures(host string, m *registry.Machine) {
 	failures, err := ingress.FailuresOf(m)
 	if err != nil || failures.HasMore {
-		s.addProblem(host, "has failing routes that are not listed; repair the listed ones first")
+		s.addProblem("unlisted", host, "has failing routes that are not listed; repair the listed ones first")
 	}
 	for _, f := range failures.Routes {
 		s.failures[f.Route] = append(s.failures[f.Route], report{f.Failure, host})

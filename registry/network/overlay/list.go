@@ -58,6 +58,9 @@ type Problems struct {
 
 // Problem is something about a network that needs an operator's attention.
 type Problem struct {
+	// Kind stays the same while the problem lasts, and differs from the network's others.
+	Kind string `json:"kind"`
+
 	Network  unit.Network `json:"network"`
 	Text     string       `json:"text"`
 	Fix      string       `json:"fix,omitempty"`

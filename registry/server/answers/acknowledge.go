@@ -33,7 +33,7 @@ func (h handlers) acknowledge(r *handler.Request, in problems.Acknowledgement) e
 		return api.BadRequest("%.40q is not the ID of a problem; the status in JSON has them", id)
 	}
 	value := registry.Encode(&registry.Acknowledgement{
-		Subject: in.Subject, About: in.About, Machine: string(in.Machine), Bad: in.Bad,
+		Code: in.Code, Subject: in.Subject, About: in.About, Machine: string(in.Machine), Bad: in.Bad,
 		Who: r.Caller.Author(), Why: r.Audit.Why, UnixMs: h.Now().UnixMilli(),
 	})
 	if len(value) > recordBytesMax {

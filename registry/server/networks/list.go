@@ -157,7 +157,7 @@ func (d *Directory) problems(p *status.Snapshot) []overlay.Problem {
 	for _, n := range p.Networks() {
 		for m := range registry.Under[registry.MachineID](p.View, registry.SlicesOf(n)) {
 			if _, keyless, _ := peerOf(p, site{n, m}, d.keyOwner(m)); keyless != "" {
-				all = append(all, status.NetworkProblem(n, "machine "+p.Called(m)+" is left out: "+keyless))
+				all = append(all, status.NetworkProblem(n, "keyless "+string(m), "machine "+p.Called(m)+" is left out: "+keyless))
 			}
 		}
 	}

@@ -3,34 +3,60 @@ package attention
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-// An acknowledgement names a problem by a hash of its subject, its kind and its extent. The extent is
-// the problem's whole text, unless that has counters or ages. So a problem that spreads or changes gets
-// another ID, and counts again; that also holds for kinds of problems that know nothing of this.
+// An acknowledgement names a problem by a hash of its subject, its code, its kind and its extent. So a
+// problem that spreads or changes gets another ID, and counts again, while a new wording changes nothing.
 
-// Marked returns the problem with its ID, and with the acknowledgement that covers it. Work in
-// progress and problems that are not known get neither.
+// wholeSubject is the extent of a problem that can't spread.
+const wholeSubject = "all"
+
+// OwnID returns the ID under which the problem is acknowledged from now on. It needs the parts that the API
+// leaves out.
+func (p Problem) OwnID() problems.ID {
+	return problems.NewID(p.Subject, string(p.Code), p.Kind, cmp.Or(p.extent, namesIn(p.What)))
+}
+
+// Marked returns the problem with its severity, its ID, and the acknowledgement that covers it. Work in
+// progress and problems that are not known get no ID.
 func (p Problem) Marked(by problems.Acknowledgements) Problem {
+	p.Severity = p.severity()
 	p.Acknowledged = nil
 	if p.Subject == "" || p.Unknown || p.Undecided {
 		return p
 	}
-	if p.ID == "" { // a problem that has come through the API has lost its kind and extent
-		sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", p.Subject, p.Kind, cmp.Or(p.extent, p.What)))
-		p.ID = problems.ID(hex.EncodeToString(sum[:problems.IDBytes]))
+	if p.ID == "" {
+		p.ID = p.OwnID()
 	}
-	if a, found := by.ByID[p.ID]; found && (a.Bad || !p.Bad) {
-		p.Acknowledged = &a
+	for _, id := range []problems.ID{p.ID, p.carriedOver(by)} {
+		if a, found := by.ByID[id]; found && (a.Bad || !p.Bad) {
+			p.ID = id
+			p.Acknowledged = &a
+			break
+		}
 	}
 	return p
+}
+
+// namesIn returns the words of a text that a new wording would keep: ports, addresses, paths, times,
+// and most names of machines and units.
+func namesIn(text string) string {
+	var names []string
+	for word := range strings.FieldsSeq(text) {
+		if word = strings.Trim(word, `.,:;()"'`); strings.ContainsAny(word, "0123456789./@") {
+			names = append(names, word)
+		}
+	}
+	slices.Sort(names)
+	return strings.Join(slices.Compact(names), " ")
 }
 
 // Mark asks the cluster which of the problems are acknowledged. It changes the list, and returns it.
@@ -69,19 +95,25 @@ func (p Problem) AcknowledgedText() string {
 	return strings.TrimSuffix("acknowledged by "+a.Who+" on "+a.At.UTC().Format("2006-01-02")+": "+a.Why, ": ")
 }
 
-// extentOfUnit has all of a unit's troubles, because its problem names only the worst. hosts are the
-// machines of each kind of trouble.
-func extentOfUnit(u api.Unit, hosts ...[]string) string {
-	parts := []any{u.Version, u.Hash, u.Broken, u.Failure, hosts}
+// extentOfUnit has all of a unit's troubles, because its problem names only the worst.
+func extentOfUnit(u api.Unit, troubles map[Code]spread) string {
+	parts := []string{fmt.Sprint(u.Version), string(u.Hash), namesIn(u.Failure)}
+	for _, code := range slices.Sorted(maps.Keys(troubles)) {
+		if code != CodeRestarted { // each run of a crash loop would change the extent
+			parts = append(parts, string(code), fmt.Sprint(troubles[code].hosts))
+		}
+	}
 	if u.Pending != nil {
-		parts = append(parts, u.Pending.Text)
+		for _, r := range u.Pending.Refusals {
+			parts = append(parts, r.Rule)
+		}
 	}
 	for _, s := range u.States {
 		if s.Active == "failed" {
-			parts = append(parts, endedWith(s))
+			parts = append(parts, fmt.Sprint(s.Result, s.ExitStatus, s.OutOfMemory))
 		}
 	}
-	return fmt.Sprintln(parts...)
+	return strings.Join(parts, " ")
 }
 
 // extentOfMachine has all of a machine's troubles, because its problem names only the worst.
@@ -93,13 +125,22 @@ func extentOfMachine(m api.Machine) string {
 	if disk < diskNearlyFull {
 		disk = min(disk, 1)
 	}
-	return fmt.Sprintln(m.Why, m.MemberFault, disk, m.Damaged, m.RegistryCopyFault)
+	return fmt.Sprintln(m.Why != "", namesIn(m.Why), m.MemberFault != "", disk, m.Damaged, m.RegistryCopyFault != "")
 }
 
 // extentOfCopies leaves out the details that change with each attempt or measurement.
 func extentOfCopies(p api.CopyProblem) string {
 	if kind, _, _ := strings.Cut(p.Kind, " "); kind == "backup" || kind == "room" || kind == "standby" {
-		return stem(p.What)
+		return wholeSubject
 	}
-	return p.What
+	return fmt.Sprint(p.Units, namesIn(p.What))
+}
+
+// extentOfSite has the units that a site lacks.
+func extentOfSite(site ingress.Site) string {
+	parts := []string{string(site.DeadProxy.Machine), string(site.Outage.Cause)}
+	for _, l := range site.Lacks {
+		parts = append(parts, string(l.Unit.Name), fmt.Sprint(l.Unit.Version))
+	}
+	return strings.Join(parts, " ")
 }

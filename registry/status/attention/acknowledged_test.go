@@ -28,6 +28,7 @@ func TestAcknowledgementHidesNothingNewOrWorse(t *testing.T) {
 		isHidden bool
 	}{
 		{"the same port", closed("80/tcp"), closed("80/tcp"), true},
+		{"a new wording", closed("has 80/tcp closed"), closed("gets no packets at 80/tcp."), true},
 		{"another port", closed("80/tcp"), closed("443/tcp"), false},
 		{"more restarts", looping(4), looping(9), true},
 		{"a new version", ofUnit(1, failed), ofUnit(2, failed), false},
@@ -50,7 +51,26 @@ func TestAcknowledgementHidesNothingNewOrWorse(t *testing.T) {
 
 func TestConsequenceOfAnAcknowledgedProblemCounts(t *testing.T) {
 	all := []Problem{{Subject: "m1", Acknowledged: &problems.Acknowledgement{}}, {Subject: "db", Cause: "m1"}}
-	if got := Verdict(Groups(all, 5), 0); got != "1 problem needs attention" {
+	if got := Verdict(Groups(all, 5)); got != "1 problem needs attention" {
 		t.Error(got)
+	}
+}
+
+func TestAcknowledgementOfARouteIsCarriedOver(t *testing.T) {
+	intended := problems.Acknowledgements{
+		ByID:        map[problems.ID]problems.Acknowledgement{"0123456789ab": {Who: "ann"}},
+		CarriedOver: map[problems.ID]problems.ID{problems.NewID("route shop.test certificate"): "0123456789ab"},
+	}
+	ofRoute := func(host string, isBad bool) Problem {
+		p := Problem{Code: CodeRouteCertificate, What: "certificate: 3 attempts have failed", Bad: isBad}
+		return withPreviousSubject(p, "route "+host, "a kind of 0.6").Marked(intended)
+	}
+	if p := ofRoute("shop.test", false); p.Acknowledged == nil || p.ID != "0123456789ab" {
+		t.Errorf("the same problem: %+v", p)
+	}
+	for _, p := range []Problem{ofRoute("blog.test", false), ofRoute("shop.test", true)} {
+		if p.Acknowledged != nil {
+			t.Errorf("another problem, or a worse one: %+v", p)
+		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/overlay"
@@ -17,13 +16,6 @@ import (
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 )
-
-// Complete adds the problems of sites, routes, networks, images, data, releases and receivers to those of [List], in the
-// order of [Explain]. A list that is stale is a problem, too.
-func Complete(ctx context.Context, client *api.Client, all []Problem, stale time.Duration) []Problem {
-	all, _ = complete(ctx, client, all, stale)
-	return all
-}
 
 // OfSet returns the problems of a set's sites, units and volumes.
 func OfSet(ctx context.Context, client *api.Client, set string, units []api.Unit) []Problem {
@@ -56,6 +48,7 @@ func complete(ctx context.Context, client *api.Client, all []Problem, stale time
 	if stale > 0 {
 		adviseWithoutRegistry(all)
 		all = slices.Insert(all, 0, Problem{About: "the registry", What: "doesn't answer, so this information may be out of date, and sites may be down: units with Copies= or Fencing=lease may have stopped", Bad: true,
+			Code: CodeStoreSilent,
 			Next: "check the control machines: clusterctl doctor; if most are permanently lost: clusterd recover --help"})
 	}
 	all, undecided = Explain(all, sites, time.Now())
@@ -84,24 +77,6 @@ func adviseWithoutRegistry(all []Problem) {
 	}
 }
 
-// Find returns all that clusterctl status finds, and the [Undecided] units and sites. It is an error if the
-// registry doesn't answer.
-func Find(ctx context.Context, client *api.Client) ([]Problem, error) {
-	machines, err := client.MachinesUncounted(ctx)
-	if err != nil {
-		return nil, err
-	}
-	units, err := client.Units(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if machines.Stale > 0 || units.Stale > 0 {
-		return nil, registry.ErrNoAnswer
-	}
-	all, sites := complete(ctx, client, List(machines.Machines, units.Units, time.Now()), 0)
-	return slices.Concat(all, sites, Undecided(units.Units)), nil
-}
-
 // hidesProblems reports whether a call has failed that could have listed problems. A saved cluster
 // has none of the kinds that it lacks a call for.
 func hidesProblems(err error) bool {
@@ -109,14 +84,8 @@ func hidesProblems(err error) bool {
 }
 
 func unknown(about string, err error, next string) Problem {
-	return Problem{About: about, What: "their problems are not known: " + err.Error(), Next: next, Subject: "unknown " + about, Unknown: true}
-}
-
-// stem is a sentence without what may change while its problem lasts: the cause after a colon, and
-// words that begin with a digit.
-func stem(sentence string) string {
-	head, _, _ := strings.Cut(sentence, ": ")
-	return strings.Join(slices.DeleteFunc(strings.Fields(head), func(word string) bool { return '0' <= word[0] && word[0] <= '9' }), " ")
+	return Problem{Code: CodeUnknown, About: about, What: "their problems are not known: " + err.Error(),
+		Next: next, Subject: "unknown " + about, Unknown: true}
 }
 
 // DataLookup asks the cluster for its problems with data. It asks for those of one unit first,
@@ -159,7 +128,8 @@ func OfNetworks(ctx context.Context, client *api.Client) (all []Problem) {
 	}
 	for _, p := range list.Problems {
 		next := cmp.Or(strings.Map(phrase.Printable, p.Fix), "clusterctl network list "+phrase.ShellWord(string(p.Network)))
-		all = append(all, Problem{About: string(p.Network), What: p.Text, Next: next, Bad: p.Unusable, Subject: "network " + string(p.Network) + " " + stem(p.Text)})
+		found := Problem{Code: CodeNetwork, About: string(p.Network), What: p.Text, Next: next, Bad: p.Unusable}
+		all = append(all, withPreviousSubject(found, "network "+string(p.Network), p.Kind))
 	}
 	return all
 }
@@ -172,6 +142,7 @@ func OfImages(ctx context.Context, client *api.Client) (all []Problem) {
 	}
 	for _, i := range list.Images {
 		t := Problem{About: "image " + i.Name, What: fmt.Sprintf("has %d of %d copies within reach", i.Reachable(), i.Copies), Next: "clusterctl image list", Subject: "image " + i.Name}
+		t.Code = CodeImage
 		if t.Bad = i.Reachable() == 0; t.Bad {
 			t.Next = "bring a keeper back, or push the image again"
 		}
@@ -192,8 +163,9 @@ func OfRoutes(ctx context.Context, client *api.Client) (all []Problem, list ingr
 		return []Problem{unknown("routes", err, "clusterctl routes")}, ingress.Problems{}
 	}
 	for _, p := range list.Problems {
-		all = append(all, Problem{About: p.About, What: p.Text, Next: cmp.Or(strings.Map(phrase.Printable, p.Fix), "clusterctl routes"), Bad: p.Unusable,
-			Subject: "route " + p.About + " " + stem(p.Text)})
+		next := cmp.Or(strings.Map(phrase.Printable, p.Fix), "clusterctl routes")
+		found := Problem{Code: codeOfRoute(p), About: p.About, What: p.Text, Next: next, Bad: p.Unusable}
+		all = append(all, withPreviousSubject(found, "route "+p.About, p.Kind))
 	}
 	return all, list
 }
@@ -230,7 +202,7 @@ func OfReleases(ctx context.Context, client *api.Client, known []Problem) (compl
 		if r.NotBegun {
 			what = fmt.Sprintf("release %d did not begin: %s", r.Number, strings.ReplaceAll(cause, "\n", "; "))
 		}
-		all = append(all, Problem{About: "set " + set.Name, What: what,
+		all = append(all, Problem{Code: CodeRelease, About: "set " + set.Name, What: what, extent: wholeSubject,
 			Next: "apply it again with a fix; see clusterctl history --set " + phrase.ShellWord(set.Name), Subject: setSubject(set.Name), Kind: r.ID})
 	}
 	return afterReleases(known, list.Sets, time.Now()), all
@@ -248,7 +220,7 @@ func OfReceivers(ctx context.Context, client *api.Client) (all []Problem) {
 	for _, r := range list.Receivers {
 		if cause, fix, _ := strings.Cut(r.Failure, "; "); cause != "" && r.MutedUntil.IsZero() {
 			all = append(all, Problem{About: "receiver " + r.Name, What: "gets no notifications: " + cause,
-				Next: cmp.Or(fix, "clusterctl notify test "+r.Name), Subject: ReceiverSubject(r.Name)})
+				Code: CodeReceiver, Next: cmp.Or(fix, "clusterctl notify test "+r.Name), Subject: ReceiverSubject(r.Name)})
 		}
 	}
 	return all

@@ -25,7 +25,7 @@ func (d *DataLookup) halfBackups() (all []Problem) {
 	}
 	if c.LacksStore {
 		all = append(all, Problem{
-			About: "cluster store", Subject: "backup of the cluster store",
+			Code: CodeBackupMissing, About: "cluster store", Subject: "backup of the cluster store",
 			What: "has no backup, although volumes have: their units and secrets would be lost with the control machines",
 			Next: "clusterctl backup --schedule daily --to-key KEY",
 		})
@@ -34,7 +34,7 @@ func (d *DataLookup) halfBackups() (all []Problem) {
 		volumes := c.Undecided[set]
 		all = append(all, Problem{
 			About: "set " + set, Subject: "backups of set " + set, extent: strings.Join(volumes, " "),
-			What: "backs up some of its data, but not " + phrase.SomeOf(volumes),
+			Code: CodeBackupMissing, What: "backs up some of its data, but not " + phrase.SomeOf(volumes),
 			Next: "give that data Backup=daily, Backup=no or Data=fresh, and apply the set again",
 		})
 	}
@@ -48,7 +48,7 @@ func ofLocalRepository(r verification.Repository) (Problem, bool) {
 		return Problem{}, false
 	}
 	return Problem{
-		About: r.Name(), Subject: "place of repository " + r.ID, extent: "local",
+		Code: CodeRepository, About: r.Name(), Subject: "place of repository " + r.ID, extent: "local",
 		What: "is on the same machine as the data of " + usersOf(r) + ", and would be lost with it",
 		Next: "name an sftp: or s3: repository, or a network file system: clusterctl secret set " + r.Secrets[0] + " FILE",
 	}, true

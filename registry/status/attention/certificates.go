@@ -29,6 +29,7 @@ func OfPeople(ctx context.Context, client *api.Client) []Problem {
 func ofPeople(list []api.Operator, now time.Time) (all []Problem) {
 	for _, p := range expiry.Ending(list, now) {
 		t := Problem{About: "certificate of " + p.Name, What: p.End(now), Subject: "certificate of " + p.Name}
+		t.Code = CodePersonCertificate
 		t.Next = p.Advice()
 		t.Kind = kindExpiring
 		if p.IsExpired(now) {
@@ -48,12 +49,14 @@ func withCertificate(t Problem, m api.Machine, now time.Time) Problem {
 	case cert.IsExpired(now) && (t.Absent || t.Kind == api.StateAlive):
 		t.What = "is expired: " + cert.End(now) + ", so it can't connect even if it runs"
 		t.Next = cert.Remedy(t.About)
+		t.Code = CodeMachineCertificate
 		t.Kind = kindExpired
 	case t.Absent:
 		t.Next = "start it before its certificate expires, or it will need a token; " + t.Next
 		t.Kind = kindExpiring + " " + m.State
 	case t.Kind == api.StateAlive:
 		t.Next = "it should have renewed it; on " + t.About + ": journalctl -u clusterd"
+		t.Code = CodeMachineCertificate
 		t.Kind = kindExpiring
 	}
 	return t

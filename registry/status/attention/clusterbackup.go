@@ -14,7 +14,8 @@ func OfClusterBackup(ctx context.Context, client *api.Client) []Problem {
 		return []Problem{unknown("cluster backups", err, "clusterctl backup --status")}
 	}
 	if p := state.Problem; p.Kind != "" {
-		return []Problem{{About: "cluster backup", What: p.What, Next: p.Next, Subject: "cluster backup", Kind: p.Kind}}
+		return []Problem{{Code: CodeBackup, About: "cluster backup", What: p.What, Next: p.Next,
+			Subject: "cluster backup", Kind: p.Kind}}
 	}
 	return nil
 }

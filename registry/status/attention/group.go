@@ -108,8 +108,8 @@ func CutOutages(groups []Group) (outages, others []Group) {
 	return groups[:n], groups[n:]
 }
 
-// Verdict sums groups up. unlisted is the number of further problems.
-func Verdict(groups []Group, unlisted int) string {
+// Verdict sums groups up.
+func Verdict(groups []Group) string {
 	groups = slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return g.Acknowledged != nil })
 	problems := 0
 	for _, g := range groups {
@@ -124,8 +124,8 @@ func Verdict(groups []Group, unlisted int) string {
 		return "some requests fail"
 	case problems == 0:
 		return "work is in progress"
-	case problems+unlisted == 1:
+	case problems == 1:
 		return "1 problem needs attention"
 	}
-	return fmt.Sprintf("%d problems need attention", problems+unlisted)
+	return fmt.Sprintf("%d problems need attention", problems)
 }

@@ -34,7 +34,7 @@ func TestGroups(t *testing.T) {
 	} {
 		all, _ := Explain(row.all, nil, time.Now())
 		groups := Groups(all, 1)
-		got := Verdict(groups, 0)
+		got := Verdict(groups)
 		for _, g := range groups {
 			got += fmt.Sprintf("; %s %d %d+%d", g.About, g.Rank(), len(g.Effects), g.More)
 		}

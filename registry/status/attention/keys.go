@@ -23,7 +23,7 @@ func OfKeys(ctx context.Context, client *api.Client, known []Problem) (all []Pro
 			continue
 		}
 		all = append(all, Problem{About: p.About, What: p.What, Next: p.Next, Subject: string(p.Kind) + " " + p.About,
-			Undecided: p.Kind == rekey.KindUnderWay})
+			Code: CodeKeys, Undecided: p.Kind == rekey.KindUnderWay})
 	}
 	return all
 }

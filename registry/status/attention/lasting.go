@@ -6,24 +6,16 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/api/deploy"
 )
 
 // kindStarting is the Kind of a unit whose start is under way, or stuck.
 const kindStarting = "starting"
 
-// whyNotReady says what a new run still lacks; empty: nothing, as far as is known.
-func whyNotReady(s api.UnitState) string {
-	switch {
-	case s.Health == "starting" && s.HealthReason != "":
-		return "its health check has not passed yet: " + s.HealthReason
-	case s.Health == "starting":
-		return "its health check has not passed yet"
-	case s.NotListening && !s.ListenerOverdue:
-		return deploy.NotListening
-	}
-	return ""
-}
+// progressMax is how long a start may take, with its pulls, before it is worth a message.
+const progressMax = 5 * time.Minute
+
+// quickStartMax is how long a unit may wait for its first passed health check without being listed.
+const quickStartMax = 15 * time.Second
 
 // quickListenMax is shorter than quickStartMax, since the unit's clients are known to be refused.
 const quickListenMax = 5 * time.Second
@@ -37,7 +29,7 @@ func startsSlowly(s api.UnitState, now time.Time) bool {
 }
 
 // IsStuck reports whether it says that a unit's start takes too long.
-func (p Problem) IsStuck() bool { return p.Kind == kindStarting && !p.Undecided }
+func (p Problem) IsStuck() bool { return p.Code == CodeUnitStuck }
 
 // unlessStuck returns a start in progress as it is, or as a warning if it has taken too long on a machine.
 func unlessStuck(p Problem, u api.Unit, now time.Time) Problem {
@@ -53,6 +45,7 @@ func unlessStuck(p Problem, u api.Unit, now time.Time) Problem {
 			continue
 		}
 		return Problem{
+			Code:  CodeUnitStuck,
 			About: p.About, Unit: p.Unit, Subject: p.Subject, Kind: kindStarting, Next: "clusterctl status " + p.About,
 			What: fmt.Sprintf("has not started on %s in %.0f minutes: %s", hostOf(s), progressMax.Minutes(), why),
 		}
@@ -60,17 +53,40 @@ func unlessStuck(p Problem, u api.Unit, now time.Time) Problem {
 	return p
 }
 
-// A crash loop is over once a run has lasted recoveryFactor times as long as the previous one, and
-// at least recoveryMin.
+// A fault that comes again and again is over after a pause that is recoveryFactor times as long as the
+// earlier ones, within the limits of its kind.
 const (
 	recoveryFactor = 3
-	recoveryMin    = 20 * time.Second
+
+	loopRecoveryMin = 20 * time.Second
+	loopRecoveryMax = 10 * time.Minute
+
+	memoryRecoveryMin = 2 * time.Minute
 )
 
-// recoveryTime is how long a unit that was restarted often must run to count as repaired.
-func recoveryTime(s api.UnitState) time.Duration {
-	if s.PreviousRun == 0 {
-		return restartsWithin
+// isInCrashLoop is true from a unit's second restart on, and while systemd waits to restart it. A crash
+// after a long run counts as a first one.
+func isInCrashLoop(s api.UnitState, now time.Time) bool {
+	if s.Sub == "auto-restart" || s.Sub == "auto-restart-queued" {
+		return true
 	}
-	return min(max(recoveryFactor*s.PreviousRun, recoveryMin), restartsWithin)
+	recovery := loopRecoveryMax
+	if s.PreviousRun > 0 {
+		recovery = min(max(recoveryFactor*s.PreviousRun, loopRecoveryMin), loopRecoveryMax)
+	}
+	return s.Restarts > 1 && s.PreviousRun < loopRecoveryMax && isUp(s) && now.Sub(s.Since) < recovery
+}
+
+// mayCrashAgain is true after a first restart, until the second one would have shown a quick loop.
+func mayCrashAgain(s api.UnitState, now time.Time) bool {
+	return s.Restarts > 0 && isUp(s) && now.Sub(s.Since) < loopRecoveryMin
+}
+
+// isUp is false for a unit that was stopped or has finished, whatever happened to it before.
+func isUp(s api.UnitState) bool { return s.Active != "inactive" }
+
+// keepsRunningOutOfMemory is true from the second kill on, also if the unit outlives the kills.
+func keepsRunningOutOfMemory(s api.UnitState, now time.Time) bool {
+	recovery := min(max(recoveryFactor*s.OOMPause, memoryRecoveryMin), registry.OOMPauseMax)
+	return s.OOMPause > 0 && isUp(s) && now.Sub(s.LastOOM) < recovery
 }

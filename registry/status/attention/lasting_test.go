@@ -17,6 +17,13 @@ func TestTimeBeginsAndEndsProblems(t *testing.T) {
 	crashed := func(after time.Duration) api.UnitState {
 		return api.UnitState{Active: "active", Restarts: 9, Since: then, PreviousRun: after}
 	}
+	restarted := func(times uint32, after time.Duration) api.UnitState {
+		return api.UnitState{Active: "active", Restarts: times, Since: then, PreviousRun: after}
+	}
+	killed := func(pause time.Duration) api.UnitState {
+		return api.UnitState{Active: "active", OOMKills: 5, LastOOM: then, OOMPause: pause}
+	}
+	dead := api.UnitState{Active: "inactive", DeadSince: then}
 	for _, row := range []struct {
 		name  string
 		state api.UnitState
@@ -30,9 +37,19 @@ func TestTimeBeginsAndEndsProblems(t *testing.T) {
 		{"and has ended", crashed(time.Second), 25 * time.Second, well},
 		{"a slow one needs more evidence", crashed(2 * time.Minute), 3 * time.Minute, problem},
 		{"as does one that was not measured", crashed(0), 9 * time.Minute, problem},
+		{"a first restart may begin a loop", restarted(1, time.Second), time.Second, busy},
+		{"or not", restarted(1, time.Second), 25 * time.Second, well},
+		{"a second one does", restarted(2, time.Second), time.Second, problem},
+		{"a crash a week is no loop", restarted(9, 7*24*time.Hour), 25 * time.Second, well},
+		{"a single kill for memory", killed(0), time.Second, well},
+		{"repeated kills", killed(time.Second), time.Minute, problem},
+		{"have ended", killed(time.Second), 3 * time.Minute, well},
+		{"a slow leak needs more evidence", killed(10 * time.Minute), 20 * time.Minute, problem},
+		{"a service has just ended", dead, time.Second, well},
+		{"and stays dead", dead, 5 * time.Second, problem},
 	} {
 		units := []api.Unit{{Name: "a.service", States: []api.UnitState{row.state}}}
-		if got := Verdict(Groups(List(nil, units, then.Add(row.age)), 5), 0); got != row.want {
+		if got := Verdict(Groups(List(nil, units, then.Add(row.age)), 5)); got != row.want {
 			t.Errorf("%s: got %q, want %q", row.name, got, row.want)
 		}
 	}

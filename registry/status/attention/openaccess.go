@@ -14,7 +14,8 @@ func ofOpenAccess(u api.Unit) (all []Problem) {
 			next += "; to keep it, " + open.Keep
 		}
 		all = append(all, Problem{
-			About: name, Unit: u.Name, What: "has " + open.What, Next: next, Subject: "access to " + name + " " + open.What,
+			Code: CodeOpenAccess, Subject: "access to " + name + " " + namesIn(open.What),
+			About: name, Unit: u.Name, What: "has " + open.What, Next: next,
 		})
 	}
 	return all

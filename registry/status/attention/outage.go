@@ -28,6 +28,7 @@ func ofVisitedSite(site ingress.Site, known problemIndex, now time.Time) (Proble
 	p.What = state + seen
 	p.Next = strings.Map(phrase.Printable, next)
 	p.Kind = state
+	p.Code = codeOfSite(state)
 	p.Doubtful = site.Outage.Doubtful
 	p.Undecided = p.Doubtful
 	p.Bad = !p.Doubtful

@@ -27,7 +27,8 @@ func ofSite(site ingress.Site, known problemIndex, now time.Time) (Problem, bool
 			fault, p.Bad = Problem{What: machine.About + " " + machine.What, Next: machine.Next}, false
 		}
 		p.What, p.Kind, p.Next = state+fault.What, state+fault.Kind, strings.Map(phrase.Printable, fault.Next)
-		p.extent = stem(fault.What) + p.Next
+		p.Code = codeOfSite(state)
+		p.extent = extentOfSite(site)
 		return p, true
 	}
 	server := slices.IndexFunc(site.Lacks, isLaunchedServer)

@@ -31,7 +31,7 @@ func OfRepositories(ctx context.Context, client *api.Client) (all []Problem) {
 // OfRepository says what is wrong with a backup repository; false when nothing is. An attempt without
 // a result is no problem while there is time to repeat it, and ends none.
 func OfRepository(r verification.Repository) (Problem, bool) {
-	p := Problem{About: r.Name(), Subject: "repository " + r.ID}
+	p := Problem{Code: CodeRepository, About: r.Name(), Subject: "repository " + r.ID}
 	switch {
 	case r.Damage != "":
 		p.Kind = "damaged"

@@ -53,7 +53,7 @@ func addAcknowledging(p *cli.Program, cmd *cobra.Command) {
 }
 
 func acknowledge(ctx context.Context, p *cli.Program, client *api.Client, names []string) error {
-	all, err := attention.Find(ctx, client)
+	all, err := attention.Current(attention.Call.Do(ctx, client, api.None{}))
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,9 @@ func acknowledge(ctx context.Context, p *cli.Program, client *api.Client, names 
 		return err
 	}
 	for _, t := range chosen {
-		a := problems.Acknowledgement{Subject: t.Subject, About: t.About, Machine: t.Machine, Bad: t.Bad}
+		a := problems.Acknowledgement{
+			Code: string(t.Code), Subject: t.Subject, About: t.About, Machine: t.Machine, Bad: t.Bad,
+		}
 		if err := problems.AcknowledgeCall.At(string(t.ID)).Send(ctx, client, a); err != nil {
 			return err
 		}
@@ -74,7 +76,7 @@ func acknowledge(ctx context.Context, p *cli.Program, client *api.Client, names 
 }
 
 func unacknowledge(ctx context.Context, p *cli.Program, client *api.Client, names []string) error {
-	all, err := attention.Find(ctx, client)
+	all, err := attention.Current(attention.Call.Do(ctx, client, api.None{}))
 	if err != nil {
 		return err
 	}

@@ -53,8 +53,11 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 		}
 	}
 	p.Warn(cmp.Or(list.Notice, units.Notice))
-	all := attention.Complete(ctx, client, attention.List(list.Machines, units.Units, time.Now()), list.Stale)
-	all, acknowledged := attention.Split(all)
+	report, err := attention.Ask(ctx, client)
+	if err != nil {
+		return fmt.Errorf("status: %w", err)
+	}
+	all, acknowledged := attention.Split(report.Problems)
 	repositories := askRepositories(ctx, client)
 	coverage := askCoverage(ctx, client)
 	colour := p.Colours()
@@ -64,11 +67,11 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 	}
 	if asJSON {
 		open := append([]attention.Problem{}, all...)
-		document := clusterJSON{attention.Verdict(groups, 0), open, survives, acknowledged, repositories, coverage}
+		document := clusterJSON{attention.Verdict(groups), open, survives, acknowledged, repositories, coverage}
 		err := output.PrintJSON(p.Stdout, document)
-		return cmp.Or(err, p.NoteStale(max(list.Stale, units.Stale)))
+		return cmp.Or(err, p.NoteStale(max(list.Stale, units.Stale, report.Stale)))
 	}
-	fmt.Fprintf(p.Stdout, "%s cluster: %s\n", colour.In(dot, "●"), attention.Verdict(groups, 0))
+	fmt.Fprintf(p.Stdout, "%s cluster: %s\n", colour.In(dot, "●"), attention.Verdict(groups))
 	fmt.Fprint(p.Stdout, countLines(list, units.Units))
 	fmt.Fprint(p.Stdout, backupLines(coverage, time.Now()))
 	fmt.Fprint(p.Stdout, verifiedLines(repositories, time.Now()))
@@ -87,7 +90,7 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 	offerRestoreOfAll(ctx, p, client, all)
 	printFirst(p, attention.Groups(acknowledged, 0))
 	journalcmd.PrintLastEvents(ctx, p, client)
-	return p.NoteStale(max(list.Stale, units.Stale))
+	return p.NoteStale(max(list.Stale, units.Stale, report.Stale))
 }
 
 // countLines sums up machines and units. It presents nothing in a stale list as the present state.

@@ -126,16 +126,11 @@ errors that a stranger's bad requests could have caused.`,
 	}
 	quiet := cmd.Flags().BoolP("quiet", "q", false, "print nothing; only set the exit code")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		units, err := client.Units(cmd.Context())
+		report, err := attention.Ask(cmd.Context(), client)
 		if err != nil {
 			return fmt.Errorf("%s: %w", cmd.Name(), err)
 		}
-		machines, err := client.MachinesUncounted(cmd.Context())
-		if err != nil {
-			return fmt.Errorf("%s: %w", cmd.Name(), err)
-		}
-		all := attention.List(machines.Machines, units.Units, time.Now())
-		all, acknowledged := attention.Split(attention.Complete(cmd.Context(), client, all, machines.Stale))
+		all, acknowledged := attention.Split(report.Problems)
 		word, exit := "running", 0
 		if slices.ContainsFunc(all, func(t attention.Problem) bool { return !t.Doubtful }) {
 			word, exit = "degraded", api.ExitFailed

@@ -45,7 +45,7 @@ func (s Site) awaitUnits(ctx context.Context) error {
 
 // reportProblems prints those of clusterctl status. The lost machines are no news, so they get one note.
 func (s Site) reportProblems(ctx context.Context) error {
-	units, err := s.API.Units(ctx)
+	report, err := attention.Ask(ctx, s.API)
 	if err != nil {
 		return err
 	}
@@ -53,8 +53,7 @@ func (s Site) reportProblems(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	all := attention.List(machines.Machines, units.Units, time.Now())
-	all, _ = attention.Split(attention.Complete(ctx, s.API, all, machines.Stale))
+	all, _ := attention.Split(report.Problems)
 	lost := slices.DeleteFunc(machines.Machines, func(m api.Machine) bool { return m.State == api.StateAlive })
 	var broken []string
 	for _, problem := range all {

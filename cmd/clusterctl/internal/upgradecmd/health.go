@@ -22,7 +22,7 @@ type health struct {
 
 // readHealth fails if the registry doesn't answer.
 func readHealth(ctx context.Context, client *api.Client) (health, error) {
-	problems, err := attention.Find(ctx, client)
+	problems, err := attention.Current(attention.Ask(ctx, client))
 	if err != nil {
 		return health{}, err
 	}
@@ -39,6 +39,8 @@ func readHealth(ctx context.Context, client *api.Client) (health, error) {
 func (h health) findings() (serious, warnings []attention.Problem) {
 	for _, p := range h.problems {
 		switch {
+		case isUnknownToPrevious(p):
+			warnings = append(warnings, p)
 		case p.Absent, p.Bad, p.Unknown, p.IsAboutRun():
 			serious = append(serious, p)
 		case !p.Undecided:

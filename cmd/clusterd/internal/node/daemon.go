@@ -104,6 +104,7 @@ type daemon struct {
 	agent           atomic.Pointer[agent.Agent]   // of the machine's present role
 	network         agent.OwnNetwork              // the machine's own, as last seen
 	monitor         atomic.Pointer[reach.Monitor]
+	failedServices  atomic.Pointer[registry.FailedServices]
 	pathFaults      atomic.Pointer[[]*registry.PathFault]
 	noCarrier       atomic.Pointer[[]string] // those of them whose links are dead
 	links           atomic.Pointer[string]   // the fact that names their links
@@ -182,6 +183,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 			{"reports of fences", loop(d.fences.Run)},
 			{"ingress", loop(d.proxy.Run)},
 			{"network paths", loop(d.watchPaths)},
+			{"per-machine services", loop(d.watchServices)},
 			{"health of the proxy", loop(d.watchProxy)},
 			{"own address", loop(func(context.Context) { d.publishAddress(ctx) })},
 			{"rotation of the keys", loop(d.follower.Run)},

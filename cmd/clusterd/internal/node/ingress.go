@@ -96,6 +96,9 @@ func (d *daemon) faults() map[string]string {
 	if links := d.links.Load(); links != nil {
 		facts[provider.FactLinks] = *links
 	}
+	if failed := d.failedServices.Load(); failed != nil && len(*failed) > 0 {
+		facts[registry.FactFailedServices] = failed.String()
+	}
 	d.addExpiry(facts)
 	d.assigned.AddTo(facts)
 	d.proxy.AddFaults(facts)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/clusterd/clusterd/engine/notify"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/receiver"
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
 	"github.com/clusterd/clusterd/registry/status/attention"
@@ -19,24 +18,17 @@ func deliverer() delivery.Func {
 	return delivery.Program(filepath.Join("/", filepath.Dir(self), delivery.ProgramName))
 }
 
-// notify sends notifications while this machine leads. It asks its own API, as clusterctl status does.
+// notify sends notifications while this machine leads.
 func (c *controller) notify(ctx context.Context, copied *registry.Copy, store registry.Store, leader registry.Guard) error {
 	authority, err := c.id.PKI.Authority()
 	if err != nil {
 		return err
 	}
-	socket, err := filepath.Abs(c.Socket())
-	if err != nil {
-		return err
-	}
-	client, err := api.Dial("unix://"+socket, nil)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
 	notify.Run(ctx, notify.Config{
 		Cluster: c.id.Cluster, Copy: copied, Store: store, Leader: leader, Log: c.log,
-		Find: func(ctx context.Context) ([]attention.Problem, error) { return attention.Find(ctx, client) },
+		Find: func(ctx context.Context) ([]attention.Problem, error) {
+			return attention.Current(c.server.Problems(ctx))
+		},
 		Send: receiver.Sender{Authority: authority, Deliver: deliverer()}.Send,
 	})
 	return nil

@@ -121,7 +121,7 @@ func addConfirm(p *status.Snapshot, r *ingress.RouteState, h *host, path string)
 		refused = "all connections"
 	}
 	if lacksData && r.Ready > 0 {
-		r.Warnings = append(r.Warnings, "it refuses "+refused+", because its application has no replicated volume; "+
+		r.Warn("no data", "it refuses "+refused+", because its application has no replicated volume; "+
 			"start the unit that has Copies=2, or take confirm= out")
 	}
 }

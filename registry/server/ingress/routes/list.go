@@ -41,9 +41,11 @@ func (h handlers) describe(r *serverroute.Request, evenDisabled bool) (*ingress.
 		return nil, err
 	case list.Enabled:
 		addCertificates(list.Routes, table, h.certificates(known, table))
-		list.Warnings = h.machineWarnings(r, known, list.Routes)
+		for _, warning := range h.machineWarnings(r, known, list.Routes) {
+			list.Warn(ingress.ProblemIngress+" cut off", warning)
+		}
 		if !r.Caller.IsDeployer() {
-			list.Warnings = append(list.Warnings, wildcardWarnings(table, h.certificates(known, table))...)
+			warnOfWildcards(list, table, h.certificates(known, table))
 		}
 	case evenDisabled:
 		list.Routes = describeDisabled(known, h.directory.open, r.Caller.Sees)
@@ -158,9 +160,9 @@ func (x *index) warnOfAuthServices(all []ingress.RouteState) {
 			}
 			service, _ := authroute.Table(x.paths).Find(site, entry.Auth.URL) // addGuards has reported an error
 			if doubt := authroute.Doubt(service, entry.Auth.URL); doubt != "" {
-				all[i].Warnings = append(r.Warnings, doubt)
+				all[i].Warn("auth doubtful", doubt)
 			} else if why := down[service.String()]; why != "" {
-				all[i].Warnings = append(r.Warnings, "it refuses everybody, because auth= asks "+service.String()+": "+why)
+				all[i].Warn("auth down", "it refuses everybody, because auth= asks "+service.String()+": "+why)
 			}
 		}
 	}
@@ -246,7 +248,7 @@ func describeRoute(p *status.Snapshot, name route.Route, units []*routed) ingres
 		r.Units = append(r.Units, u.name)
 	}
 	if hasVersion(claimsOn(name, units...), rolledBack) {
-		r.Warnings = []string{"it keeps the guards of a version that was rolled back; apply a corrected version" + dropAdvice(name)}
+		r.Warn("kept guards", "it keeps the guards of a version that was rolled back; apply a corrected version"+dropAdvice(name))
 	}
 	if r.Redirect = redirectOf(name, units); r.Redirect != "" {
 		return r

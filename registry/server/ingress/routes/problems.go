@@ -24,9 +24,10 @@ func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, e
 	if !r.Caller.IsDeployer() {
 		found.Problems = append(found.Problems, h.addresses(r.Context(), whole)...)
 		found.Problems = append(found.Problems, reported.Problems...)
-		for _, warning := range list.Warnings {
+		for i, warning := range list.Warnings {
 			text, fix, _ := strings.Cut(warning, "; ")
-			found.Problems = append(found.Problems, ingress.Problem{About: "ingress", Text: text, Fix: fix})
+			problem := ingress.Problem{Kind: list.WarningKinds[i], About: "ingress", Text: text, Fix: fix}
+			found.Problems = append(found.Problems, problem)
 		}
 	}
 	if len(list.Routes) == 0 {
@@ -46,32 +47,34 @@ func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, e
 // problemsOf names each problem once, though routes share hosts and instances.
 func problemsOf(routes []ingress.RouteState, now time.Time) []ingress.Problem {
 	all, named := []ingress.Problem{}, map[[2]string]bool{}
-	add := func(about, sentence string, unusable bool) (added *ingress.Problem) {
+	add := func(kind, about, sentence string, unusable bool) (added *ingress.Problem) {
 		if key := [2]string{about, sentence}; !named[key] {
 			text, fix, _ := strings.Cut(sentence, "; ")
-			all, named[key] = append(all, ingress.Problem{About: about, Text: text, Fix: fix, Unusable: unusable}), true
+			all = append(all, ingress.Problem{Kind: kind, About: about, Text: text, Fix: fix, Unusable: unusable})
+			named[key] = true
 			added = &all[len(all)-1]
 		}
 		return added
 	}
 	for _, r := range routes {
-		for _, warning := range r.Warnings {
-			add(r.Name, warning, false)
+		for i, warning := range r.Warnings {
+			add(r.WarningKinds[i], r.Name, warning, false)
 		}
 		if len(r.Units) == 0 {
-			add(r.Name, "not served: "+r.Problem, true)
+			add("unserved", r.Name, "not served: "+r.Problem, true)
 		} else if r.Unserved {
-			add(r.Name, "not served by "+string(r.Units[0])+": "+r.Problem, true)
+			add("unserved "+string(r.Units[0]), r.Name, "not served by "+string(r.Units[0])+": "+r.Problem, true)
 		}
 		if c := r.Certificate; c.Problem != "" && !c.Pending {
-			add(string(r.Host), "certificate: "+c.Problem, !c.Expires.After(now))
+			add(ingress.ProblemCertificate, string(r.Host), "certificate: "+c.Problem, !c.Expires.After(now))
 		}
 		for _, in := range r.Instances {
 			if !in.Unusable {
 				continue
 			}
 			about := strings.TrimSuffix(string(in.Unit), ".service")
-			if added := add(about, "gets no requests on "+in.Hostname+": "+in.Why, r.Ready == 0); added != nil {
+			kind := "unusable " + in.Hostname
+			if added := add(kind, about, "gets no requests on "+in.Hostname+": "+in.Why, r.Ready == 0); added != nil {
 				added.Unit = in.Unit
 			}
 		}

@@ -108,7 +108,8 @@ func AddressProblems(e *handler.Env, remote *handler.Remote, local ingress.Local
 	h := handlers{Env: e, remote: remote, local: local}
 	problem := func(sentence string) []ingress.Problem {
 		text, fix, _ := strings.Cut(sentence, "; ")
-		return []ingress.Problem{{About: "ingress", Text: text, Fix: fix, Unusable: true}}
+		kind := ingress.ProblemIngress + " address"
+		return []ingress.Problem{{Kind: kind, About: "ingress", Text: text, Fix: fix, Unusable: true}}
 	}
 	return func(ctx context.Context, p *status.Snapshot) []ingress.Problem {
 		record := recordOf(p)

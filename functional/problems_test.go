@@ -1,0 +1,166 @@
+package functional
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// Each unit misbehaves while a file in /run/faults exists.
+const troubledFiles = `
+-- app/main.service --
+[Service]
+ExecStart=/bin/sleep infinity
+[X-Cluster]
+UpdateSettle=1
+-- app/sidekick.service --
+[Unit]
+BindsTo=main.service
+After=main.service
+[Service]
+ExecStart=/bin/sh -c 'until rm /run/faults/exit 2>/dev/null; do sleep 0.5; done'
+[X-Cluster]
+MachineOf=main.service
+UpdateSettle=1
+-- app/crasher.service --
+[Service]
+ExecStart=/bin/sh -c 'sleep 3; until test -e /run/faults/crash; do sleep 0.5; done; exit 3'
+Restart=always
+RestartSec=1
+[X-Cluster]
+UpdateSettle=1
+-- app/leaker.container --
+[Container]
+Image=busybox
+Volume=/run/faults:/faults:ro
+Exec=sh -c "while sleep 2; do test -e /faults/leak && tail /dev/zero; done"
+Memory=32m
+StopSignal=KILL
+[Service]
+MemorySwapMax=0
+[X-Cluster]
+UpdateSettle=1
+-- app/printer.container --
+[Container]
+Image=busybox
+Volume=/run/faults:/faults:ro
+Exec=sh -c "while sleep 1; do test -e /faults/print && yes $$(seq 2000) | head -c 20000000; done"
+StopSignal=KILL
+[X-Cluster]
+UpdateSettle=1
+`
+
+// breakServices makes per-machine services fail. systemd restarts one, its socket starts the second again,
+// and the third stays failed.
+const breakServices = `cd /run/systemd/system
+for fault in nsrun-health:always clusterd-names:no nsrun-proxy:no; do
+	name=${fault%:*}.service
+	mkdir $name.d
+	systemctl cat $name >/dev/null 2>&1 || printf '[Unit]\nStartLimitIntervalSec=0\n' | tee $name >$name.made
+	printf '[Service]\nExecStart=\nExecStart=/bin/false\nRestartSec=1\nRestart=%s\n' ${fault#*:} >$name.d/fault.conf
+done
+systemctl daemon-reload
+systemctl restart nsrun-health clusterd-names nsrun-proxy || true`
+
+const repairServices = `cd /run/systemd/system
+systemctl stop nsrun-health
+systemctl reset-failed nsrun-proxy
+for made in *.made; do rm -f "$made" "${made%.made}"; done
+rm -r nsrun-health.service.d clusterd-names.service.d nsrun-proxy.service.d
+systemctl daemon-reload
+systemctl restart clusterd-names.socket clusterd-names`
+
+// codes lists the problems that status has, as "CODE ABOUT".
+func (c *cluster) codes() (found []string, verdict string) {
+	c.Helper()
+	var status struct {
+		Verdict  string
+		Problems []struct{ Code, About, Subject string }
+	}
+	c.read(&status, "status", "--output=json")
+	for _, p := range status.Problems {
+		words := strings.Fields(p.Subject)
+		found = append(found, p.Code+" "+words[len(words)-1])
+	}
+	return found, status.Verdict
+}
+
+// namesAll waits for problems, and fails if the unit of one is called well again once it was listed.
+func (c *cluster) namesAll(lasting time.Duration, want ...string) {
+	c.Helper()
+	listed := map[string]bool{}
+	look := func() (string, bool) {
+		found, _ := c.codes()
+		for _, problem := range want {
+			_, subject, _ := strings.Cut(problem, " ")
+			isListed := slices.ContainsFunc(found, func(p string) bool { return strings.HasSuffix(p, " "+subject) })
+			if listed[subject] && !isListed {
+				c.Fatalf("the problem of %s flickers: %v", subject, found)
+			}
+			listed[subject] = isListed
+		}
+		isMissing := func(problem string) bool { return !slices.Contains(found, problem) }
+		return fmt.Sprint(found), !slices.ContainsFunc(want, isMissing)
+	}
+	c.eventually("status names "+strings.Join(want, ", "), soon, look)
+	c.steadily("the problems last", lasting, func() {}, look)
+}
+
+func (c *cluster) isWell() (string, bool) {
+	found, verdict := c.codes()
+	return fmt.Sprint(verdict, found), verdict == "all is well"
+}
+
+// TestProblemsBeginAndEnd has faults that systemd calls no failure.
+func TestProblemsBeginAndEnd(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "problems", Machines: 1})
+	c.needsController("memory")
+	in := c.newInbox()
+	c.ctl("notify", "add", "phone", in.url+"phone")
+	c.must("m1", "mkdir", "/run/faults")
+	dir := c.unpack(troubledFiles)
+	c.in(dir, "apply", "--yes", "app")
+	c.eventually("all is well", soon, c.isWell)
+
+	c.must("m1", "sh", "-c", breakServices)
+	c.must("m1", "systemctl", "kill", "--signal=STOP", "systemd-journald")
+	c.must("m1", "sh", "-c", "cd /run/faults && touch exit crash leak print")
+	c.namesAll(15*time.Second, "unit-dead sidekick.service", "unit-crash-loop crasher.service",
+		"unit-out-of-memory leaker.service", "unit-output-blocked printer.service",
+		"machine-service nsrun-health.service", "machine-service clusterd-names.service",
+		"machine-service nsrun-proxy.service")
+	for _, words := range []string{
+		"sidekick is dead", "crasher keeps restarting", "leaker keeps running out of memory",
+		"printer is blocked on its output", "nsrun-health.service keeps restarting", "nsrun-proxy.service has failed",
+	} {
+		in.with(c, "phone", words)
+	}
+
+	c.must("m1", "sh", "-c", "cd /run/faults && rm crash leak print && systemctl kill --signal=CONT systemd-journald")
+	c.must("m1", "sh", "-ec", repairServices)
+	c.adviceShows("sidekick is dead", "clusterctl journal sidekick", "sidekick.service")
+	c.adviceEnds("sidekick is dead", "clusterctl restart sidekick")
+	c.adviceShows("leaker keeps running out of memory", "clusterctl top leaker", "leaker")
+	c.shell(dir, "sed -i s/32m/64m/ app/leaker.container")
+	c.in(dir, "apply", "--yes", "app")
+	c.eventually("the problems end with their causes", failover, c.isWell)
+
+	c.must("m1", "systemctl", "restart", "clusterd")
+	c.eventually("the machine is back", soon, c.isWell)
+	c.steadily("no repaired problem returns", 10*time.Second, c.placesAUnit, c.isWell)
+
+	c.ctl("stop", "main")
+	c.adviceShows("it has stopped with main", "clusterctl status main", "inactive")
+
+	reader := c.identity("m1", "nsrun-output.service")
+	c.must("m1", "systemctl", "kill", "--signal=STOP", "nsrun-output")
+	c.eventually("a reader of output that hangs is replaced", soon, func() (string, bool) {
+		now := c.show("m1", "nsrun-output.service", "SubState")["SubState"]
+		return now, now == "running" && c.identity("m1", "nsrun-output.service") != reader
+	})
+}
