@@ -126,6 +126,7 @@ func TestProblemsBeginAndEnd(t *testing.T) {
 	dir := c.unpack(troubledFiles)
 	c.in(dir, "apply", "--yes", "app")
 	c.eventually("all is well", soon, c.isWell)
+	defer c.sampleSideBySide()()
 
 	c.must("m1", "sh", "-c", breakServices)
 	c.must("m1", "systemctl", "kill", "--signal=STOP", "systemd-journald")

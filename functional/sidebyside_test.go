@@ -14,6 +14,7 @@ const sampleEvery = 2 * time.Second
 
 // listedStatus is the output of status, as far as these tests look.
 type listedStatus struct {
+	Verdict  string
 	Problems apps.Problems
 	Survives struct{ Losses json.RawMessage }
 }
@@ -34,12 +35,13 @@ type sampledVisitor struct {
 	comparison apps.Comparison
 }
 
-// sampleSideBySide fails the test if status and a visitor disagree for too long. Call stop before
-// the test returns.
+// sampleSideBySide fails the test if status disagrees for too long with a visitor, or with the web
+// page. Call stop before the test returns.
 func (c *cluster) sampleSideBySide(visitors ...*sampledVisitor) (stop func()) {
 	ctx, cancel := context.WithCancel(c.Context())
 	var sampling sync.WaitGroup
 	answered := 0
+	page := c.newOverviewSampler()
 	sampling.Go(func() {
 		for tick := time.Tick(sampleEvery); ctx.Err() == nil; <-tick {
 			status, err := c.listedStatus()
@@ -57,14 +59,23 @@ func (c *cluster) sampleSideBySide(visitors ...*sampledVisitor) (stop func()) {
 					return
 				}
 			}
+			if err != nil {
+				continue
+			}
+			if wrong := page.sample(ctx, status); wrong != nil {
+				c.Errorf("the web page disagrees with status: %v\nstatus: %+v", wrong, status.Problems)
+				return
+			}
 		}
 	})
 	return func() {
 		cancel()
 		sampling.Wait()
-		if answered == 0 {
-			c.Error("status has never answered, so nothing was compared")
+		if answered == 0 || page.answered == 0 {
+			c.Errorf("status has answered %d times, and the web page %d; nothing was compared", answered, page.answered)
 		}
+		longest := page.comparison.Longest.Seconds()
+		c.Logf("in %d samples, status and the web page disagreed for at most %.0f s", page.answered, longest)
 		for _, v := range visitors {
 			longest := v.comparison.Longest.Seconds()
 			c.Logf("%s: in %d samples, status and a visitor disagreed for at most %.0f s", v.host, answered, longest)
