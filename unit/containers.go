@@ -1,6 +1,7 @@
 package unit
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,13 +16,22 @@ import (
 // follows its run; the program is empty for any other command.
 func startsContainer(command string) (program string, args []string) {
 	program, args = containerVerb(command)
+	args, isRun := runArguments(args)
+	if !isRun {
+		return "", nil
+	}
+	return program, args
+}
+
+// runArguments returns what follows the verb, if that is run.
+func runArguments(args []string) (_ []string, isRun bool) {
 	if len(args) > 0 && args[0] == "container" {
 		args = args[1:]
 	}
 	if len(args) == 0 || args[0] != "run" {
-		return "", nil
+		return nil, false
 	}
-	return program, args[1:]
+	return args[1:], true
 }
 
 // containerVerb returns the program of a command that is about containers, and its verb
@@ -42,10 +52,15 @@ func containerVerb(command string) (program string, args []string) {
 	if program != "nsrun" && program != "docker" && program != "podman" {
 		return "", nil
 	}
+	return program, withoutOptions(args)
+}
+
+// withoutOptions drops the options of the program itself, each of which is one word.
+func withoutOptions(args []string) []string {
 	for len(args) > 0 && strings.HasPrefix(args[0], "-") {
-		args = args[1:] // options of the program itself, each of which is one word
+		args = args[1:]
 	}
-	return program, args
+	return args
 }
 
 // mayRun rules out most commands without splitting them. Quotes and escapes may hide a name.
@@ -84,8 +99,7 @@ func detaches(args []string) bool {
 	detach := false
 	flagsOf(args, func(f *docker.Flag, g docker.Given) {
 		if f != nil && f.Name == "detach" {
-			on, ok := docker.ParseBool(g.Value)
-			detach = on || !ok
+			detach = isNotOff(g.Value)
 		}
 	})
 	return detach
@@ -119,6 +133,9 @@ func (f *File) containerLimits() map[string]Value {
 			s.All(args)
 		}
 	}
+	for _, s := range f.Delegation(anyRuntime).Settings {
+		limits[s.Key] = s.Value
+	}
 	return limits
 }
 
@@ -126,39 +143,67 @@ func (f *File) containerLimits() map[string]Value {
 // unit starts is said here. Where docker is called it may be the real docker.
 func (c *checker) containers() {
 	warned := false
-	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {
-		for _, v := range c.file.Values("Service", key) {
-			program, args := startsContainer(v.Text)
-			if program == "" {
-				continue
-			}
-			c.key = key
-			network := c.container(v, key, program, args)
-			c.key = ""
-			if !warned && key == "ExecStart" {
-				warned = c.containerOfUser(v, network)
-			}
+	for _, r := range c.file.runs("ExecStartPre", "ExecStart", "ExecStartPost") {
+		c.key = r.key
+		network := c.container(r)
+		c.detachedInShell(r)
+		c.key = ""
+		if !warned && r.key == "ExecStart" && !r.UsesSudo {
+			warned = c.containerOfUser(r.setting, network)
 		}
+	}
+	for _, refused := range c.file.Delegation(anyRuntime).refusals {
+		c.key = refused.run.key
+		c.complain(refused.run, refused.what, refused.fix)
+		c.key = ""
 	}
 }
 
-// container checks one command and returns the network that it asks for.
-func (c *checker) container(v Value, key, program string, args []string) (network string) {
-	read := docker.Reader{Open: func(part string) bool {
-		// Characters that web pages put into words are already reported.
-		return strings.ContainsAny(part, "%$") || strings.ContainsFunc(part, func(c rune) bool { return c > '~' })
-	}}
-	complain := func(what, fix string) {
-		if fix == "" {
-			fix = "see nsrun run --help"
-		}
-		switch program {
-		case "nsrun":
-			c.fail(v.Line, key+"=: "+what, fix)
-		case "docker":
-			c.warn(v.Line, key+"=: where docker is nsrun, it fails: "+what, fix)
-		}
+// complain reports what nsrun would refuse. In a script that is a warning: the command may never be
+// reached, or its failure may be handled.
+func (c *checker) complain(r containerRun, what, fix string) {
+	fix = cmp.Or(fix, "see nsrun run --help")
+	switch {
+	case r.runtime() == "docker":
+		c.warn(r.setting.Line, r.key+"=: where docker is nsrun, it fails: "+what, fix)
+	case r.runtime() == "nsrun" && r.isIndirect:
+		c.warn(r.setting.Line, r.key+"=: nsrun run fails: "+what, fix)
+	case r.runtime() == "nsrun":
+		c.fail(r.setting.Line, r.key+"=: "+what, fix)
 	}
+}
+
+// detachedInShell is about -d, which works only if nsrun can hand its container over to systemd.
+func (c *checker) detachedInShell(r containerRun) {
+	kind, _ := c.last("Type")
+	_, hasAccess := c.last("NotifyAccess")
+	mayHandOver := r.key == "ExecStart" && (kind.Text == "notify" || hasAccess)
+	if r.isIndirect && !mayHandOver && slices.ContainsFunc(r.values("detach"), isNotOff) {
+		c.complain(r, "-d: a container stays with the program that started it", "take -d out, and make the run the last command of ExecStart=")
+	}
+}
+
+func isNotOff(value string) bool {
+	on, ok := docker.ParseBool(value)
+	return on || !ok
+}
+
+// reader doesn't judge what is replaced before the run gets it.
+func (r containerRun) reader() docker.Reader {
+	replaced := "%$"
+	if r.isIndirect {
+		replaced += "~*{"
+	}
+	return docker.Reader{Open: func(part string) bool {
+		// Characters that web pages put into words are already reported.
+		return strings.ContainsAny(part, replaced) || strings.ContainsFunc(part, func(c rune) bool { return c > '~' })
+	}}
+}
+
+// container checks one command and returns the network that it asks for.
+func (c *checker) container(r containerRun) (network string) {
+	read := r.reader()
+	complain := func(what, fix string) { c.complain(r, what, fix) }
 	left := docker.Settings{
 		Set: func(string, string) {},
 		Refuse: func(g docker.Given, why, fix string) {
@@ -166,9 +211,12 @@ func (c *checker) container(v Value, key, program string, args []string) (networ
 		},
 		Note: func(string, string) {},
 	}
-	byMachine := key == "ExecStart" && c.file.ContainerType(args) != "oneshot" // which adds what is systemd's to the unit
+	isMain := c.file.isMainOfService(r)
 	rootfs, known := false, true
-	rest := flagsOf(args, func(f *docker.Flag, g docker.Given) {
+	rest := flagsOf(r.Args, func(f *docker.Flag, g docker.Given) {
+		if f == nil && r.isIndirect && strings.Contains(g.As, "$") {
+			return
+		}
 		if f == nil {
 			fix := "take it out"
 			if best := suggest.Word(g.Name, docker.Names()); best != "" {
@@ -183,8 +231,8 @@ func (c *checker) container(v Value, key, program string, args []string) (networ
 		case "rootfs", "infra": // neither has an image
 			rootfs = true
 		}
-		if f.Setting != "" && byMachine {
-			if known = known && !read.Open(g.Value); known {
+		if f.Setting != "" { // Delegation judges those of the other runs
+			if known = known && !read.Open(g.Value); known && isMain {
 				left.Add(f, g)
 			}
 			return
@@ -193,13 +241,15 @@ func (c *checker) container(v Value, key, program string, args []string) (networ
 			complain(suggest.Split(fmt.Errorf("%s: %w", g.As, err)))
 			return
 		}
-		c.fromDirectory(v.Line, key, f.Name, g, read)
+		if !r.FollowsCd {
+			c.fromDirectory(r.setting.Line, r.key, f.Name, g, read)
+		}
 	})
 	if known {
 		left.Finish()
 	}
 	switch {
-	case rootfs:
+	case rootfs, len(rest) == 0 && r.isIndirect: // the image may follow a redirection
 	case len(rest) == 0:
 		complain("no image follows the flags", "write it after them")
 	default:

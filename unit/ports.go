@@ -40,7 +40,7 @@ func (p Port) String() string {
 
 // Ports are the ports that the unit needs as far as its file says: those that
 // a socket unit listens on, and those that a container publishes, in an
-// ExecStart= that is nsrun, docker or podman with -p or --publish. What only the
+// ExecStart= that calls nsrun, docker or podman with -p or --publish. What only the
 // machine can tell, by a specifier or a variable, is left out.
 func (f *File) Ports(n Name) []Port {
 	var ports []Port
@@ -64,11 +64,11 @@ func (f *File) Ports(n Name) []Port {
 			}
 		}
 	case "service":
-		for _, v := range f.Values("Service", "ExecStart") {
-			for _, text := range flagValues(v.Text, "publish") {
+		for _, r := range f.runs("ExecStart") {
+			for _, text := range r.values("publish") {
 				text, err := n.Expand(text)
 				if p, protocol, ok := parsePublish(text); err == nil && ok {
-					add(p, protocol, v.Line)
+					add(p, protocol, r.setting.Line)
 				}
 			}
 		}
@@ -113,8 +113,8 @@ func (f *File) Bypass(n Name, o *Options) string {
 	if len(o.Addresses()) > 0 {
 		return "Address="
 	}
-	for _, v := range f.Values("Service", "ExecStart") {
-		if ports := flagValues(v.Text, "publish"); len(ports) > 0 {
+	for _, r := range f.runs("ExecStart") {
+		if ports := r.values("publish"); len(ports) > 0 {
 			return "the published port " + ports[0]
 		}
 	}

@@ -155,8 +155,14 @@ func ofRun(flags []flag, name string) *flag {
 		f = *does
 	}
 	f.long, f.short, f.judge = row.Name, row.Short, row.Check
-	if row.Setting != "" && os.Getenv(docker.SystemdDoes) != "" {
-		f.why, f.judge = "", nil
+	if does := os.Getenv(docker.SystemdDoes); row.Setting != "" && does != "" {
+		f.why = ""
+		f.judge = func(r docker.Reader, value string) error {
+			if row.IsDelegated(does, value) {
+				return nil
+			}
+			return row.Judge(r, value)
+		}
 		if f.text == nil && f.takes {
 			f.text = ignored
 		}

@@ -3,21 +3,18 @@ package container
 import (
 	"bytes"
 	"fmt"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
+	"github.com/clusterd/clusterd/unit/shell"
 )
 
 // A command such as docker run names its image by a tag, but machines know a pushed image only by
 // its digest. So systemd gets the text with the version's digest after each such name. A comment at
 // the end says where the digests were inserted, so that [Source] can take them out again.
-
-// runtimes are the programs whose commands name images.
-var runtimes = []string{"docker", "nsrun", "podman"}
 
 // mention is a place where a command runs or pulls an image.
 type mention struct {
@@ -40,21 +37,22 @@ func CommandImages(name unit.Name, src []byte) (images []string) {
 
 // mentions are in the order of the text.
 func mentions(name unit.Name, src []byte) (all []mention) {
-	if !slices.ContainsFunc(runtimes, func(program string) bool { return bytes.Contains(src, []byte(program)) }) {
+	isNamed := func(program string) bool { return bytes.Contains(src, []byte(program)) }
+	if !slices.ContainsFunc(shell.Runtimes(), isNamed) {
 		return nil
 	}
 	for _, l := range lines(src) {
 		if l.section != "Service" || !slices.Contains(commandKeys, l.key()) {
 			continue
 		}
-		for _, command := range commandsOf(src, l) {
+		for _, command := range shell.Commands(locatedValue(src, l)) {
 			written, local := imageArgument(command)
-			image, err := name.Expand(written.text)
+			image, err := name.Expand(written.Text)
 			if err != nil || IsQuadlet(image) {
 				continue
 			}
 			if ref, err := run.ParseImage(image); err == nil && ref.Digest == "" {
-				all = append(all, mention{image, written.ends[len(written.ends)-1], local})
+				all = append(all, mention{image, written.Ends[len(written.Ends)-1], local})
 			}
 		}
 	}
@@ -64,21 +62,21 @@ func mentions(name unit.Name, src []byte) (all []mention) {
 
 // imageArgument returns the word that names the image of a command; it is empty if there is none.
 // The runtime may follow a wrapper, such as exec, env or timeout.
-func imageArgument(command []located) (image located, local bool) {
-	at := slices.IndexFunc(command, func(w located) bool { return slices.Contains(runtimes, w.program()) })
-	if at < 0 || slices.Contains([]string{"echo", "logger", "printf", "ssh"}, command[0].program()) {
-		return located{}, false
+func imageArgument(command []shell.Located) (image shell.Located, local bool) {
+	at := slices.IndexFunc(command, func(w shell.Located) bool { return shell.IsRuntime(w.Program()) })
+	if at < 0 || slices.Contains([]string{"echo", "logger", "printf", "ssh"}, command[0].Program()) {
+		return shell.Located{}, false
 	}
 	var args []string
 	for _, w := range command[at+1:] {
-		args = append(args, w.text)
+		args = append(args, w.Text)
 	}
 	precedesVerb := func(arg string) bool { return strings.HasPrefix(arg, "-") || arg == "container" || arg == "image" }
 	for len(args) > 0 && precedesVerb(args[0]) {
 		args = args[1:]
 	}
 	if len(args) == 0 || !slices.Contains([]string{"create", "pull", "run"}, args[0]) {
-		return located{}, false
+		return shell.Located{}, false
 	}
 	isPull := args[0] == "pull"
 	takesValue := func(flag string) (takes, known bool) {
@@ -95,18 +93,15 @@ func imageArgument(command []located) (image located, local bool) {
 		})
 		switch {
 		case len(args) == 0:
-			return located{}, false
+			return shell.Located{}, false
 		case strings.HasPrefix(args[0], "$"): // it may hold flags
 		case followsVariable && !strings.Contains(args[0], ":"): // the variable may have been the image
-			return located{}, false
+			return shell.Located{}, false
 		default:
 			return command[len(command)-len(args)], local
 		}
 	}
 }
-
-// program returns the name of the program that a word would start.
-func (s located) program() string { return path.Base(strings.TrimLeft(s.text, "@-:+!|")) }
 
 // pinsHeader begins the last line of a text with pinned commands. Ranges of bytes follow it.
 // Later releases read it on machines, so it is never reworded.

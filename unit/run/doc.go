@@ -33,10 +33,13 @@ func ParseBool(s string) (value, ok bool) {
 	return false, false
 }
 
+// NameMax is how many bytes the name of a container or a volume may have.
+const NameMax = 200
+
 // IsName reports whether s can name a container or a volume: letters, digits, _ .
 // and -, beginning with a letter or digit, two to 200 bytes, as in docker.
 func IsName(s string) bool {
-	if len(s) < 2 || len(s) > 200 {
+	if len(s) < 2 || len(s) > NameMax {
 		return false
 	}
 	for i, c := range []byte(s) {

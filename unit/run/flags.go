@@ -30,7 +30,7 @@ const (
 	inUnit = " into the unit"
 )
 
-// SystemdDoes is the variable that tells nsrun that its unit has the Setting of each flag.
+// SystemdDoes is the variable that tells nsrun that its unit has the Setting of flags; see [AllFlags].
 const SystemdDoes = "NSRUN_SYSTEMD_DOES"
 
 // Reasons that several flags share.

@@ -84,7 +84,11 @@ func AccessOf(name unit.Name, f *unit.File) Access {
 		port.IsGuarded = slices.ContainsFunc(a.guardedPorts(), port.leadsTo)
 		a.Ports = append(a.Ports, port)
 	}
-	if len(f.RunFlags("publish-all")) > 0 && f.Listening(name, &unit.Options{}).PublishesAll {
+	for _, written := range f.IndirectRunFlags("publish") { // a guard closes no port of a script's container
+		a.Ports = append(a.Ports, readPort(name, written))
+	}
+	publishesAll := len(f.RunFlags("publish-all")) > 0 && f.Listening(name, &unit.Options{}).PublishesAll
+	if publishesAll || f.PublishesAllIndirectly() {
 		a.Ports = append(a.Ports, Port{Name: "each exposed port", Reach: Firewalled})
 	}
 	return a

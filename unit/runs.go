@@ -1,0 +1,93 @@
+package unit
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	docker "github.com/clusterd/clusterd/unit/run"
+	"github.com/clusterd/clusterd/unit/shell"
+)
+
+// containerRun is one docker run of a service.
+type containerRun struct {
+	shell.Call // its Args follow the word run
+	key        string
+	setting    Value
+	// isIndirect says that it is not the setting's first program: a shell or a wrapper starts it.
+	isIndirect bool
+}
+
+// runtime is docker, nsrun or podman.
+func (r containerRun) runtime() string { return path.Base(r.Program) }
+
+// runs returns the runs in the commands of some keys of [Service], as far as the text shows them.
+func (f *File) runs(keys ...string) (all []containerRun) {
+	for _, key := range keys {
+		for _, v := range f.Values("Service", key) {
+			if program, args := startsContainer(v.Text); program != "" {
+				_, argv, _ := SplitCommand(v.Text) // startsContainer has split it
+				all = append(all, containerRun{Call: shell.Call{Program: argv[0], Args: args}, key: key, setting: v})
+				continue
+			}
+			for _, call := range shell.Calls(v.Text) {
+				if args, isRun := runArguments(withoutOptions(call.Args)); isRun {
+					call.Args = withoutFlagVariables(args)
+					all = append(all, containerRun{Call: call, key: key, setting: v, isIndirect: true})
+				}
+			}
+		}
+	}
+	return all
+}
+
+// withoutFlagVariables drops the variables that stand among the flags of a run, so that the flags after
+// them are seen. A variable may also be the image, so an image must follow: a name with a slash or a tag.
+func withoutFlagVariables(args []string) []string {
+	var kept []string
+	for todo := args; ; {
+		allKnown := true
+		rest := flagsOf(todo, func(f *docker.Flag, _ docker.Given) { allKnown = allKnown && f != nil })
+		if len(rest) == 0 || !allKnown {
+			return args
+		}
+		kept = append(kept, todo[:len(todo)-len(rest)]...)
+		word := rest[0]
+		switch {
+		case strings.ContainsAny(word, "/:") && strings.IndexAny(word, "/.") != 0:
+			return append(kept, rest...)
+		case !strings.HasPrefix(word, "$"):
+			return args
+		}
+		todo = rest[1:]
+	}
+}
+
+// isMainOfService says whether systemd starts a run itself, and makes its container the main process.
+func (f *File) isMainOfService(r containerRun) bool {
+	return r.key == "ExecStart" && !r.isIndirect && f.ContainerType(r.Args) != "oneshot"
+}
+
+// values returns the values of one of the run's flags.
+func (r containerRun) values(flag string) (values []string) {
+	flagsOf(r.Args, func(f *docker.Flag, g docker.Given) {
+		if f != nil && f.Name == flag {
+			values = append(values, g.Value)
+		}
+	})
+	return values
+}
+
+// PublishesAllIndirectly says whether a shell or a wrapper starts a container with --publish-all.
+func (f *File) PublishesAllIndirectly() bool {
+	return slices.ContainsFunc(f.IndirectRunFlags("publish-all"), isNotOff)
+}
+
+// IndirectRunFlags is [File.RunFlags] for the containers that a shell or a wrapper starts.
+func (f *File) IndirectRunFlags(flag string) (values []string) {
+	isDirect := func(r containerRun) bool { return !r.isIndirect }
+	for _, r := range slices.DeleteFunc(f.runs("ExecStartPre", "ExecStart", "ExecStartPost"), isDirect) {
+		values = append(values, r.values(flag)...)
+	}
+	return values
+}
