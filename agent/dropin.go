@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -113,32 +114,30 @@ func serviceDropIn(name unit.Name, f *unit.File, isNsrun func(program string) bo
 		set("KillMode", "mixed")
 		notes = append(notes, fmt.Sprintf("%s:%d: KillMode=none would leave processes behind when the unit stops; it runs with KillMode=mixed", name, v.Line))
 	}
-	if program, args, ok := nsrunCommand(f, isNsrun); ok {
-		kind := f.ContainerType(args)
-		if written, ok := f.Last("Service", "Type"); ok && written.Text != kind { // it has -d
-			if _, ok := f.Last("Service", "TimeoutStartSec"); !ok && written.Text == "oneshot" {
-				set("TimeoutStartSec", "infinity") // as a oneshot's is
-			}
-			if _, ok := f.Last("Service", "PIDFile"); ok {
-				set("PIDFile", "")
-			}
+	program, args, isDirect := nsrunCommand(f, isNsrun)
+	var limits []string
+	if isDirect && f.ContainerType(args) != "oneshot" { // systemd doesn't restart one
+		limits = leftToSystemd(f, args)
+	}
+	delegation := f.Delegation(isNsrun)
+	if len(limits) == 0 {
+		limits = delegatedLines(delegation)
+	}
+	program = nsrunFor(cmp.Or(program, delegation.Program))
+	if isDirect {
+		if commands := withoutPodman(f, isNsrun); len(commands) > 0 {
+			lines = append(lines, commands...)
+			notes = append(notes, fmt.Sprintf("%s: this machine has no podman, so nsrun runs its podman commands", name))
 		}
-		// systemd stops a oneshot by a signal alone, to which the program may be
-		// deaf: nsrun stays there, and does the rest.
-		if access, ok := f.Last("Service", "NotifyAccess"); (!ok || access.Text == "none") && kind != "oneshot" {
-			set("NotifyAccess", notifyAccess(f, isNsrun))
-		}
-		if kind == "simple" {
-			set("Type", "notify")
-		}
-		if kind != "oneshot" { // systemd doesn't restart one
-			lines = append(lines, leftToSystemd(f, args)...)
-		}
+		lines = append(lines, handOver(f, args, isNsrun)...)
+	}
+	lines = append(lines, limits...)
+	if program != "" {
 		// As with docker and podman. By default systemd stops the unit when any process is killed.
 		if _, ok := f.Last("Service", "OOMPolicy"); !ok {
 			set("OOMPolicy", "continue")
 		}
-		if len(f.Values("Service", "ExecStop")) == 0 {
+		if isDirect && len(f.Values("Service", "ExecStop")) == 0 {
 			set("ExecStop", "-"+program+" stop --unit %n")
 		}
 		// A JVM ends with 143 when it is asked to stop. nsrun cleanup takes the failure back
@@ -150,6 +149,29 @@ func serviceDropIn(name unit.Name, f *unit.File, isNsrun func(program string) bo
 		return nil, notes
 	}
 	return []byte(dropInHead + strings.Join(lines, "\n") + "\n"), notes
+}
+
+// handOver are the lines by which the container of nsrun run, with these arguments, becomes the main process.
+func handOver(f *unit.File, args []string, isNsrun func(program string) bool) (lines []string) {
+	set := func(key, value string) { lines = append(lines, key+"="+value) }
+	kind := f.ContainerType(args)
+	if written, ok := f.Last("Service", "Type"); ok && written.Text != kind { // it has -d
+		if _, ok := f.Last("Service", "TimeoutStartSec"); !ok && written.Text == "oneshot" {
+			set("TimeoutStartSec", "infinity") // as a oneshot's is
+		}
+		if _, ok := f.Last("Service", "PIDFile"); ok {
+			set("PIDFile", "")
+		}
+	}
+	// systemd stops a oneshot by a signal alone, to which the program may be
+	// deaf: nsrun stays there, and does the rest.
+	if access, ok := f.Last("Service", "NotifyAccess"); (!ok || access.Text == "none") && kind != "oneshot" {
+		set("NotifyAccess", notifyAccess(f, isNsrun))
+	}
+	if kind == "simple" {
+		set("Type", "notify")
+	}
+	return lines
 }
 
 // leftToSystemd are the lines for flags of docker run that nsrun leaves to systemd, such
@@ -166,7 +188,18 @@ func leftToSystemd(f *unit.File, args []string) (lines []string) {
 			lines = append(lines, line)
 		}
 	}
-	return append(lines, "Environment="+docker.SystemdDoes+"=1")
+	return append(lines, "Environment="+docker.SystemdDoes+"="+docker.AllFlags)
+}
+
+// delegatedLines are [leftToSystemd] for the containers that are not the service's main process.
+func delegatedLines(d unit.Delegation) (lines []string) {
+	if len(d.Accepted) == 0 {
+		return nil
+	}
+	for _, s := range d.Settings {
+		lines = append(lines, s.Key+"="+s.Text)
+	}
+	return append(lines, `Environment="`+docker.SystemdDoes+"="+strings.Join(d.Accepted, " ")+`"`)
 }
 
 // controls are the commands of a service besides its main process.
@@ -206,6 +239,7 @@ func nsrunCommand(f *unit.File, isNsrun func(string) bool) (program string, args
 // ResolveNsrun returns a function that says whether a program, as written in a
 // unit, is nsrun by its real path on this machine: links such as
 // /usr/bin/docker are followed, and a bare name is looked up where systemd does.
+// On a machine without podman, nsrun also stands in for that; see [withoutPodman].
 func ResolveNsrun(nsrun string) func(program string) bool {
 	return func(program string) bool {
 		real, err := filepath.EvalSymlinks(nsrun)
@@ -224,6 +258,6 @@ func ResolveNsrun(nsrun string) func(program string) bool {
 				return path == real
 			}
 		}
-		return false
+		return isPodman(program) && filepath.IsAbs(program) && lacksPodman("/") // a bare name may have another search path
 	}
 }

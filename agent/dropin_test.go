@@ -14,7 +14,9 @@ import (
 )
 
 func TestDropIn(t *testing.T) {
-	isNsrun := func(p string) bool { return p == "/usr/bin/nsrun" || p == "/usr/bin/docker" || p == "docker" }
+	isNsrun := func(p string) bool {
+		return p == "/usr/bin/nsrun" || p == "/usr/bin/docker" || p == "docker" || p == "/usr/bin/podman"
+	}
 	for _, tt := range []struct {
 		name, unit, service, want, note string
 	}{
@@ -97,6 +99,29 @@ func TestDropIn(t *testing.T) {
 			want:    "NotifyAccess=main\nType=notify\nOOMPolicy=continue\nExecStopPost=-/usr/bin/nsrun cleanup --unit %n",
 		},
 		{name: "wrapped in a shell", service: `ExecStart=/bin/sh -c "/usr/bin/nsrun run busybox"`},
+		{
+			name:    "the limits of a container in a shell are the unit's",
+			service: `ExecStart=/bin/sh -c 'Z=$(hostname); docker run --memory="256m" --cpus 0.5 -e Z=$Z busybox'`,
+			want: "MemoryMax=256M\nCPUQuota=50%\nEnvironment=\"NSRUN_SYSTEMD_DOES=memory=256m cpus=0.5\"\n" +
+				"OOMPolicy=continue\nExecStopPost=-docker cleanup --unit %n",
+		},
+		{name: "the real docker enforces its own limits", service: `ExecStart=sh -c '/opt/docker run -m 1g busybox'`},
+		{
+			name:    "a job has limits too",
+			service: "Type=oneshot\nExecStart=docker run -m 1g busybox\nExecStop=/bin/true",
+			want: "MemoryMax=1G\nEnvironment=\"NSRUN_SYSTEMD_DOES=memory=1g\"\n" +
+				"OOMPolicy=continue\nExecStopPost=-docker cleanup --unit %n",
+		},
+		{
+			name: "nsrun stands in for a missing podman",
+			service: "Type=notify\nNotifyAccess=all\nExecStartPre=/bin/true\nExecStart=/usr/bin/podman run -d busybox\n" +
+				"ExecStop=/bin/true\nExecStop=-/usr/bin/podman stop 'a b'",
+			want: "ExecStart=\nExecStart=/usr/bin/nsrun run -d busybox\n" +
+				"ExecStop=\nExecStop=/bin/true\nExecStop=-/usr/bin/nsrun stop 'a b'\n" +
+				"OOMPolicy=continue\nExecStopPost=-/usr/bin/nsrun cleanup --unit %n",
+			note: "web.service: this machine has no podman, so nsrun runs its podman commands",
+		},
+		{name: "but not for its housekeeping", service: "ExecStart=/usr/bin/podman system prune --all"},
 		{name: "another verb", service: "ExecStart=/usr/bin/nsrun pull busybox"},
 		{name: "KillMode none", service: "KillMode=none\nExecStart=/bin/sleep 9", want: "KillMode=mixed",
 			note: "web.service:2: KillMode=none would leave processes behind when the unit stops; it runs with KillMode=mixed"},
