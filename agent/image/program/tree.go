@@ -70,9 +70,8 @@ func installTree(layer, root string) error {
 
 // tree is being made from a layer.
 type tree struct {
-	from, to  string
-	dirs      []string
-	hasCopies bool
+	from, to string
+	made     []string // the directories and files
 }
 
 // add is the fs.WalkDirFunc that puts one entry of the layer into the tree.
@@ -88,7 +87,7 @@ func (t *tree) add(from string, e fs.DirEntry, err error) error {
 	to := t.to + name
 	switch mode := info.Mode(); {
 	case mode.IsDir():
-		t.dirs = append(t.dirs, to)
+		t.made = append(t.made, to)
 		return errors.Join(os.MkdirAll(to, 0o755), os.Chmod(to, 0o755))
 	case mode&fs.ModeSymlink != 0:
 		target, err := os.Readlink(from)
@@ -98,12 +97,10 @@ func (t *tree) add(from string, e fs.DirEntry, err error) error {
 		return os.Symlink(target, to)
 	case mode != 0o555 && mode != 0o444:
 		return fmt.Errorf(".%s has the mode %v, which no file of a program has", name, mode)
-	case mode == 0o555 && os.Link(from, to) == nil:
-		return nil
 	}
 	// The files of a layer have a fixed time, which a link would share. Web servers would then tell
-	// browsers that a changed file is the one they have.
-	t.hasCopies = true
+	// browsers that a changed file is the one they have. They also serve files with an execute bit.
+	t.made = append(t.made, to)
 	return copyFile(from, to, info.Mode())
 }
 
@@ -121,13 +118,18 @@ func copyFile(from, to string, mode fs.FileMode) error {
 	return errors.Join(err, out.Chmod(mode), out.Close())
 }
 
-// sync waits for the whole file system only if there are new contents to write.
+// sync waits for the whole file system only if the tree is large.
 func (t *tree) sync() error {
-	if t.hasCopies {
+	const singlyMax = 16
+	if len(t.made) > singlyMax {
 		return atomicfile.SyncFS(t.to)
 	}
-	for _, dir := range t.dirs {
-		if err := atomicfile.SyncDir(dir); err != nil {
+	for _, name := range t.made {
+		f, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(f.Sync(), f.Close()); err != nil {
 			return err
 		}
 	}

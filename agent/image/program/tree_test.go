@@ -25,6 +25,7 @@ func newLayer(t *testing.T) string {
 		os.WriteFile(layer+"/shop", []byte("binary"), 0o600), os.Chmod(layer+"/shop", 0o555),
 		os.WriteFile(layer+"/page", []byte("text"), 0o600), os.Chmod(layer+"/page", 0o444),
 		os.Chtimes(layer+"/page", time.Time{}, time.Unix(0, 0)),
+		os.Chtimes(layer+"/shop", time.Time{}, time.Unix(0, 0)),
 		os.Symlink("page", layer+"/link"),
 	)
 	return layer
@@ -39,10 +40,12 @@ func TestATreeOutlastsItsLayer(t *testing.T) {
 			t.Errorf("%s has %q, %v", name, got, err)
 		}
 	}
-	page, err := os.Stat(root + "/page")
-	must(t, err)
-	if page.ModTime().Unix() == 0 {
-		t.Error("a page has the same time in all versions")
+	for _, name := range []string{"page", "shop"} {
+		info, err := os.Stat(filepath.Join(root, name))
+		must(t, err)
+		if info.ModTime().Unix() == 0 {
+			t.Errorf("%s has the same time in all versions", name)
+		}
 	}
 }
 
