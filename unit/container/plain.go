@@ -42,6 +42,8 @@ type pathRewriter struct {
 	named []BundledFile
 	dots  []dot // in the order of the text
 	wrong []unit.SyntaxError
+
+	sandboxed string // a program or directory that is used inside the service's sandbox; empty: none
 }
 
 // dot is the beginning of a path, which stands for a directory on the machine.
@@ -67,6 +69,7 @@ func place(name unit.Name, f *unit.File) *pathRewriter {
 			p.placeProgram(l)
 		}
 	}
+	p.checkAccess()
 	return p
 }
 

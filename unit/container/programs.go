@@ -72,8 +72,27 @@ func (p *pathRewriter) placeProgram(l line) {
 			fail("is also named by its place on the machines, which changes with each version", "remove that path")
 		default:
 			p.dots = append(p.dots, dot{start + len(lead) - len("."), p.came[i].Root()})
+			if prefixes, _, _ := unit.SplitCommand(l.value()); !strings.Contains(prefixes, "+") {
+				p.sandboxed = file
+			}
 		}
 	}
+}
+
+// checkAccess refuses a sandbox in which the programs can't be made visible.
+func (p *pathRewriter) checkAccess() {
+	if p.sandboxed == "" {
+		return
+	}
+	line, hidden, found := p.f.InaccessibleAbove(bundle.ProgramsDir)
+	if !found {
+		return
+	}
+	p.wrong = append(p.wrong, unit.SyntaxError{
+		File: string(p.name), Line: line,
+		What: "InaccessiblePaths=" + hidden + " also hides " + clip(p.sandboxed) + ", which machines keep in " + bundle.ProgramsDir,
+		Fix:  "write TemporaryFileSystem=" + hidden + ":ro instead, which hides all but the service's own programs",
+	})
 }
 
 // withoutProgramRoots undoes placeProgram in a text for systemd.

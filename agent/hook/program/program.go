@@ -56,8 +56,19 @@ func (h *Hook) Needs(u hook.Unit) (n hook.Needs) {
 	}
 	name := "get the programs of " + string(u.Name)
 	n.Steps = []hook.Step{{Name: name, When: hook.BeforeStart, Reason: "they travel with it"}}
-	n.DropIn = []byte("ReadOnlyPaths=" + h.Dir + "\n")
+	n.DropIn = h.dropIn(u)
 	return n
+}
+
+// dropIn binds a unit's own programs into a sandbox that hides their directory, as TemporaryFileSystem=/var does.
+func (h *Hook) dropIn(u hook.Unit) (lines []byte) {
+	if u.File == nil || !u.File.MountsOver(h.Dir) {
+		return []byte("ReadOnlyPaths=" + h.Dir + "\n")
+	}
+	for _, f := range bundle.Programs(u.Source) {
+		lines = fmt.Appendf(lines, "BindReadOnlyPaths=%s\n", filepath.Join(h.Dir, f.ID()))
+	}
+	return lines
 }
 
 // Do installs a unit's programs, unless they are here.
