@@ -31,7 +31,10 @@ type Program struct {
 	LeftOut []string
 	// Private are the files and directories that other users may not read here, but may on the machines.
 	Private []string
+	// EnvFiles are the files in it that are named like .env.
+	EnvFiles []string
 
+	omitted map[string]bool
 	source  Source
 	entries []entry
 	layer   layerSum
@@ -56,14 +59,14 @@ type layerSum struct {
 }
 
 // Pack reads the file or directory called name. before is the size of the unit's other programs. The
-// caller sets Arch.
-func Pack(source Source, name string, before Size) (*Program, error) {
+// paths in omitted don't travel. The caller sets Arch.
+func Pack(source Source, name string, before Size, omitted map[string]bool) (*Program, error) {
 	root, done, err := source()
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	p := &Program{File: bundle.File{Path: name}, Size: before, source: source}
+	p := &Program{File: bundle.File{Path: name}, Size: before, source: source, omitted: omitted}
 	for i, c := range name {
 		if c == '/' {
 			p.entries = append(p.entries, entry{Header: header(tar.TypeDir, name[:i]+"/", 0o755)})
@@ -161,6 +164,12 @@ func (p *Program) addDirectory(root fs.FS, name string) error {
 		if unitdir.IsToolFile(m.Name()) {
 			p.LeftOut = append(p.LeftOut, "./"+member)
 			continue
+		}
+		if p.omitted[member] {
+			continue
+		}
+		if IsEnvFile(m.Name()) && !m.IsDir() {
+			p.EnvFiles = append(p.EnvFiles, "./"+member)
 		}
 		info, err := fs.Lstat(root, member)
 		if err != nil {

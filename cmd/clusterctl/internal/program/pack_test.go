@@ -30,7 +30,7 @@ func checkout(t *testing.T, change func(app string) error) (p *Program, app stri
 	must(t, os.WriteFile(app+"/page", []byte("one"), 0o644))
 	must(t, change(app))
 	source := func() (fs.FS, func(), error) { return os.DirFS(dir), func() {}, nil }
-	p, err := Pack(source, "app", Size{})
+	p, err := Pack(source, "app", Size{}, nil)
 	return p, app, err
 }
 

@@ -2,7 +2,9 @@ package program
 
 import (
 	"io/fs"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status/phrase"
@@ -19,6 +21,12 @@ func (p *Program) notePrivate(name string, info fs.FileInfo) {
 	case mode.IsDir() && mode&0o001 == 0 && name != p.Path:
 		p.Private = append(p.Private, "./"+name+"/")
 	}
+}
+
+// IsEnvFile says whether a file is named like those in which projects keep their passwords.
+func IsEnvFile(base string) bool {
+	isSample := slices.Contains([]string{".example", ".sample", ".template", ".dist"}, path.Ext(base))
+	return base == ".env" || strings.HasPrefix(base, ".env.") && !isSample
 }
 
 // CheckPrivate stops the upload of private files by accident. Programs that the cluster has already

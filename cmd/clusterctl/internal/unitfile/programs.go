@@ -26,10 +26,10 @@ func ProgramsOf(all []Source) (programs []*program.Program) {
 // packPrograms reads the programs and working directories that the unit names, and returns their lines
 // for its list of files. A program inside a directory travels with that directory.
 func (d *Source) packPrograms(root fs.FS, named []container.BundledFile) (files []bundle.File) {
-	named = slices.DeleteFunc(slices.Clone(named), func(n container.BundledFile) bool { return !n.Use.IsProgram() })
+	programs := slices.DeleteFunc(slices.Clone(named), func(n container.BundledFile) bool { return !n.Use.IsProgram() })
 	depth := func(n container.BundledFile) int { return len(strings.TrimPrefix(n.Path, ".")) }
-	slices.SortStableFunc(named, func(a, b container.BundledFile) int { return depth(a) - depth(b) })
-	for _, n := range named {
+	slices.SortStableFunc(programs, func(a, b container.BundledFile) int { return depth(a) - depth(b) })
+	for _, n := range programs {
 		if err := d.packProgram(root, n, named); err != nil {
 			what, fix := suggest.Split(err)
 			problem := unit.SyntaxError{Line: n.Line, What: what, Fix: fix}
@@ -64,13 +64,17 @@ func (d *Source) packProgram(root fs.FS, n container.BundledFile, named []contai
 	if len(d.programs) > 0 {
 		before = d.programs[len(d.programs)-1].Size
 	}
-	p, err := program.Pack(d.files, n.Path, before)
+	var kept deployment
+	if n.Path == "." {
+		kept = findDeployment(root, named)
+	}
+	p, err := program.Pack(d.files, n.Path, before, kept.paths)
 	if err != nil {
 		return err
 	}
 	p.Arch = arch
 	d.programs = append(d.programs, p)
-	d.warnOfProgram(n, p)
+	d.warnOfProgram(n, p, kept)
 	return nil
 }
 
@@ -105,9 +109,18 @@ func hintAtDirectory(root fs.FS, n container.BundledFile, named []container.Bund
 	return err
 }
 
-func (d *Source) warnOfProgram(n container.BundledFile, p *program.Program) {
+func (d *Source) warnOfProgram(n container.BundledFile, p *program.Program, kept deployment) {
 	warn := func(what, fix string) { d.warn(d.locate(unit.SyntaxError{Line: n.Line, What: what, Fix: fix})) }
 	if len(p.LeftOut) > 0 {
 		warn("left out, as files of version control or of an editor: "+phrase.SomeOf(p.LeftOut), "rename one that the service needs")
+	}
+	if unused := kept.unused(); len(unused) > 0 {
+		warn("left out, since every user of the machines could read them: "+phrase.SomeOf(unused),
+			"give the service one that it needs with EnvironmentFile= or LoadCredential=")
+	}
+	isOfLibrary := func(file string) bool { return strings.Contains(file, "/node_modules/") }
+	if sent := slices.DeleteFunc(slices.Clone(p.EnvFiles), isOfLibrary); len(sent) > 0 {
+		warn("every user of the machines can read "+phrase.SomeOf(sent),
+			"if that has passwords, move it next to the unit file, and name it in EnvironmentFile=")
 	}
 }
