@@ -82,7 +82,7 @@ func (a *app) findPod(name string) (*runtime.Container, error) {
 	if c, err := a.dir.Get(name); err == nil {
 		return nil, fmt.Errorf("%s: not a pod; share its namespaces with --network=container:%s and --ipc=container:%s", name, c.Name, c.Name)
 	}
-	return nil, fmt.Errorf("pod %s: not found; make it: nsrun run --infra --name=%s", name, name)
+	return nil, fmt.Errorf("pod %s: not found; in a Quadlet file, name the pod's file in Pod=; otherwise make it: nsrun run --infra --name=%s", name, name)
 }
 
 // endWith ends the containers of a pod that is about to end, or has ended. systemd stops

@@ -232,7 +232,7 @@ func deployments(ctx context.Context, p *cli.Program, client *api.Client, verb, 
 		}
 		all = append(all, d)
 	}
-	all = cli.Unique(all, func(d unitfile.Source) unit.Name { return d.Name })
+	all = unitfile.Tie(cli.Unique(all, func(d unitfile.Source) unit.Name { return d.Name }))
 	if all, err = imagevolumes.Cover(ctx, imagevolumes.Cluster{Client: client}, all); err != nil {
 		return nil, fmt.Errorf("%s: %w", verb, err)
 	}

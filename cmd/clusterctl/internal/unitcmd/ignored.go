@@ -82,11 +82,15 @@ func warnOfEditedFiles(ctx context.Context, p *cli.Program, client *api.Client, 
 	silent.Stderr = io.Discard
 	silent.Report = nil
 	paths, _, _ := unitfile.ListDirectories(&silent, "restart", slices.DeleteFunc(slices.Clone(args), cli.IsGlob), nil)
-	local := map[unit.Name]unitfile.Source{}
+	var sources []unitfile.Source
 	for _, path := range paths {
 		if d, err := unitfile.Read("restart", path.Arg); err == nil && d.Text != nil {
-			local[d.Name] = d
+			sources = append(sources, d)
 		}
+	}
+	local := map[unit.Name]unitfile.Source{}
+	for _, d := range unitfile.Tie(sources) {
+		local[d.Name] = d
 	}
 	var edited []string
 	for _, u := range units {

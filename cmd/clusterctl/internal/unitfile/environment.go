@@ -129,8 +129,9 @@ func (e *Environment) ShortName(name unit.Name) unit.Name {
 	return unit.Name(strings.TrimPrefix(string(name), scope.Name(e.As, "")))
 }
 
-// Change returns the units with their new images and names.
+// Change returns the units with their new images and names, and with their references tied; see [Tie].
 func (e *Environment) Change(verb string, sources []Source) ([]Source, error) {
+	sources = Tie(sources)
 	as, images := e.As, e.Images
 	if e.Compose.IsFound() { // its units have their names already
 		as, images = "", e.Compose.byUnit(e.Images)

@@ -1,0 +1,118 @@
+package functional
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// limitedInShell is written like the units of fleet's users. Its container asks for more than its limit.
+const limitedInShell = `[Service]
+ExecStart=/bin/sh -c '\
+  export ZONE=$(hostname); \
+  docker run --rm --name %p_$(date +%%s) --init --memory="64m" --memory-swap=64m --cpus=0.5 -e ZONE=$ZONE busybox \
+    sh -c "dd if=/dev/zero of=/dev/null bs=200M count=1; echo dd ends with \\$$?; exec sleep infinity"'
+Restart=on-failure
+[X-Cluster]
+UpdateSettle=1
+`
+
+// generatedByPodman is what podman generate systemd --new writes.
+const generatedByPodman = `[Unit]
+Wants=network-online.target
+RequiresMountsFor=%t/containers
+
+[Service]
+Environment=PODMAN_SYSTEMD_UNIT=%n
+Restart=on-failure
+TimeoutStopSec=70
+ExecStartPre=/bin/rm -f %t/%n.ctr-id
+ExecStart=/usr/bin/podman run \
+	--cidfile=%t/%n.ctr-id \
+	--cgroups=no-conmon \
+	--rm \
+	--sdnotify=conmon \
+	--replace \
+	-d \
+	--init \
+	--name generated busybox sleep infinity
+ExecStop=/usr/bin/podman stop --ignore -t 10 --cidfile=%t/%n.ctr-id
+ExecStopPost=/usr/bin/podman rm -f --ignore -t 10 --cidfile=%t/%n.ctr-id
+Type=notify
+NotifyAccess=all
+`
+
+// TestFilesFromElsewhereRun has units as people write them for docker, for podman and for one machine.
+func TestFilesFromElsewhereRun(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "ordinary", Machines: 2})
+
+	t.Run("limits in a shell", func(t *testing.T) {
+		c := newCluster(t, c.lab)
+		const name = "limited.service"
+		const job = "[Service]\nType=oneshot\nExecStart=/usr/bin/docker run --rm -m 64m busybox echo the job ran\n"
+		c.ctl("start", c.file(name, limitedInShell), c.file("job.service", job))
+		machine := c.becomeActive(name)[name].Hostname
+		c.says(machine, name, "dd ends with 137")
+		if quota := c.must(machine, "systemctl", "show", "-P", "CPUQuotaPerSecUSec", name); quota != "500ms" {
+			t.Errorf("its quota is %s", quota)
+		}
+		if said := c.ctl("journal", "job.service"); !strings.Contains(said, "the job ran") {
+			t.Errorf("the job says: %s", said)
+		}
+		c.ctl("destroy", name, "job.service")
+		if left := c.must(machine, "nsrun", "ps", "-aq"); left != "" {
+			t.Errorf("left behind: %s", left)
+		}
+	})
+
+	t.Run("podman is absent", func(t *testing.T) {
+		c := newCluster(t, c.lab)
+		const name = "container-generated.service"
+		c.everywhere("rm", "-f", "/usr/bin/podman")
+		c.ctl("start", c.file(name, generatedByPodman))
+		c.ctl("restart", name)
+		machine := c.becomeActive(name)[name].Hostname
+		c.must(machine, "nsrun", "exec", "generated", "true")
+		c.ctl("destroy", name)
+		if left := c.must(machine, "nsrun", "ps", "-aq"); left != "" {
+			t.Errorf("left behind: %s", left)
+		}
+	})
+
+	t.Run("the whole directory, in a sandbox", func(t *testing.T) {
+		c := newCluster(t, c.lab)
+		const name = "site@1.service"
+		const site = "[Service]\nWorkingDirectory=./\nEnvironmentFile=./.env\nTemporaryFileSystem=/var:ro\n" +
+			"ExecStart=./run.sh\n[X-Cluster]\nUpdateSettle=1\nInstances="
+		d := programFiles{c, c.TempDir()}
+		d.write("site@.service", site+"1\n", 0o644)
+		d.write(".env", "TOKEN=t0p\n", 0o644)
+		d.write("run.sh", "#!/bin/sh\necho $TOKEN sees $(ls -A) and $(ls /var/lib).\n"+
+			"test $(stat -c %Y $0) = 0 || echo it has a time\nexec sleep infinity\n", 0o755)
+		c.ctl("apply", "--yes", "--set", "site", d.path)
+		machine := c.becomeActive(name)[name].Hostname
+		c.says(machine, name, "t0p sees run.sh and clusterd-programs.")
+		c.says(machine, name, "it has a time")
+		before := c.identity(machine, name)
+		d.write("site@.service", site+"2\n", 0o644)
+		if said := c.ctl("apply", "--yes", "--set", "site", d.path); c.identity(machine, name) != before {
+			t.Errorf("a further instance has restarted the first: %s", said)
+		}
+	})
+
+	t.Run("names in the place of files", func(t *testing.T) {
+		c := newCluster(t, c.lab)
+		c.ctl("apply", "--yes", "--set", "kit", c.dir(map[string]string{
+			"kit.pod":     "[Pod]\nPodName=kit\nNetwork=inner\n",
+			"net.network": "[Network]\nNetworkName=inner\n",
+			"data.volume": "[Volume]\nVolumeName=pages\nUser=7\n",
+			"one.container": "[Container]\nImage=busybox\nExec=sleep infinity\nStopSignal=KILL\n" +
+				"Pod=kit\nVolume=pages:/pages\n[X-Cluster]\nUpdateSettle=1\n",
+		}))
+		if owner := c.ctl("exec", "one", "--", "stat", "-c", "%u", "/pages"); owner != "7\n" {
+			t.Errorf("the volume belongs to %s, so its file has not made it", owner)
+		}
+	})
+}
