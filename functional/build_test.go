@@ -70,6 +70,17 @@ func TestBuild(t *testing.T) {
 	}
 	c.env = []string{"PATH=" + filepath.Join(top, "bin")}
 
+	write("shop/app/notes", "the image doesn't have this file")
+	history := c.ctl("history", "--set", "shop")
+	said := c.ctl("apply", "--yes", shop)
+	hasCondition := strings.Contains(said, "web@1.service (restarts, if the build")
+	if !hasCondition || !strings.HasSuffix(strings.TrimSpace(said), "6 as before") {
+		t.Errorf("a build that gives the same image: %s", said)
+	}
+	if now := c.ctl("history", "--set", "shop"); strings.Count(now, "\n") != strings.Count(history, "\n") {
+		t.Errorf("a build that gives the same image has made a release: %s", now)
+	}
+
 	write("shop/app/which", "two")
 	if said := c.ctl("apply", "--yes", shop); !strings.Contains(said, "1 of 2 layers sent") {
 		t.Errorf("only the changed layer must be sent: %s", said)

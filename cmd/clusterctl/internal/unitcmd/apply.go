@@ -172,11 +172,11 @@ func (a *application) run(ctx context.Context, target deploy.Set, o applyOptions
 	if err := a.recordPulls(ctx, target.Name); err != nil {
 		return err
 	}
-	switch outdated, err := a.reviewBuilds(ctx); {
+	switch why, err := a.whyReplan(ctx); {
 	case err != nil:
 		return err
-	case outdated && !o.replanned:
-		a.p.Note("clusterctl: note: a new image declares a VOLUME, so the plan is made again")
+	case why != "" && !o.replanned:
+		a.p.Note("clusterctl: note: %s, so the plan is made again", why)
 		again.rebuild, again.pushed, o.replanned = false, a.pushed, true
 		return again.run(ctx, target, o)
 	}
@@ -535,8 +535,8 @@ func (a *application) print() {
 			continue
 		}
 		fmt.Fprintf(out, "%-9s %s", what, s.Name)
-		if s.Effect != deploy.NoEffect {
-			fmt.Fprintf(out, " (%s)", s.Explanation())
+		if explanation := a.explain(s); explanation != "" {
+			fmt.Fprintf(out, " (%s)", explanation)
 		}
 		fmt.Fprintln(out)
 		if diff := a.diffs[s.Name]; diff != "" {

@@ -37,6 +37,7 @@ type dueBuild struct {
 	builder.Builder
 	architecture string
 	hash         string
+	tags         []*imagetags.Tag // the names by which units use its image
 }
 
 // planBuilds finds the builds that are due, and notes in cluster which units will lack their images.
@@ -58,10 +59,9 @@ func (a *application) planBuilds(ctx context.Context, builds []*builder.Build, s
 	tags, hashes := imagetags.Of(set.Files), map[string]string{}
 	for _, b := range builds {
 		users := map[unit.Name]bool{}
-		for _, t := range tags {
-			if b.Makes(t.Name) {
-				maps.Copy(users, t.Users)
-			}
+		made := slices.DeleteFunc(slices.Clone(tags), func(t *imagetags.Tag) bool { return !b.Makes(t.Name) })
+		for _, t := range made {
+			maps.Copy(users, t.Users)
 		}
 		if len(users) == 0 {
 			a.p.Note("clusterctl: note: %s is not built: no unit has its image in Image= or Mount=, or only with Pull=never", b.Path)
@@ -88,13 +88,14 @@ func (a *application) planBuilds(ctx context.Context, builds []*builder.Build, s
 		cluster.Outdate(b.Tag, users)
 		if i := slices.IndexFunc(a.due, func(d dueBuild) bool { return d.architecture == architecture && d.Recipe() == b.Recipe() }); i >= 0 {
 			a.due[i].Aliases = append(a.due[i].Aliases, b.Tag)
+			a.due[i].tags = append(a.due[i].tags, made...)
 			continue
 		}
 		tool, err := b.Builder(ctx)
 		if err != nil {
 			return fmt.Errorf("build %w", err)
 		}
-		a.due = append(a.due, dueBuild{tool, architecture, hash})
+		a.due = append(a.due, dueBuild{tool, architecture, hash, made})
 	}
 	return nil
 }
@@ -168,6 +169,9 @@ func (a *application) build(ctx context.Context) error {
 			return fmt.Errorf("build %s: %w; no unit was changed", b.Path, err)
 		}
 		a.pushed = append(a.pushed, pushed...)
+		for _, t := range b.tags {
+			t.Digest = pushed[0].Digest // one image, under each of its names
+		}
 	}
 	return nil
 }
