@@ -1,6 +1,7 @@
 package unit
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -123,6 +124,11 @@ func (r *optionReader) checkStateVolumes(key string, line int) {
 		name := strings.TrimPrefix(dir, stateRoot)
 		full, err := r.unit.Expand(dir)
 		switch {
+		case err == nil && len(StateVolume(full)) > docker.NameMax:
+			const format = "%s makes a volume of StateDirectory=%s, and the volume's name would have %d bytes"
+			r.fail(line, fmt.Sprintf(format, key, excerpt(name), len(StateVolume(full))),
+				fmt.Sprintf("use at most %d bytes for the directory with its instance; a slash counts twice",
+					docker.NameMax-len(stateVolumePrefix)))
 		case err != nil || !hasStateVolume(full):
 			r.fail(line, key+" makes a volume of StateDirectory="+name+", and no volume can have that name",
 				"use only letters, digits, _, - and single dots in the directory and the instance")

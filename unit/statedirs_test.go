@@ -28,6 +28,7 @@ func TestStateDirectoriesAsVolumes(t *testing.T) {
 		{"a@1.service", "StateDirectory=a", "", "[] [] [/var/lib/a]"},
 		{"a@1.service", "StateDirectory=a", "Copies=2", "write it as a/%i"},
 		{"a.service", "StateDirectory=a..b", "Copies=2", "no volume can have that name"},
+		{"a.service", "StateDirectory=" + strings.Repeat("a", 195), "Copies=2", "at most 194 bytes"},
 		{"a.service", "StateDirectory=a+b", "Backup=daily", "no volume can have that name"},
 	}
 	for _, test := range tests {

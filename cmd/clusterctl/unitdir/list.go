@@ -391,6 +391,9 @@ func (l *lister) listing(walks []*walk) (Listing, error) {
 
 func (w *walk) whyEmpty() string {
 	for _, s := range w.skipped {
+		if s.why == tooLong {
+			return s.path + " can't be the name of a unit: " + tooLong
+		}
 		if s.why == NotUnitNames && isType(strings.TrimPrefix(filepath.Ext(s.path), ".")) {
 			return s.path + " can't be the name of a unit; a name has only the letters a to z and A to Z, digits, and : - _ . @"
 		}

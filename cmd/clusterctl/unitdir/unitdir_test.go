@@ -235,3 +235,14 @@ func TestListIsLinear(t *testing.T) {
 		t.Errorf("8 times the units take %.1f times the allocations", many/few)
 	}
 }
+
+func TestANameThatIsTooLongIsToldTheLimit(t *testing.T) {
+	dir := t.TempDir()
+	name := strings.Repeat("a", 233) + ".service"
+	if err := os.WriteFile(filepath.Join(dir, name), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := List([]string{dir}, false, nil); err == nil || !strings.Contains(err.Error(), "240") {
+		t.Errorf("got %v", err)
+	}
+}

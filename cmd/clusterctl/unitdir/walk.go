@@ -1,11 +1,14 @@
 package unitdir
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/clusterd/clusterd/unit"
 )
 
 // Why a file is skipped. Each completes "skipped, since".
@@ -59,6 +62,8 @@ func placeOf(path string) (place, error) {
 func within(path, dir string) bool {
 	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
 }
+
+var tooLong = fmt.Sprintf("the name of a unit has at most %d bytes", unit.NameMax)
 
 // skip is a file that is not read.
 type skip struct {
@@ -155,6 +160,8 @@ func (w *walk) entry(at place, mode fs.FileMode) error {
 	case base[0] == '.':
 	case broken:
 		why = leadsNowhere
+	case namedLikeUnit(base) && len(base) > unit.NameMax:
+		why = tooLong
 	case namedLikeUnit(base):
 		why = NotUnitNames
 	case writtenLikeUnit(at.path):
