@@ -124,7 +124,7 @@ func devicePath(device string, args []string) string {
 
 func commandClaims(command string, add func(ClaimKind, ...string)) {
 	add(ClaimWritten, madeDirectories(command)...)
-	add(ClaimVolume, slices.Concat(mountedVolumes(command), createdVolume(command))...)
+	add(ClaimVolume, slices.Concat(mountedVolumes(allMounts(command)), createdVolume(command))...)
 	add(ClaimContainer, flagValues(command, "name")...)
 	if _, args := containerVerb(command); len(args) > 2 && args[0] == "network" && args[1] == "create" {
 		add(ClaimNetwork, args[len(args)-1])
@@ -147,19 +147,16 @@ func commandClaims(command string, add func(ClaimKind, ...string)) {
 // binds returns a container's bind mounts.
 func binds(command string) (volumes []docker.Volume) {
 	read := docker.Reader{Open: func(part string) bool { return strings.ContainsAny(part, "%$") }}
-	_, args := startsContainer(command)
-	flagsOf(args, func(f *docker.Flag, g docker.Given) {
+	for _, g := range allMounts(command) {
 		var v docker.Volume
-		switch { // what nsrun would refuse is reported by Check
-		case f == nil:
-		case f.Name == "volume":
+		if g.Name == "volume" { // what nsrun would refuse is reported by Check
 			v, _ = read.Volume(g.Value)
-		case f.Name == "mount":
+		} else {
 			v, _, _ = read.Mount(g.Value)
 		}
 		if v.Source != "" {
 			volumes = append(volumes, v)
 		}
-	})
+	}
 	return volumes
 }

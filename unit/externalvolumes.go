@@ -35,7 +35,7 @@ func (o *Options) ExternalVolumes() []string {
 // MountedVolumes are [File.Volumes], and the volume's name of each StateDirectory=, whether or not that
 // is a volume yet. Specifiers are still in them.
 func (f *File) MountedVolumes(n Name) []string {
-	return append(f.commandVolumes(n), f.stateVolumes(n)...)
+	return append(f.commandVolumes(n, allMounts), f.stateVolumes(n)...)
 }
 
 // externalVolumes refuses a name that the unit doesn't mount: after a typo, the real volume would be the unit's own.

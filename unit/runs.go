@@ -25,17 +25,26 @@ func (r containerRun) runtime() string { return path.Base(r.Program) }
 func (f *File) runs(keys ...string) (all []containerRun) {
 	for _, key := range keys {
 		for _, v := range f.Values("Service", key) {
-			if program, args := startsContainer(v.Text); program != "" {
-				_, argv, _ := SplitCommand(v.Text) // startsContainer has split it
-				all = append(all, containerRun{Call: shell.Call{Program: argv[0], Args: args}, key: key, setting: v})
-				continue
+			for _, r := range runsIn(v.Text) {
+				r.key = key
+				r.setting = v
+				all = append(all, r)
 			}
-			for _, call := range shell.Calls(v.Text) {
-				if args, isRun := runArguments(withoutOptions(call.Args)); isRun {
-					call.Args = withoutFlagVariables(args)
-					all = append(all, containerRun{Call: call, key: key, setting: v, isIndirect: true})
-				}
-			}
+		}
+	}
+	return all
+}
+
+// runsIn returns the runs of one command, without their keys and settings.
+func runsIn(command string) (all []containerRun) {
+	if program, args := startsContainer(command); program != "" {
+		_, argv, _ := SplitCommand(command) // startsContainer has split it
+		return []containerRun{{Call: shell.Call{Program: argv[0], Args: args}}}
+	}
+	for _, call := range shell.Calls(command) {
+		if args, isRun := runArguments(withoutOptions(call.Args)); isRun {
+			call.Args = withoutFlagVariables(args)
+			all = append(all, containerRun{Call: call, isIndirect: true})
 		}
 	}
 	return all

@@ -83,12 +83,13 @@ func (f *File) AsksForPool() bool {
 }
 
 // asksStateVolumes says that the unit's Copies=, or a key that implies it, is about StateDirectory=.
-// For a unit with named volumes it is about those alone, as it has always been.
+// For a unit with named volumes it is about those alone, as it has always been. A volume inside a shell
+// does not count here, since that would end the replication of a running unit's directory.
 func (f *File) asksStateVolumes(n Name) bool {
 	if !f.AsksForPool() {
 		return false
 	}
-	return len(f.stateDirectories(n)) > 0 && len(f.commandVolumes(n)) == 0 && !f.requiresVolume()
+	return len(f.stateDirectories(n)) > 0 && len(f.commandVolumes(n, directMounts)) == 0 && !f.requiresVolume()
 }
 
 // OwnStateVolumes are those of [File.Volumes] that stand for StateDirectory=.

@@ -9,25 +9,25 @@ import (
 )
 
 // Volumes are the names of the volumes whose data the unit needs, as far as its file
-// says: those of --volume and --mount in a command that is nsrun, docker or podman, and
+// says: those of --volume and --mount in a command that calls nsrun, docker or podman, and
 // the one that a .volume file makes; or else [File.OwnStateVolumes]. Specifiers are still in them:
 // a million instances of a template have the same. See [Name.Expand].
 func (f *File) Volumes(n Name) []string {
-	if names := f.commandVolumes(n); len(names) > 0 {
-		return names
+	if f.asksStateVolumes(n) {
+		return f.stateVolumes(n)
 	}
-	return f.OwnStateVolumes(n)
+	return f.commandVolumes(n, allMounts)
 }
 
 // commandVolumes are the volumes that the unit's commands name.
-func (f *File) commandVolumes(n Name) []string {
+func (f *File) commandVolumes(n Name, mountsOf func(command string) []docker.Given) []string {
 	if n.Type() != "service" {
 		return nil
 	}
 	var names []string
 	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {
 		for _, v := range f.Values("Service", key) {
-			for _, name := range append(mountedVolumes(v.Text), createdVolume(v.Text)...) {
+			for _, name := range append(mountedVolumes(mountsOf(v.Text)), createdVolume(v.Text)...) {
 				if full, err := n.Expand(name); err == nil && docker.IsName(full) && !strings.HasSuffix(full, ".volume") {
 					names = appendNew(names, name)
 				}
@@ -38,21 +38,41 @@ func (f *File) commandVolumes(n Name) []string {
 	return names
 }
 
-// mountedVolumes are what a command that runs a container may call volumes. One that is
-// named by its file, such as pgdata.volume, is left to the unit that makes it.
-func mountedVolumes(command string) (names []string) {
+// directMounts are the flags --volume and --mount of a command whose own program runs a container.
+// Each has the flag's long name.
+func directMounts(command string) []docker.Given {
 	_, args := startsContainer(command)
+	return mountsIn(args)
+}
+
+// allMounts is directMounts, also for the containers that a shell or a wrapper starts.
+func allMounts(command string) (mounts []docker.Given) {
+	for _, r := range runsIn(command) {
+		mounts = append(mounts, mountsIn(r.Args)...)
+	}
+	return mounts
+}
+
+func mountsIn(args []string) (mounts []docker.Given) {
 	flagsOf(args, func(f *docker.Flag, g docker.Given) {
-		switch {
-		case f == nil:
-		case f.Name == "volume":
-			if from, _, ok := strings.Cut(g.Value, ":"); ok {
-				names = append(names, from)
-			}
-		case f.Name == "mount":
-			names = append(names, mountSource(g.Value)...)
+		if f != nil && (f.Name == "volume" || f.Name == "mount") {
+			g.Name = f.Name
+			mounts = append(mounts, g)
 		}
 	})
+	return mounts
+}
+
+// mountedVolumes are what a container's mounts may call volumes. One that is
+// named by its file, such as pgdata.volume, is left to the unit that makes it.
+func mountedVolumes(mounts []docker.Given) (names []string) {
+	for _, g := range mounts {
+		if g.Name == "mount" {
+			names = append(names, mountSource(g.Value)...)
+		} else if from, _, ok := strings.Cut(g.Value, ":"); ok {
+			names = append(names, from)
+		}
+	}
 	return names
 }
 
