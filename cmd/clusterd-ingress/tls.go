@@ -16,7 +16,7 @@ import (
 func tlsConfig(certificates *certs.Manager, isTrusted func(*tls.ClientHelloInfo) bool) *tls.Config {
 	nameless := sync.OnceValues(selfSigned)
 	return &tls.Config{
-		NextProtos: []string{"h2", "http/1.1", certs.ALPN},
+		NextProtos: []string{"h2", "http/1.1", "http/1.0", certs.ALPN},
 		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 			if hello.ServerName == "" || isTrusted(hello) && certificates.NeedsTemporary(hello) {
 				return nameless()
