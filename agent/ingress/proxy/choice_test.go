@@ -203,6 +203,20 @@ func TestStickyVisitorStaysOnOneInstance(t *testing.T) {
 	}
 }
 
+func TestStickySessionMayBeginWithAnImageOrScript(t *testing.T) {
+	r := newRig(t)
+	r.options = options{"shop.test": {Service: "web", Sticky: true}}
+	r.shop(r.named("a"), r.named("b"), r.named("c"))
+	for n, destination := range []string{"image", "script", "style", "font"} {
+		b := r.browser(n, true)
+		home := b.get(destination, "/")
+		r.want(b.header.Get("Cache-Control"), "private")
+		r.want(b.get("empty", "/")+b.get("empty", "/"), home+home)
+		sideBySide := r.browser(n, false) // none of its requests has a cookie yet
+		r.want(sideBySide.get("image", "/")+sideBySide.get("script", "/"), home+home)
+	}
+}
+
 func TestWebSocketGetsAndFollowsTheStickyCookie(t *testing.T) {
 	r := newRig(t)
 	r.options = options{"shop.test": {Service: "web", Sticky: true}}

@@ -78,6 +78,18 @@ func (p *Plan[T]) Choose(in *http.Request, client netip.Addr, isUsable, hasRoom 
 	if p.sticky && cookie != "" && len(usable) > 0 {
 		return []T{p.instanceFor(cookie, client, usable)}
 	}
+	suited := p.ofVersion(in, client, usable, hasRoom)
+	if p.sticky && len(suited) > 0 && purposeOf(in).isPartOfPage() {
+		// A browser loads the parts of a page side by side, and keeps only the last of their cookies.
+		score := func(t T) uint64 { return hash(client.String(), in.UserAgent(), p.members[t].id) }
+		return []T{slices.MaxFunc(suited, func(a, b T) int { return cmp.Compare(score(a), score(b)) })}
+	}
+	return suited
+}
+
+// ofVersion returns the usable instances that have the version which is due for a request.
+func (p *Plan[T]) ofVersion(in *http.Request, client netip.Addr, usable []T, hasRoom func(T) bool) []T {
+	cookie := p.cookieOf(in)
 	purpose := purposeOf(in)
 	own := p.where(usable, func(m member) bool { return m.version == cookie })
 	if len(own) > 0 && (purpose.isPartOfPage() || !p.members[own[0]].outgoing) {
@@ -145,7 +157,9 @@ func (p *Plan[T]) Cookie(in *http.Request, from T) (header string, isPersonal bo
 		c.Value = p.members[from].version
 		c.MaxAge = versionSeconds
 	}
-	if purposeOf(in).isPartOfPage() || c.Value == p.cookieOf(in) {
+	// A session may begin with an image, but only a page chooses the visitor's version.
+	keepsVersion := !p.sticky && purposeOf(in).isPartOfPage()
+	if keepsVersion || c.Value == p.cookieOf(in) {
 		return "", false
 	}
 	return c.String(), p.sticky
