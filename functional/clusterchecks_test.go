@@ -133,4 +133,11 @@ func TestFrozenReplicaIsNotReady(t *testing.T) {
 		c.adviceEnds("it is frozen", "clusterctl thaw plain@1")
 		c.types(clusterCheckFiles, []typed{{"", "clusterctl routes", soon, 0, `plain.example.test[^\n]*2/2`}})
 	}
+	c.types(clusterCheckFiles, []typed{
+		{"HTTP/1.0 passes the handshake", "m1 curl -fsSk --http1.0 --resolve plain.example.test:443:10.77.0.11 " +
+			"https://plain.example.test/", atOnce, 0, "plain"},
+		{"", "cd added && clusterctl compose up -d && clusterctl freeze $(clusterctl compose ps -q app)", atOnce, 0, ""},
+		{"compose shows it", "cd added && clusterctl compose ps --status paused", soon, 0, `Up \(Paused\)`},
+		{"", "cd added && clusterctl thaw $(clusterctl compose ps -q app)", atOnce, 0, ""},
+	})
 }

@@ -46,6 +46,7 @@ func TestStatusInDockersWords(t *testing.T) {
 	for want, r := range map[string]replica{
 		"Up":                    {Unit: launched, on: seen("activating", "start", "", 0)},
 		"Up (health: starting)": {Unit: launched, on: api.UnitState{Active: "active", Health: "starting"}},
+		"Up (Paused)":           {Unit: launched, on: api.UnitState{Active: "active", Health: "healthy", Frozen: true}},
 		"Restarting (2)":        {Unit: launched, on: seen("activating", "auto-restart", "exit-code", 2)},
 		"Exited (0)":            {Unit: launched, on: seen("inactive", "dead", "success", 0)},
 		"Exited (137)":          {Unit: launched, on: seen("failed", "failed", "signal", 9)},

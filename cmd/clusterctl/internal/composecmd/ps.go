@@ -30,7 +30,7 @@ func (c *command) newPs() *cobra.Command {
 		Short:   "List the replicas of services, with their machines and ports",
 		Example: "  clusterctl compose ps",
 	}
-	flags, known := cmd.Flags(), []string{"running", "restarting", "exited", "created", "pending", "unknown"}
+	flags, known := cmd.Flags(), []string{"running", "paused", "restarting", "exited", "created", "pending", "unknown"}
 	all := flags.BoolP("all", "a", false, "also list those that are stopped, and the copies of compose run")
 	quiet := flags.BoolP("quiet", "q", false, "print only the names of their units")
 	services := flags.Bool("services", false, "print only the names of their services")
@@ -57,7 +57,7 @@ func (c *command) newPs() *cobra.Command {
 		}
 		shown := slices.DeleteFunc(d.replicas(names...), func(r replica) bool {
 			if len(*states) > 0 {
-				return !slices.Contains(*states, r.state())
+				return !slices.Contains(*states, r.shownState())
 			}
 			return r.isStopped() && !*all
 		})
@@ -101,8 +101,8 @@ func (c *command) psRows(ctx context.Context, d *deployed, replicas []replica) (
 			}
 		}
 		row := psRow{Name: strings.TrimSuffix(string(r.Name), ".service"), Image: files[r.Hash].MainImage(r.Name), Project: d.name, Service: r.service,
-			Machine: r.on.Hostname, State: r.state(), Status: r.status(), Health: r.on.Health, ExitCode: r.exitCode()}
-		if row.State == "running" {
+			Machine: r.on.Hostname, State: r.shownState(), Status: r.status(), Health: r.on.Health, ExitCode: r.exitCode()}
+		if r.state() == "running" {
 			if row.Publishers, err = d.publishers(ctx, r, files[r.Hash]); err != nil {
 				c.p.Warn(err.Error())
 			}
@@ -124,10 +124,20 @@ func (r replica) exitCode() int32 {
 	return r.on.ExitStatus
 }
 
+// shownState has docker's word for a frozen replica. For other commands, that one still runs.
+func (r replica) shownState() string {
+	if r.state() == "running" && r.on.Frozen {
+		return "paused"
+	}
+	return r.state()
+}
+
 func (r replica) status() string {
 	state := r.state()
 	word := strings.ToUpper(state[:1]) + state[1:]
 	switch {
+	case r.shownState() == "paused":
+		return "Up (Paused)"
 	case state == "running" && r.on.Health != "":
 		return "Up (" + strings.Replace(r.on.Health, "starting", "health: starting", 1) + ")"
 	case state == "running":
