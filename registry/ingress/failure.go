@@ -51,6 +51,8 @@ type Failure struct {
 	Doubtful bool `json:"doubtful,omitempty"`
 	// OnlyWrites says that it is Unproven, and that reads work.
 	OnlyWrites bool `json:"onlyWrites,omitempty"`
+	// Partial says that it is Unproven, and that requests fail at a lasting high rate while others may succeed.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // Weight chooses between several failures of one route: the heavier one is reported.
@@ -60,15 +62,17 @@ func (f Failure) Weight() int {
 		return 0
 	case f.Doubtful:
 		return 1
-	case f.Unproven:
+	case f.Partial:
 		return 2
-	case f.Cause == CauseConfirm:
+	case f.Unproven:
 		return 3
+	case f.Cause == CauseConfirm:
+		return 4
 	}
-	return 4
+	return 5
 }
 
-// RouteFailure is a route whose requests have all failed for a while.
+// RouteFailure is a route whose requests have failed for a while.
 type RouteFailure struct {
 	Route string `json:"route"` // as in Route=
 	Failure

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/barrier"
 	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
+	"github.com/clusterd/clusterd/registry/ingress"
 )
 
 var (
@@ -104,6 +105,7 @@ func (x *exchange) refusalOfWrite(r *refusal) *refusal {
 }
 
 func (x *exchange) holdAnswer(res *http.Response) (*http.Response, error) {
+	x.awaits = ingress.CauseConfirm
 	isUpgraded := res.StatusCode == http.StatusSwitchingProtocols
 	if !x.holdsStream || !isUpgraded && !x.grpc {
 		return barrier.Hold(res, x.p.limits.readAhead, x.awaitConfirmation)

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/guard"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/outage"
+	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -39,6 +40,7 @@ type exchange struct {
 	onBehalfOf *exchange
 	isProbe    bool             // the proxy itself has made the request
 	watches    [2]*outage.Watch // that wait for its outcome: of all requests, and of writes
+	awaits     ingress.Cause    // what is at fault if it gets no response; zero before it has passed the guards
 
 	target *target
 	flight *flight         // the attempt under way

@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/proxy/barrier"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/guard"
 	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/registry/ingress"
 )
 
 // unlogged takes ReverseProxy's messages, which the access log has, too.
@@ -191,6 +192,7 @@ func (x *exchange) begin(ctx context.Context, cancel context.CancelCauseFunc) er
 			continue
 		}
 		unconfirmable := x.noteDatasets(t)
+		x.awaits = causeOfWait(unconfirmable)
 		if unconfirmable == tooManyHeld {
 			return x.refuseUnsent(tooManyHeld)
 		}
@@ -202,6 +204,7 @@ func (x *exchange) begin(ctx context.Context, cancel context.CancelCauseFunc) er
 			x.flight = i.begin(x, x.grpc, cancel)
 			if x.flight != nil {
 				x.last = i
+				x.awaits = ingress.CauseTimeout
 				if now := p.routing.Load(); now != r && x.mustEnd(now) { // enforceGuards may have missed this flight
 					cancel(guardChanged)
 				}

@@ -1,7 +1,10 @@
 package proxy
 
 import (
+	"errors"
 	"net/http"
+	"syscall"
+	"time"
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/outage"
 	"github.com/clusterd/clusterd/registry/ingress"
@@ -26,6 +29,7 @@ func (x *exchange) endVisit(outcome outage.Outcome, failure ingress.Failure) {
 	// An authentication service may admit everybody to some paths.
 	v.IsTrusted = x.pass != nil && (x.pass.User != "" || !x.passed.HasAuth())
 	v.ProbesPage = x.target != nil && x.target.probesPage()
+	v.Waited = time.Since(x.begun)
 	for i, w := range x.watches {
 		if w != nil {
 			x.p.outages.End(w, v)
@@ -45,8 +49,34 @@ func (x *exchange) endRefusedVisit() {
 	case x.status == http.StatusBadGateway:
 		x.endVisit(outage.Failed, ingress.Failure{Cause: ingress.CauseBadAnswer})
 	case x.status == clientGone.status, outage.OutcomeOf(x.status) == outage.Failed:
-		x.endVisit(outage.Unanswered, ingress.Failure{})
+		x.endVisit(outage.Unanswered, ingress.Failure{Cause: x.causeOfNoAnswer()})
 	default:
 		x.endVisit(outage.Rejected, ingress.Failure{})
 	}
+}
+
+// causeOfWait says why a request can't be sent yet, given the result of noteDatasets.
+func causeOfWait(unconfirmable error) ingress.Cause {
+	if unconfirmable != nil {
+		return ingress.CauseConfirm
+	}
+	return ingress.CauseNoInstance
+}
+
+// causeOfNoAnswer says why the client or the proxy has given up; zero if the client may just have changed its mind.
+func (x *exchange) causeOfNoAnswer() ingress.Cause {
+	hasLeft := x.status == clientGone.status
+	switch {
+	case x.awaits == "", hasLeft && time.Since(x.begun) < outage.GiveUpAfter:
+		return ""
+	case x.awaits == ingress.CauseConfirm:
+		return x.awaits
+	case errors.Is(x.problem, syscall.ECONNREFUSED):
+		return ingress.CauseRefused
+	case errors.Is(x.problem, errDial):
+		return ingress.CauseUnreachable
+	case x.awaits == ingress.CauseTimeout && (x.grpc || !x.body.isRead()): // the program may be waiting for the client
+		return ""
+	}
+	return x.awaits
 }

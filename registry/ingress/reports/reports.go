@@ -114,7 +114,7 @@ func (s *Summary) outageOf(r ingress.RouteState) (outage ingress.Outage) {
 	}
 	var hosts []string
 	for _, seen := range s.failures[r.Name] {
-		if isOutdated := seen.Cause == ingress.CauseNoInstance && r.Ready > 0; isOutdated {
+		if isOutdated := seen.Cause == ingress.CauseNoInstance && !seen.Partial && r.Ready > 0; isOutdated {
 			continue
 		}
 		hosts = append(hosts, seen.host)

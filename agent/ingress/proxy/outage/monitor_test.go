@@ -70,6 +70,7 @@ func play(t *testing.T, phases []phase) int64 {
 			synctest.Wait()
 			got = ""
 			for _, f := range m.Failing() {
+				got += map[bool]string{true: "some "}[f.Partial]
 				got += string(f.Cause) + map[bool]string{true: "?"}[f.Unproven]
 				got += map[bool]string{true: "?"}[f.Doubtful]
 				got += map[bool]string{true: " of writes"}[f.OnlyWrites]
@@ -97,8 +98,9 @@ func TestVerdicts(t *testing.T) {
 		"requests hang": {{15, "timeout", "GET / hangs", "timeout"}, {14, "", "", ""}},
 		"visitors give up, and the cause changes": {
 			{15, "refused", "GET / leaves", "refused"}, {15, "auth", "", "auth"}},
-		"one success ends it":      {{15, "refused", "GET / leaves", "refused"}, {1, "refused", "GET / 200", ""}},
-		"some requests work":       {works, {60, "status", "GET /a 200, GET /list 500", ""}},
+		"one success ends it": {{15, "refused", "GET / leaves", "refused"}, {1, "refused", "GET / 200", ""}},
+		"some requests work": {
+			works, {60, "status", "GET /a 200, GET /list 500", "some status?"}},
 		"a scanner hides nothing":  {{15, "status", "GET / 500, GET /.env 404", "status"}},
 		"a short outage":           {works, {13, "status", "GET /list 500", ""}, {60, "", "", ""}},
 		"a stranger causes errors": {works, {60, "", "GET /crash 500, GET /list?x 500, POST /order 500", ""}},
@@ -118,7 +120,8 @@ func TestVerdicts(t *testing.T) {
 			{16, "status", "GET /list 500", "status?"}},
 		"orders fail while pages work": {
 			works, works, works, {16, "", "POST /order 500, GET / 200", "status? of writes"}, works},
-		"some orders work":                              {works, works, works, {60, "", "POST /order 500, POST /order 200", ""}},
+		"some orders work": {
+			works, works, works, {60, "", "POST /order 500, POST /order 200", "some status? of writes"}},
 		"a write that never worked":                     {{60, "", "POST /beacon 500 trusted, GET / 200", ""}},
 		"reads make no regular caller":                  {works, works, works, {60, "", "GET /list?x 500", ""}},
 		"one request for a front page that never works": {{1, "status", "GET / 500", ""}, {600, "status", "", ""}},

@@ -45,7 +45,8 @@ type Visit struct {
 	Client    netip.Addr
 	IsTrusted bool // a guard has admitted the caller by its address or its name
 	Outcome   Outcome
-	Failure   ingress.Failure // if it has Failed
+	Failure   ingress.Failure // if it has Failed; if it is Unanswered, what it has waited for in vain, or zero
+	Waited    time.Duration   // for the header of its response
 	// ProbesPage says that the probes of its route ask for a page, at which a sound program may always fail.
 	ProbesPage bool
 }

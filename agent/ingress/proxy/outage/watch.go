@@ -25,6 +25,7 @@ type Watch struct {
 	writeStreak streak          // only a write that succeeds ends it
 	worked      *fingerprintSet // nil before the first success
 	front       frontPage
+	partial     partial // unused with OfWrites
 }
 
 // doubt lasts from a request until a request or a probe succeeds. Zero: there is none.
@@ -77,6 +78,9 @@ func (w *Watch) raiseDoubt() {
 }
 
 func (w *Watch) noteVisit(v Visit, prints Fingerprints) {
+	if !w.OfWrites {
+		w.partial.note(v, prints, w.worked)
+	}
 	switch v.Outcome {
 	case Served:
 		w.noteSuccess(v, prints)
@@ -180,6 +184,9 @@ func (w *Watch) noteProbe(since time.Time, result ingress.Failure) time.Duration
 	if isOutdated || since.IsZero() {
 		return 0
 	}
+	if result.Cause == "" && w.doubt.probed.Cause != "" {
+		w.partial.endTotalOutage()
+	}
 	failsOnlyProbes := w.needsVisitors(result) && !w.doubt.errors.isRecent()
 	if result.Cause == "" || result == w.front.usual || failsOnlyProbes {
 		w.doubt = doubt{}
@@ -196,14 +203,14 @@ func (w *Watch) noteProbe(since time.Time, result ingress.Failure) time.Duration
 }
 
 func (w *Watch) isIdle() bool {
-	hasNoErrors := w.streak.isOver() && w.writeStreak.isOver()
+	hasNoErrors := w.partial.isIdle() && w.streak.isOver() && w.writeStreak.isOver()
 	return w.doubt.since.IsZero() && hasNoErrors && !w.front.needsProbe()
 }
 
 func (w *Watch) verdict() ingress.Failure {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	all := []ingress.Failure{w.verdictOfProbes(), w.streak.verdict(), w.writeStreak.verdict()}
+	all := []ingress.Failure{w.verdictOfProbes(), w.streak.verdict(), w.writeStreak.verdict(), w.partial.verdict()}
 	return slices.MaxFunc(all, func(a, b ingress.Failure) int { return a.Weight() - b.Weight() })
 }
 
