@@ -34,6 +34,8 @@ type RouteState struct {
 	// Unserved says that Problem is the route's own, and not a state of its units.
 	Unserved    bool        `json:"unserved,omitempty"`
 	Certificate Certificate `json:"certificate,omitzero"` // of its host; zero if it is Unserved without Guards
+	// Stopped is one of its units, if none of them is launched or has a launched socket.
+	Stopped unit.Name `json:"stopped,omitempty"`
 
 	Ports    []uint16   `json:"ports,omitempty"` // on which its units serve it, as far as they are known
 	HTTPS    bool       `json:"https,omitempty"` // backend=https

@@ -1,6 +1,9 @@
 package ingress
 
-import "github.com/clusterd/clusterd/registry/api"
+import (
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit"
+)
 
 // Site is a route that lacks something that its visitors need.
 type Site struct {
@@ -10,6 +13,10 @@ type Site struct {
 	Why string `json:"why,omitempty"`
 	// HasFix says that the cause in Why lasts until somebody acts.
 	HasFix bool `json:"hasFix"`
+	// Stopped is one of its units, if none of them is launched or has a launched socket.
+	Stopped unit.Name `json:"stopped,omitempty"`
+	// Template has the route, and no instances. The ingress then lacks the route.
+	Template unit.Name `json:"template,omitempty"`
 	// Lacks are the units that don't serve, sorted by role.
 	Lacks []Lack `json:"lacks,omitempty"`
 	// NoProxy says that the ingress has no machine, or only dead ones.
@@ -37,3 +44,11 @@ const (
 	RoleDependency Role = "dependency" // the site depends on it, and it has no data
 	RoleNeighbour  Role = "neighbour"  // it has data, and shares the site's set or network
 )
+
+// EffectDown is the kind of an [api.RouteEffect] that stops the last units of a route.
+const EffectDown = "down"
+
+// GoesDown returns the line of a plan for a route whose last units stop.
+func GoesDown(route string) api.RouteEffect {
+	return api.RouteEffect{Kind: EffectDown, Route: route, Text: route + " goes down: none of its units keeps running"}
+}

@@ -45,6 +45,7 @@ func (p *Snapshot) TroubledSites(routes []ingress.RouteState) (sites []ingress.S
 	deadProxy, noProxy := p.deadProxy()
 	for i, r := range routes {
 		site := ingress.Site{Name: r.Name, Set: r.Set, Why: r.Problem, Lacks: p.lacking(parts[i], units), NoProxy: noProxy, DeadProxy: deadProxy}
+		site.Stopped = r.Stopped
 		isUnusable := func(in ingress.InstanceState) bool { return in.Unusable }
 		isUnplaced := r.Total > 0 && len(r.Instances) == 0
 		site.HasFix = r.Problem != "" && (isUnplaced || slices.ContainsFunc(r.Instances, isUnusable))

@@ -10,14 +10,14 @@ import (
 )
 
 // Explain adds the problems of sites to the others, and says which problem has caused which. The
-// result is sorted by [Problem.Rank]. undecided are the sites that are stopped or starting.
+// result is sorted by [Problem.Rank]. undecided are the sites that are changing, and need no line.
 func Explain(known []Problem, sites []ingress.Site, now time.Time) (all, undecided []Problem) {
 	all = slices.Clone(known)
 	index := indexOf(known)
 	link(all, index, sites)
 	var outages []Problem
 	for _, site := range sites {
-		if p, ok := ofVisitedSite(site, index, now); ok && p.Undecided && !p.Doubtful {
+		if p, ok := ofVisitedSite(site, index, now); ok && p.Undecided && p.What == "" {
 			undecided = append(undecided, p)
 		} else if ok {
 			outages = append(outages, p)

@@ -122,6 +122,8 @@ func Verdict(groups []Group) string {
 		return "all is well"
 	case problems == 0 && slices.ContainsFunc(groups, func(g Group) bool { return g.Doubtful }):
 		return "some requests fail"
+	case problems == 0 && !slices.ContainsFunc(groups, func(g Group) bool { return !g.Stopped }):
+		return stoppedVerdict(len(groups))
 	case problems == 0:
 		return "work is in progress"
 	case problems == 1:

@@ -17,8 +17,11 @@ import (
 func ofVisitedSite(site ingress.Site, known problemIndex, now time.Time) (Problem, bool) {
 	p, ok := ofSite(site, known, now)
 	isExplained := ok && !p.Undecided
-	if site.Outage.Cause == "" || isStopped(site) || isExplained {
+	if isExplained {
 		return p, ok
+	}
+	if site.Outage.Cause == "" || isStopped(site) {
+		return ofIdleSite(p, site, known, now), ok
 	}
 	state := stateOf(site.Outage)
 	if state == takesNoWrites && route.Host(site.Name).IsTCP() { // its reads wait, too
@@ -42,11 +45,17 @@ func ofVisitedSite(site ingress.Site, known problemIndex, now time.Time) (Proble
 // takesNoWrites is the state of a site whose reads go on.
 const takesNoWrites = "takes no writes: "
 
+// partlyDown is the state of a site that fails at a high rate. It has no verb, since it may be said of several.
+const partlyDown = "partly down: "
+
 // stateOf is cautious about a fault that may be one machine's own. The other machines may serve
 // the site, or only have no visitors.
 func stateOf(o ingress.Outage) string {
 	if o.Pause != "" {
 		return takesNoWrites
+	}
+	if o.Partial {
+		return partlyDown
 	}
 	isLocal := slices.Contains([]ingress.Cause{
 		ingress.CauseUnreachable, ingress.CauseOldRoutes,
@@ -72,18 +81,26 @@ func DescribeOutage(site ingress.Site) (what, next string) {
 		fails = "every connection through " + o.Through + " fails"
 		writesFail = fails
 	}
+	if o.Partial {
+		fails = "many requests through " + o.Through + " fail"
+		writesFail = "many writes through " + o.Through + " fail"
+	}
 	if o.OnlyWrites {
 		fails = writesFail
 	}
 	journal := "clusterctl journal " + name
 	show := "clusterctl ingress show"
+	volumes := "clusterctl volume list"
 	switch o.Cause {
 	case ingress.CauseNoProxy:
 		return "no ingress machine serves", show
 	case ingress.CauseConfirm:
-		return writesFail + ": its replication is not confirmed", "clusterctl volume list"
+		if o.Partial {
+			return writesFail + ": its replication is not confirmed in time", volumes
+		}
+		return writesFail + ": its replication is not confirmed", volumes
 	case ingress.CauseNoInstance:
-		return fails + ": no instance is ready", "clusterctl status " + name
+		return fails + ": no instance is ready" + whyNoInstance(site), "clusterctl status " + name
 	case ingress.CauseOldRoutes:
 		return fails + ": the proxy hears no control machine, and has old routes", show
 	case ingress.CauseUnreachable:
@@ -108,6 +125,15 @@ func DescribeOutage(site ingress.Site) (what, next string) {
 		return fails + ": the service of auth= gives no valid answer", "check that service; see clusterctl routes"
 	}
 	return fails, journal // a cause of a later release
+}
+
+// whyNoInstance tells a slow start from a fault, as far as the units show that.
+func whyNoInstance(site ingress.Site) string {
+	why, _, _ := strings.Cut(site.Why, "; ")
+	if why == "" {
+		return ""
+	}
+	return " (" + strings.Map(phrase.Printable, why) + ")"
 }
 
 // nameDeadRecords adds to the problems of dead ingress machines which DNS records now fail.

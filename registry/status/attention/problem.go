@@ -40,6 +40,8 @@ type Problem struct {
 	Undecided bool `json:"undecided,omitempty"`
 	// Doubtful says that it is Undecided because a stranger could have caused it. It is only shown.
 	Doubtful bool `json:"doubtful,omitempty"`
+	// Stopped says that it is Undecided because an operator has stopped a site. It is only shown.
+	Stopped bool `json:"stopped,omitempty"`
 	// Patience is how long it may stay Undecided before it is worth a message; zero: for ever.
 	Patience time.Duration `json:"-"`
 	// Urgent says that its message waits for no further findings.

@@ -83,7 +83,7 @@ func isLaunched(l ingress.Lack) bool { return l.Unit.Target == api.TargetLaunche
 func isLaunchedServer(l ingress.Lack) bool { return l.Role == ingress.RoleServer && isLaunched(l) }
 
 func isStopped(site ingress.Site) bool {
-	return site.Why != "" && !slices.ContainsFunc(site.Lacks, isLaunchedServer)
+	return site.Template != "" || site.Why != "" && !slices.ContainsFunc(site.Lacks, isLaunchedServer)
 }
 
 // faultOf says in What why a unit doesn't serve its site; false if it is only stopped or starting. A

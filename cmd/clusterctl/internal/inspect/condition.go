@@ -120,7 +120,7 @@ func NewIsSystemRunning(p *cli.Program) *cobra.Command {
 		Short: "Check whether the whole cluster is healthy; exit 1 when it is not",
 		Long: `Print running if clusterctl status finds no problem. Otherwise print degraded, name the
 problems on standard error, and exit with 1. An acknowledged problem does not count, nor do
-errors that a stranger's bad requests could have caused.`,
+sites that were stopped, or errors that a stranger's bad requests could have caused.`,
 		Example: "  clusterctl is-system-running",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
@@ -132,7 +132,7 @@ errors that a stranger's bad requests could have caused.`,
 		}
 		all, acknowledged := attention.Split(report.Problems)
 		word, exit := "running", 0
-		if slices.ContainsFunc(all, func(t attention.Problem) bool { return !t.Doubtful }) {
+		if slices.ContainsFunc(all, func(t attention.Problem) bool { return !t.Doubtful && !t.Stopped }) {
 			word, exit = "degraded", api.ExitFailed
 		}
 		p.Answer(systemResult{State: word, Problems: cli.List(all), Acknowledged: cli.List(acknowledged)})

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/authroute"
@@ -275,8 +276,18 @@ func describeRoute(p *status.Snapshot, name route.Route, units []*routed) ingres
 	}
 	if r.Ready == 0 {
 		r.Problem = whyNone(p, r, units)
+		r.Stopped = stoppedUnit(units)
 	}
 	return r
+}
+
+// stoppedUnit returns a unit that would serve a route again; empty if one is launched, or all are destroyed.
+func stoppedUnit(units []*routed) unit.Name {
+	kept := slices.IndexFunc(units, func(u *routed) bool { return u.target != registry.Target_GONE })
+	if kept < 0 || slices.ContainsFunc(units, (*routed).launched) {
+		return ""
+	}
+	return units[kept].name
 }
 
 // whyNone says why no instance of a route is ready.

@@ -45,6 +45,12 @@ func TestWhatProxiesSeeCounts(t *testing.T) {
 		failing := []ingress.RouteFailure{{Route: "shop.test", Failure: ingress.Failure{Cause: cause}}}
 		return says(m, ingress.FactFailingRoutes, ingress.FailuresFact(failing))
 	}
+	seesSome := func(f ingress.Failure) registry.Op {
+		f.Partial = true
+		f.Unproven = true
+		failing := []ingress.RouteFailure{{Route: "shop.test", Failure: f}}
+		return says("b", ingress.FactFailingRoutes, ingress.FailuresFact(failing))
+	}
 	down := func(m registry.MachineID) registry.Op { return says(m, registry.FactProxyDown, "yes") }
 	is := func(a app, state string) registry.Op {
 		return a.reported(func(o *registry.Observed) { o.Active = state })
@@ -65,11 +71,16 @@ func TestWhatProxiesSeeCounts(t *testing.T) {
 		{name: "a unit explains it", write: ops{hangs, is(web, "failed")}, want: "is down: web failed on a"},
 		{name: "a guess is confirmed", write: ops{hangs, is(db, "failed")},
 			want: "is down: db failed on a; " + noAnswer},
-		{name: "a deployment is no excuse", want: "is down: every request through b fails: no instance is ready",
+		{name: "a deployment is no excuse", want: "is down: every request through b fails: no instance is ready (web.service on a: it is starting)",
+
 			write: append(web.submitted(func(u *registry.Unit) { u.ChangedUnixMs = time.Now().UnixMilli() }),
 				is(web, "activating"), sees("b", ingress.CauseNoInstance))},
+		{name: "many requests fail", write: ops{seesSome(ingress.Failure{Cause: ingress.CauseStatus, Status: 502})},
+			want: "partly down: many requests through b fail: web answers with status 502"},
+		{name: "instances come and go", write: ops{seesSome(ingress.Failure{Cause: ingress.CauseNoInstance})},
+			want: "partly down: many requests through b fail: no instance is ready"},
 		{name: "an instance has come since", write: ops{sees("b", ingress.CauseNoInstance)}},
-		{name: "it was stopped", write: append(
+		{name: "it was stopped", want: "is stopped: web is not started", write: append(
 			web.submitted(func(u *registry.Unit) { u.Target = registry.Target_LOADED }),
 			web.assigned(registry.Target_LOADED), is(web, "inactive"), hangs)},
 		{name: "the reporter has died", write: ops{hangs}, bIsDead: true, want: "records of b"},

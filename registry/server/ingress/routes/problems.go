@@ -30,6 +30,7 @@ func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, e
 			found.Problems = append(found.Problems, problem)
 		}
 	}
+	found.Sites = h.seen.Cached().ScaledToZero(list.Routes)
 	if len(list.Routes) == 0 {
 		return found, nil
 	}
@@ -37,7 +38,7 @@ func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, e
 	if err != nil {
 		return nil, err
 	}
-	found.Sites = reported.AddOutages(seen.TroubledSites(list.Routes), list.Routes)
+	found.Sites = append(found.Sites, reported.AddOutages(seen.TroubledSites(list.Routes), list.Routes)...)
 	if !r.Caller.IsDeployer() {
 		found.Dead = reported.Dead
 	}

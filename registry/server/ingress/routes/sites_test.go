@@ -26,7 +26,7 @@ func (c *cluster) story(volumes []api.CopyProblem) string {
 		problems, undecided := attention.Explain(known, p.TroubledSites(c.index.describe(p, all)), p.Now)
 		for _, g := range attention.Groups(problems, 9) {
 			text := g.About
-			if g.Outage && g.Bad {
+			if g.Outage && g.Bad || g.Stopped {
 				text += " " + g.What + " -> " + g.Next
 			}
 			for _, e := range g.Effects {
@@ -107,7 +107,12 @@ func TestSitesThatAreDown(t *testing.T) {
 		{name: "a failover pulls", apps: []app{web}, write: ops{web.reported(pulling)}, want: "shop.test is down: web.service on a: it is starting -> clusterctl status web | web"},
 		{name: "the database doesn't come up", apps: []app{web, db}, write: ops{db.reported(pulling)}, want: "shop.test is down: db is not ready -> clusterctl status db | db"},
 		{name: "the database is updated", apps: []app{web, db}, deployed: true, write: ops{db.reported(pulling)}, want: "db | shop.test?"},
-		{name: "the site was stopped", apps: []app{web, db}, write: append(stopped(web), db.reported(failed)), want: "db | shop.test?"},
+		{name: "the site was stopped", apps: []app{web, db}, write: append(stopped(web), db.reported(failed)),
+			want: "db | shop.test is stopped: web is not started -> to serve it again: clusterctl start web"},
+		{name: "its database was stopped", apps: []app{web, db}, write: stopped(db),
+			want: "shop.test may be down: db is stopped -> to serve it again: clusterctl start db"},
+		{name: "it takes long to listen", apps: []app{web}, deployed: true, want: "shop.test",
+			write: ops{web.reported(func(o *registry.Observed) { o.Backend = &registry.Backend{} })}},
 		{name: "another tenant's database is no replica", write: ops{ownDB.reported(failed)}, apps: []app{tenant, ownDB, otherDB},
 			want: "shop.test is down: db@shop failed on b -> clusterctl journal db@shop | db@shop"},
 		{name: "nor is it missed", write: ops{otherDB.reported(failed)}, apps: []app{tenant, ownDB, otherDB}, want: "db@blog"},
