@@ -254,6 +254,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 	}
 	if err == nil {
 		want.findLosses(p, steps, caller)
+		want.sitesDown = want.stoppedSites(p, steps, caller)
 	}
 	return steps, err
 }

@@ -138,7 +138,7 @@ func (c *changeSet) keptList() (list []api.KeptProtection) {
 // answerOfDryRun returns the findings of prepare.
 func (c *changeSet) answerOfDryRun() *api.DryRun {
 	return &api.DryRun{
-		Notes: c.notes, Data: c.data, Routes: c.routes,
+		Notes: c.notes, Data: c.data, Routes: slices.Concat(c.routes, c.sitesDown),
 		Ports: c.protections.ports, Unprotects: c.protections.ended, Kept: c.keptList(),
 	}
 }

@@ -27,7 +27,8 @@ type changeSet struct {
 	notes      []string
 	data       []api.DataEffect
 	routes     []api.RouteEffect
-	rise       version.Rise // is written with the first transaction
+	sitesDown  []api.RouteEffect // only in a dry run; unlike routes, they end no protection
+	rise       version.Rise      // is written with the first transaction
 	isRelease  bool
 	waits      bool                // see CheckMode
 	restarts   map[unit.Name]int   // how many instances of a template are to be restarted; see restartsSeveral

@@ -259,6 +259,7 @@ func (c Change) Destroy(ctx context.Context, ask func(names []string) error) err
 	}
 	c.reportDestruction(set)
 	if c.DryRun {
+		c.planSitesDown(ctx)
 		unitreport.RecordChanges(c.Program)
 		for _, u := range set.Units {
 			fmt.Fprintf(c.Stdout, "Unit %s would be destroyed\n", u.Name)

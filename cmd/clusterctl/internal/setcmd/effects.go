@@ -16,7 +16,7 @@ func DataLines(effects []api.DataEffect) (text string) {
 	return text
 }
 
-// RouteLines are the lines of a plan that say which routes it opens.
+// RouteLines are the lines of a plan that say which routes it opens, and which go down.
 func RouteLines(effects []api.RouteEffect) string {
 	var text strings.Builder
 	for _, e := range effects {

@@ -38,6 +38,7 @@ func (c Change) Purge(ctx context.Context) error {
 	}
 	c.printItems(shown, setpurge.Plan{})
 	if c.DryRun {
+		c.planSitesDown(ctx)
 		fmt.Fprint(c.Stdout, c.ProtectionLines(api.DryRun{Unprotects: shown.Unprotects}))
 		c.reportPurge(shown)
 		return nil
