@@ -31,6 +31,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/ingress/drains"
 	"github.com/clusterd/clusterd/registry/server/ingress/routes"
 	"github.com/clusterd/clusterd/registry/server/ingress/setup"
+	"github.com/clusterd/clusterd/registry/server/ingress/traffics"
 	"github.com/clusterd/clusterd/registry/server/ingress/trials"
 	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/server/machines"
@@ -83,6 +84,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		replica.Lister{Remote: remote, Authority: c.Authority}.Routes(e, s.Keeper),
 		replica.LastBackups{Remote: remote, Authority: c.Authority}.Routes(e, s.Keeper),
 		drains.Routes(e, remote, s.Ingress.Proxy),
+		traffics.Routes(e, remote, s.Ingress.Proxy, c.ingress.Names),
 		trials.Routes(e, remote, s.Ingress.Proxy),
 		certs.Routes(),
 		routes.OnlyIngress(e, certs.ProxyRoutes()...),

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/evidence"
+	"github.com/clusterd/clusterd/registry/ingress/traffic"
 )
 
 // Control answers the calls on the control socket. retiring returns the earlier processes that
@@ -73,18 +74,20 @@ func (p *Proxy) Control(retiring func() []*api.Client) *http.ServeMux {
 			http.Error(w, "read the request: "+err.Error(), http.StatusBadRequest)
 			return
 		}
-		w.Header().Set("Content-Type", api.MediaJSON)
-		json.NewEncoder(w).Encode(p.Evidence(r.Context(), q))
+		writeJSON(w, p.Evidence(r.Context(), q))
 	})
-	handle(api.Spec(ingress.StatusCall), func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", api.MediaJSON)
-		json.NewEncoder(w).Encode(p.Status())
-	})
+	handle(api.Spec(ingress.StatusCall), func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, p.Status()) })
+	handle(api.Spec(traffic.ProxyCall), func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, p.Traffic()) })
 	handle(api.Spec(ingress.MetricsCall), func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 		p.writeMetrics(w)
 	})
 	return mux
+}
+
+func writeJSON[T evidence.Findings | ingress.Status | traffic.Counted](w http.ResponseWriter, answer T) {
+	w.Header().Set("Content-Type", api.MediaJSON)
+	json.NewEncoder(w).Encode(answer)
 }
 
 // Status is the answer to [ingress.StatusCall].

@@ -119,6 +119,7 @@ func (x *exchange) finish() {
 	took := time.Since(x.begun)
 	if x.target != nil {
 		x.target.count(x.status, took, x.stream)
+		x.countTraffic(took)
 	} else {
 		x.p.unrouted.Add(1)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/guard"
+	"github.com/clusterd/clusterd/agent/ingress/proxy/meter"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/outage"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/visits"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -34,6 +35,7 @@ type counters struct {
 	requests  [5]atomic.Uint64 // 1xx to 5xx
 	denials   [guard.Reasons]atomic.Uint64
 	durations histogram
+	recent    meter.Meter
 
 	tcpOpen  atomic.Int64 // connections that have an instance
 	tcpEnded atomic.Uint64

@@ -60,6 +60,7 @@ func (c *connection) serve() error {
 	}
 	c.socket = duplex.NewSocket(c.conn.TCPConn, c.conn.ReadAhead())
 	ctx, connected, err := c.connect()
+	c.countTraffic(err)
 	if err != nil {
 		return err
 	}

@@ -20,19 +20,23 @@ import (
 func NewRoutes(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "routes",
-		Short: "List the routes of the ingress with their instances and certificates",
+		Short: "List the routes of the ingress with their instances, certificates and traffic",
 		Long: `List the routes that units name with Route=, their instances and their certificates.
 
 READY counts the instances that get new requests, and all instances. Notes on standard error say
 why an instance gets none, why a route is not served, and why a certificate is missing or not
 renewed. A deployer sees the routes of its own sets.
 
+REQUESTS, ERRORS, and the latencies P50 and P95 cover the last five minutes, through all ingress
+machines. Errors are server errors, and clients that gave up after 2 s or more. A TCP route counts
+connections. While a proxy does not answer, a count is a lower bound, such as 120+, or unknown.
+
 PORT and GUARDS are shown on a terminal, or with --fields. --full adds the values of the guards.
 Likewise, CONFIRM has the confirm= in force, which may be inherited; +get stands for confirm-get=yes.`,
 		Example: "  clusterctl routes\n  clusterctl routes --output json",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
-	flags := output.AddTableFlags(cmd, routeColumns, "name", "unit", "ready", "certificate", "expires")
+	flags := output.AddTableFlags(cmd, rowColumns, "name", "unit", "ready", "certificate", "expires")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		list, err := ingress.ListCall.Do(cmd.Context(), client, api.None{})
 		if err != nil {
@@ -44,7 +48,11 @@ Likewise, CONFIRM has the confirm= in force, which may be inherited; +get stands
 				flags.Fields = slices.Insert(flags.Fields, 4, "confirm")
 			}
 		}
-		if err := output.PrintList(p.Stdout, flags, routeColumns, list.Routes, list.Routes); err != nil {
+		rows, gap := askTraffic(cmd.Context(), client, list)
+		if showsTraffic(rows, output.IsTerminal(p.Stdout)) && !cmd.Flags().Changed("fields") {
+			flags.Fields = slices.Concat(flags.Fields, trafficFields)
+		}
+		if err := output.PrintList(p.Stdout, flags, rowColumns, rows, rows); err != nil {
 			return err
 		}
 		if !list.Enabled {
@@ -52,6 +60,9 @@ Likewise, CONFIRM has the confirm= in force, which may be inherited; +get stands
 		} else if flags.Output == "table" || flags.Output == "wide" {
 			for _, note := range append(routeNotes(list.Routes), list.Warnings...) {
 				p.Note("%s", strings.Map(phrase.Printable, note))
+			}
+			if gap != "" && (flags.Output == "wide" || slices.ContainsFunc(flags.Fields, isTrafficField)) {
+				p.Note("clusterctl: note: %s", strings.Map(phrase.Printable, gap))
 			}
 		}
 		return p.NoteStale(list.Stale)
