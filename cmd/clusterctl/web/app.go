@@ -21,6 +21,7 @@ type appPage struct {
 	Volumes  []api.Volume
 	Releases []releaseRow
 	Actions  []actionLink
+	Traffic  trafficTable
 	// Reached and Touched count the units of a release that is under way.
 	Reached, Touched int
 }
@@ -48,6 +49,7 @@ func rowOfRelease(set string, r api.Release) releaseRow {
 }
 
 func openApp(v *visit) func() (page, error) {
+	traffic := watchTraffic(v)
 	name, volumes := v.PathValue("set"), watchVolumes(v)
 	return func() (page, error) {
 		ctx := v.Context()
@@ -68,6 +70,7 @@ func openApp(v *visit) func() (page, error) {
 		problems, members := attention.OfSet(ctx, v.client, name, list.Units), map[unit.Name]bool{}
 		p := appPage{Name: name, Problems: problems[:min(len(problems), overview.ProblemsMax)],
 			Routes: slices.DeleteFunc(routes.Routes, func(r ingress.RouteState) bool { return r.Set != name })}
+		p.Traffic = traffic.of(p.Routes)
 		for _, u := range list.Units {
 			members[u.Name] = true
 		}

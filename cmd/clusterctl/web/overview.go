@@ -24,6 +24,7 @@ type overviewPage struct {
 	Groups   []attention.Group
 	Unlisted int // further problems
 	Map      []machineCard
+	Traffic  trafficTable
 	Releases map[string]releaseRow // the latest of each set
 	Survives survival.Report       // without Machines while there is no answer
 }
@@ -35,6 +36,7 @@ type machineCard struct {
 }
 
 func openOverview(v *visit) func() (page, error) {
+	traffic := watchTraffic(v)
 	rooms, survives := watchRooms(v), watchSurvival(v)
 	return func() (page, error) {
 		o, err := overview.Call.Do(v.Context(), v.client, api.None{})
@@ -61,6 +63,7 @@ func openOverview(v *visit) func() (page, error) {
 		for _, m := range o.Machines {
 			p.Map = append(p.Map, machineCard{m, room[m.ID], m.Counts.Total() <= min(namedMax, len(m.Listed))})
 		}
+		p.Traffic = traffic.busiest()
 		return newPage(p.Verdict.Word, "overview.html", p), nil
 	}
 }
@@ -93,6 +96,8 @@ func severityOf(p attention.Problem) overview.State {
 	switch {
 	case p.Acknowledged != nil:
 		return overview.State{Word: "Acknowledged", Grade: overview.Idle}
+	case p.Stopped:
+		return overview.State{Word: "Stopped", Grade: overview.Idle}
 	case p.Undecided:
 		return overview.State{Word: "In progress", Grade: overview.Busy}
 	case p.Bad:
