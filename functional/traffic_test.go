@@ -1,0 +1,163 @@
+package functional
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/clusterd/clusterd/functional/lab"
+)
+
+// trafficSite is a cluster with two ingress machines, a shop of two replicas, and an inbox for alerts.
+type trafficSite struct {
+	visitor
+	alerts *inbox
+}
+
+// TestRouteTraffic compares routes, status, alerts and the web page with what a client gets.
+func TestRouteTraffic(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "traffic", Machines: 2})
+	c.install("site")
+	c.ctl("machine", "set", "m1", "edge=yes")
+	c.ctl("machine", "set", "m2", "edge=yes")
+	c.ctl("ingress", "enable", "--machines", "edge=yes")
+	text := "[Service]\nExecStart=/var/lib/site shop\n" + routed("shop.example.org") + "Conflicts=shop@*\n"
+	c.ctl("submit", c.file("shop@.service", text))
+	c.ctl("scale", "shop@", "2")
+	s := trafficSite{c.visit(publicAddress("m1"), false), c.newInbox()}
+	c.ctl("notify", "add", "phone", s.alerts.url+"phone")
+	c.ctl("web", "--no-open", "--route", "cluster.example.org")
+	s.gets(shopURL, "shop")
+	s.statusSays("cluster: all is well", failover)
+
+	s.stopsWithoutAlert()
+	s.failsInPart()
+	s.countsWithoutOneProxy()
+	s.startsSlowly()
+}
+
+func (s trafficSite) statusSays(text string, within time.Duration) {
+	s.Helper()
+	s.eventually("status says "+text, within, func() (string, bool) {
+		status := s.ctl("status")
+		return status, strings.Contains(status, text)
+	})
+}
+
+// counts returns the shop's traffic, as a script reads it.
+func (s trafficSite) counts() (requests, errors int) {
+	var routes []struct {
+		Name    string
+		Traffic struct{ Requests, Errors int }
+	}
+	if err := json.Unmarshal([]byte(s.ctl("routes", "--output", "json")), &routes); err != nil {
+		s.Fatal(err)
+	}
+	shop := routes[len(routes)-1]
+	return shop.Traffic.Requests, shop.Traffic.Errors
+}
+
+func (s trafficSite) stopsWithoutAlert() {
+	const goesDown = "shop.example.org goes down"
+	for command, want := range map[string]bool{
+		"stop shop@1": false, "scale shop@ 1": false,
+		"stop shop@1 shop@2": true, "unload shop@1 shop@2": true, "scale shop@ 0": true,
+	} {
+		if plan := s.try(append(strings.Fields(command), "--dry-run")...); strings.Contains(plan.stdout, goesDown) != want {
+			s.Errorf("%s: %s", command, plan)
+		}
+	}
+	s.ctl("stop", "--yes", "shop@1", "shop@2")
+	s.statusSays("cluster: 1 site is stopped", atOnce)
+	stop := s.load(shopURL, 2)
+	s.steadily("a stopped site is no fault", 25*time.Second, func() {}, func() (string, bool) {
+		r := s.try("is-system-running")
+		return r.String(), r.code == 0
+	})
+	if requests, failures := stop(); len(failures) != requests {
+		s.Errorf("%d of %d requests to the stopped shop failed", len(failures), requests)
+	}
+	s.adviceEnds("shop@1 is not started", "clusterctl start shop@1")
+	s.ctl("scale", "shop@", "0")
+	s.statusSays("is stopped: shop@ has no instances", soon)
+	s.adviceEnds("shop@ has no instances", "clusterctl scale shop@ 1")
+	s.ctl("scale", "shop@", "2")
+	s.gets(shopURL, "shop")
+	s.statusSays("cluster: all is well", soon)
+	s.alerts.mu.Lock()
+	defer s.alerts.mu.Unlock()
+	if told := fmt.Sprint(s.alerts.got["phone"]); strings.Contains(told, "shop") {
+		s.Errorf("the stop has raised an alert: %s", told)
+	}
+}
+
+func (s trafficSite) failsInPart() {
+	const problem = "partly down: many writes through m1 fail: shop@1 answers with status 502"
+	onBoth := func(args ...string) {
+		s.must("m1", args...)
+		s.must("m2", args...)
+	}
+	requestsBefore, errorsBefore := s.counts()
+	stop := s.load(shopURL, 3)
+	onBoth("touch", "/run/shop.flaky")
+	began := time.Now()
+	s.statusSays(problem, 30*time.Second)
+	s.Logf("named after %v", time.Since(began))
+	s.alerts.with(s.cluster, "phone", problem)
+	admin := teammate{visitor: s.visitor}.logIn()
+	admin.sees("/", problem)
+	admin.sees("/", "%)<td")
+	s.steadily("the problem does not flicker", 20*time.Second, func() {}, func() (string, bool) {
+		status := s.ctl("status")
+		return status, strings.Contains(status, problem)
+	})
+	onBoth("rm", "/run/shop.flaky")
+	began = time.Now()
+	s.statusSays("cluster: all is well", time.Minute)
+	s.Logf("over after %v", time.Since(began))
+	requests, failures := stop()
+	s.eventually("routes counts what the client has got", soon, func() (string, bool) {
+		requestsNow, errorsNow := s.counts()
+		// The end of the load may cut one request short, before or after the proxy has seen it.
+		missing := requests - (requestsNow - requestsBefore)
+		cut := len(failures) - strings.Count(fmt.Sprint(failures), "502 Bad Gateway")
+		isEqual := errorsNow-errorsBefore == len(failures)-cut && 0 <= missing && missing <= cut
+		return fmt.Sprint(requestsNow-requestsBefore, errorsNow-errorsBefore, requests, len(failures)), isEqual
+	})
+	table := s.ctl("routes")
+	s.Log(table)
+	if !regexp.MustCompile(`shop.example.org .* \d+ +\d+\(\d+%\) +<\w+ +<\w+`).MatchString(table) {
+		s.Errorf("the table lacks the traffic:\n%s", table)
+	}
+}
+
+func (s trafficSite) countsWithoutOneProxy() {
+	signal := func(name string) { s.must("m1", "systemctl", "kill", "--signal", name, "clusterd-ingress") }
+	signal("STOP")
+	began := time.Now()
+	seen := s.try("routes", "--fields", "name,requests,errors")
+	took := time.Since(began)
+	signal("CONT")
+	isUnknown := regexp.MustCompile(`shop.example.org +unknown +unknown`).MatchString(seen.stdout)
+	isExplained := strings.Contains(seen.stderr, "the traffic through m1 is not known")
+	if !isUnknown || !isExplained || took > 5*time.Second {
+		s.Errorf("after %v: %s", took, seen)
+	}
+}
+
+func (s trafficSite) startsSlowly() {
+	const text = "[Service]\nExecStart=/bin/sh -c 'until test -e /run/go; do sleep 1; done; exec /var/lib/site late 8081'\n" +
+		"[X-Cluster]\nMachineID=m2\nRoute=tcp://:7000 port=8081\n"
+	s.ctl("start", "--no-block", s.file("late.service", text))
+	s.steadily("a site that starts is not down", 40*time.Second, func() {}, func() (string, bool) {
+		status := s.ctl("status")
+		return status, !strings.Contains(status, "is down")
+	})
+	s.adviceShows("is starting: late.service on m2", "clusterctl status late", "late.service")
+	s.must("m2", "touch", "/run/go")
+	s.statusSays("cluster: all is well", failover)
+}
