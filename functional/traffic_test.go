@@ -158,6 +158,12 @@ func (s trafficSite) startsSlowly() {
 		return status, !strings.Contains(status, "is down")
 	})
 	s.adviceShows("is starting: late.service on m2", "clusterctl status late", "late.service")
+	caller, err := s.dial(s.Context(), "tcp", "late:7000")
+	if err != nil {
+		s.Fatal(err)
+	}
+	defer caller.Close()
+	s.statusSays("tcp://:7000 is down: every connection through m1 fails: no instance is ready (late", 30*time.Second)
 	s.must("m2", "touch", "/run/go")
 	s.statusSays("cluster: all is well", failover)
 }

@@ -29,7 +29,8 @@ var buffers = sync.Pool{New: func() any { return new([bufferBytes]byte) }}
 // Socket is a Side over TCP. It has a buffer only while it has bytes, since most connections are idle.
 type Socket struct {
 	*Writer
-	early []byte
+	early    []byte
+	hadEarly bool // never changes
 
 	// Only Next touches these.
 	buffer   *[bufferBytes]byte
@@ -41,7 +42,7 @@ type Socket struct {
 // NewSocket takes over a connection, from which early was read already. From now on the death of this
 // process resets it, too.
 func NewSocket(conn *net.TCPConn, early []byte) *Socket {
-	s := &Socket{Writer: NewWriter(conn), early: early}
+	s := &Socket{Writer: NewWriter(conn), early: early, hadEarly: len(early) > 0}
 	s.readFunc = s.tryRead
 	_ = conn.SetLinger(0) // the first read finds a connection that is gone
 	return s
@@ -79,6 +80,17 @@ func (s *Socket) tryRead(fd uintptr) bool {
 		s.buffer = nil
 	}
 	return s.readErr != unix.EAGAIN
+}
+
+// HasLeftSilently reports whether the peer has closed the connection without sending a byte, as a test of the
+// port does. It knows nothing of the bytes that Next has returned.
+func (s *Socket) HasLeftSilently() bool {
+	hasLeft := true
+	_ = s.raw.Control(func(fd uintptr) { // it fails for a closed connection
+		n, _, err := unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK|unix.MSG_DONTWAIT)
+		hasLeft = n <= 0 && err != unix.EAGAIN
+	})
+	return hasLeft && !s.hadEarly
 }
 
 // CloseWrite implements [Side].

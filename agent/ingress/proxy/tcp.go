@@ -127,6 +127,7 @@ func (c *connection) isIdle(grace time.Duration) bool {
 // that of the flight.
 func (c *connection) connect() (context.Context, *link, error) {
 	deadline := time.After(c.p.limits.wait)
+	var doubt *time.Timer
 	for {
 		changed := *c.p.changed.Load() // before the routing, so that no change is missed
 		t, err := c.admit(c.p.routing.Load())
@@ -147,6 +148,10 @@ func (c *connection) connect() (context.Context, *link, error) {
 				return ctx, program, nil
 			}
 		}
+		if doubt == nil {
+			doubt = time.AfterFunc(portTestMax, func() { c.doubtUnlessLeft(t) })
+			defer doubt.Stop()
+		}
 		refused := c.p.awaitChange(context.Background(), t, c.ticket, changed, deadline)
 		if refused != nil && unconfirmable != nil {
 			return nil, nil, c.refuseUnconfirmable(unconfirmable)
@@ -157,6 +162,17 @@ func (c *connection) connect() (context.Context, *link, error) {
 		if c.socket.IsGone() { // nobody would learn what its bytes have done
 			return nil, nil, clientGone
 		}
+	}
+}
+
+// portTestMax is how long a test of a port keeps its connection open.
+const portTestMax = time.Second
+
+// doubtUnlessLeft is for a caller that waits for an instance. The cluster itself tests each new port, and
+// that must not turn a program's slow start into an outage.
+func (c *connection) doubtUnlessLeft(t *target) {
+	if !c.socket.HasLeftSilently() {
+		c.p.outages.Doubt(&t.allRequests)
 	}
 }
 
@@ -185,7 +201,9 @@ func (c *connection) refuseUnconfirmable(why error) error {
 // tryInstances tries each ready instance at most once; nil: none has taken the connection.
 func (c *connection) tryInstances() (context.Context, *link) {
 	t := c.target
-	c.p.outages.Doubt(&t.allRequests)
+	if len(t.ready) > 0 { // else see doubtUnlessLeft
+		c.p.outages.Doubt(&t.allRequests)
+	}
 	for range t.ready {
 		i := t.leastBusy(t.ready, nil) // one that has failed is avoided until it answers again
 		if i == nil {

@@ -33,7 +33,8 @@ func (x *exchange) countTraffic(took time.Duration) {
 
 // countTraffic takes the result of [connection.connect]. A connection may stay for days, so it counts at once.
 func (c *connection) countTraffic(err error) {
-	if c.target == nil {
+	isPortTest := err != nil && c.socket.HasLeftSilently()
+	if c.target == nil || isPortTest {
 		return
 	}
 	_, isDenied := errors.AsType[*guard.Denial](err)
