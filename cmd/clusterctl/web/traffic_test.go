@@ -19,7 +19,8 @@ func TestTrafficThatIsNotKnownIsNotZero(t *testing.T) {
 	if err := templates().ExecuteTemplate(&html, "traffic", table); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{`shop.test<td class="number">45&#43;`, `wiki.test<td class="number">unknown`, "Incomplete"} {
+	wants := []string{`shop.test<td class="number">45&#43;`, `wiki.test<td class="number">unknown`, "Incomplete"}
+	for _, want := range wants {
 		if !strings.Contains(html.String(), want) {
 			t.Errorf("no %s in %s", want, &html)
 		}

@@ -181,7 +181,8 @@ func TestNoFalseAlarmFromRates(t *testing.T) {
 		"an hour with a few errors at low traffic": {
 			[]flow{{every: 5 * time.Second, method: "GET", path: "/", failsAlways: 0.03}}, time.Hour},
 		"a short outage": {[]flow{outage}, 8 * time.Second},
-		"scanners":       {[]flow{pages, {every: tenth, method: "GET", path: "/.env", clients: 50, failsAlways: 1}}, time.Minute},
+		"scanners": {
+			[]flow{pages, {every: tenth, method: "GET", path: "/.env", clients: 50, failsAlways: 1}}, time.Minute},
 		"a customer floods a site that has rare errors": {
 			[]flow{imperfect, {every: tenth, method: "GET", path: "/item", isUnique: true, fails: 1}}, 10 * time.Minute},
 		"clients leave long polls": {[]flow{{every: time.Second, method: "GET", path: "/poll", clients: 7,

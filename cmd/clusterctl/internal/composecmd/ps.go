@@ -30,7 +30,8 @@ func (c *command) newPs() *cobra.Command {
 		Short:   "List the replicas of services, with their machines and ports",
 		Example: "  clusterctl compose ps",
 	}
-	flags, known := cmd.Flags(), []string{"running", "paused", "restarting", "exited", "created", "pending", "unknown"}
+	flags := cmd.Flags()
+	known := []string{"running", "paused", "restarting", "exited", "created", "pending", "unknown"}
 	all := flags.BoolP("all", "a", false, "also list those that are stopped, and the copies of compose run")
 	quiet := flags.BoolP("quiet", "q", false, "print only the names of their units")
 	services := flags.Bool("services", false, "print only the names of their services")
