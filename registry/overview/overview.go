@@ -91,7 +91,6 @@ func Of(machines []api.Machine, units iter.Seq[api.Unit], intended problems.Ackn
 	byID, sets := make(map[registry.MachineID]*Machine, len(machines)), map[string]*Set{}
 	for _, m := range machines {
 		byID[m.ID] = &Machine{Machine: m, Is: StateOfMachine(m)}
-		o.MachineCount.Add(byID[m.ID].Is)
 	}
 	count := func(u *api.Unit, at *api.UnitState) {
 		state := StateOf(u, at, now)
@@ -103,6 +102,7 @@ func Of(machines []api.Machine, units iter.Seq[api.Unit], intended problems.Ackn
 		}
 		if at != nil && byID[at.Machine] != nil {
 			m := byID[at.Machine]
+			m.NoteUnit(u)
 			m.Counts.Add(state)
 			m.Listed = append(m.Listed, Copy{u.Name, state})
 		}
@@ -120,6 +120,9 @@ func Of(machines []api.Machine, units iter.Seq[api.Unit], intended problems.Ackn
 		for j := range u.States {
 			count(u, &u.States[j])
 		}
+	}
+	for _, m := range byID {
+		o.MachineCount.Add(m.Is)
 	}
 	o.Machines = worst(byID, MachinesMax, func(m *Machine) (string, int) {
 		return m.Hostname + " " + string(m.ID), min(m.Is.Grade.Rank(), m.Counts.rank())

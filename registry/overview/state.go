@@ -108,7 +108,7 @@ func stateNowhere(u *api.Unit) State {
 	return State{"stopped", Idle}
 }
 
-// StateOfMachine returns the state of a machine.
+// StateOfMachine returns the state of a machine, before [Machine.NoteUnit] has seen its units.
 func StateOfMachine(m api.Machine) State {
 	switch problem, troubled := attention.OfMachine(m); {
 	case problem.Undecided:
@@ -124,7 +124,7 @@ func StateOfMachine(m api.Machine) State {
 	case m.Reboot != nil:
 		return State{"rebooting", Busy}
 	case m.Drain:
-		return State{"drained", Idle}
+		return drained
 	case m.Cordon:
 		return State{"cordoned", Idle}
 	}

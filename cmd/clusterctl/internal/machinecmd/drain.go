@@ -102,23 +102,13 @@ func unitsToMove(ctx context.Context, client *api.Client, machines []api.Machine
 			return nil, fmt.Errorf("machine drain %s: %w", output.MachineName(m), err)
 		}
 		for _, u := range list.Units {
-			if !drainIgnores(u, m.ID) && !staysInDrain(u) {
+			if !deploy.DrainIgnores(u, m.ID) && !deploy.StaysInDrain(u) {
 				names[u.Name] = true
 			}
 		}
 	}
 	return names, nil
 }
-
-// drainIgnores says whether a drain neither waits for a unit of the machine nor names it.
-func drainIgnores(u api.Unit, m registry.MachineID) bool {
-	s := u.On(m)
-	// A finished job runs nothing, and its data may keep it there.
-	finished := u.Finished && (s.Active == "inactive" || s.Active == "failed")
-	return deploy.Lingers(s) || s.Follows || finished
-}
-
-func staysInDrain(u api.Unit) bool { return !u.Known || u.Global }
 
 // beginDrain closes all machines before it drains the first, so that no unit goes
 // from one to the next.
@@ -259,10 +249,10 @@ func (d *drain) left(ctx context.Context, client *api.Client) ([]unit.Name, erro
 			if !deploy.Lingers(u.On(id)) {
 				delete(d.before, u.Name) // it is still there, so this list decides
 			}
-			if drainIgnores(u, id) {
+			if deploy.DrainIgnores(u, id) {
 				continue
 			}
-			if staysInDrain(u) {
+			if deploy.StaysInDrain(u) {
 				if !slices.Contains(d.stay, string(u.Name)) {
 					d.stay = append(d.stay, string(u.Name))
 				}
