@@ -283,6 +283,9 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 		c.Note = "replicated volume changed"
 		c.Unit = unit.Name(units[0])
 		c.Machine = registry.MachineID(next.Dataset.Holder)
+		if next.Dataset.Holder != rec.Holder {
+			c.Leaves = registry.MachineID(rec.Holder)
+		}
 		c.Event = registry.EventVolume
 		c.Reason = "volume " + strings.Join(rec.Volumes, ", ") + ": " + next.Event
 	}
