@@ -12,7 +12,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/problems"
 	"github.com/clusterd/clusterd/registry/calls/session"
+	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
@@ -194,6 +196,9 @@ func TestWebSessionRights(t *testing.T) {
 		"an admin restarts":          {apply(admin, restart), 0},
 		"an admin drains":            {admin.SetMachine(r.ctx, "alpha", api.SettingsChange{Drain: &yes}), 0},
 		"a deployer restarts":        {apply(deployer, restart), 0},
+		"an admin keeps a release":   {problems.RepairCall.Send(r.ctx, admin, problems.Repair{Set: "shop"}), 0},
+		"a viewer keeps a release":   {problems.RepairCall.Send(r.ctx, viewer, problems.Repair{Set: "shop"}), api.ExitRefused},
+		"an admin awaits guards":     {ingress.ConfirmCall.Send(r.ctx, admin, api.None{}), 0},
 		"a viewer restarts":          {apply(viewer, restart), api.ExitRefused},
 		"a deployer drains":          {deployer.SetMachine(r.ctx, "alpha", api.SettingsChange{Drain: &yes}), api.ExitRefused},
 		"a deployer reads elsewhere": {readUnit(r, deployer, otherUnit), api.ExitUnknown},
