@@ -3,7 +3,6 @@ package setcmd
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -83,7 +82,7 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 		}
 		return c.acceptRollback(ctx, set)
 	}
-	_, _ = io.WriteString(c.Stdout, fmt.Sprintf("Set %s: back to release %s\n%s", c.Set, describe(to), text)) // a closed pipe ends the program
+	fmt.Fprintf(c.Stdout, "Set %s: back to release %s\n%s", c.Set, describe(ctx, to), text)
 	if c.DryRun {
 		unitreport.RecordChanges(c.Program)
 		return cli.ExitStatus(api.ExitChanges)
@@ -237,8 +236,8 @@ func (c Change) differences(
 }
 
 // describe says which release it is, in the words of its author.
-func describe(r api.Release) string {
-	text := fmt.Sprintf("%d of %s", r.Number, output.LocalTime(r.Submitted, time.DateTime))
+func describe(ctx context.Context, r api.Release) string {
+	text := fmt.Sprintf("%d of %s", r.Number, output.ReadersTime(ctx, r.Submitted, time.DateTime))
 	if r.Who != "" {
 		text += " by " + r.Who
 	}

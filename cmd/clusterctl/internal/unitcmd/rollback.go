@@ -202,10 +202,10 @@ func rollbackTarget(
 func isRejected(v api.UnitVersion) bool { return v.Rejected }
 
 // describeVersion says which version it is, in the words of its author.
-func describeVersion(v api.UnitVersion) string {
+func describeVersion(ctx context.Context, v api.UnitVersion) string {
 	text := fmt.Sprint(v.Number)
 	if !v.Since.IsZero() {
-		text += " of " + v.Since.Local().Format(time.DateTime)
+		text += " of " + output.ReadersTime(ctx, v.Since, time.DateTime)
 	}
 	if v.Who != "" {
 		text += " by " + v.Who

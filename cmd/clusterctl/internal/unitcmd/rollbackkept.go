@@ -109,7 +109,7 @@ func (k keptTexts) showRollback(
 	if err != nil {
 		return false, fmt.Errorf("rollback: %w", err)
 	}
-	fmt.Fprintf(p.Stdout, "Unit %s: back to version %s\n", to.unit, describeVersion(to.UnitVersion))
+	fmt.Fprintf(p.Stdout, "Unit %s: back to version %s\n", to.unit, describeVersion(ctx, to.UnitVersion))
 	if key := fmt.Sprint(present.Hash, to.Hash, to.Images, to.Secrets); !shown[key] && text != "" {
 		shown[key] = true
 		fmt.Fprint(p.Stdout, p.ProtectionLines(api.DryRun{Kept: kept}))
