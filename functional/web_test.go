@@ -65,7 +65,7 @@ func TestWeb(test *testing.T) {
 		{"the link works once", func(t *tab) {
 			other := t.browser()
 			other.do(chromedp.Navigate(link))
-			other.sees("#toast, #login", "used already", "Log in")
+			other.sees("#login", "used already", "Log in")
 		}},
 		{"a login outlasts a machine that is starting", (*tab).retriesLogin},
 		{"users' text stays text", (*tab).showsText},
@@ -74,7 +74,11 @@ func TestWeb(test *testing.T) {
 		{"an application's journal", (*tab).joinsJournals},
 		{"events", (*tab).showsEvents},
 		{"the search for units", (*tab).searchesUnits},
+		{"CPU and memory", (*tab).comparesUse},
 		{"actions", (*tab).acts},
+		{"actions that are blocked", (*tab).showsBlockedActions},
+		{"an action that takes long", (*tab).waitsForAction},
+		{"after an automatic rollback", (*tab).keepsRelease},
 		{"further clicks do nothing", (*tab).actsOnce},
 		{"seven tabs", func(t *tab) {
 			for range 7 {
@@ -86,6 +90,7 @@ func TestWeb(test *testing.T) {
 		{"a viewer", (*tab).limitsViewer},
 		{"a deployer", (*tab).limitsDeployer},
 		{"over ssh", (*tab).worksOverSSH},
+		{"logging out frees the port", (*tab).logsOut},
 		{"a lost connection", func(t *tab) {
 			t.open("/do/stop/talker.service")
 			t.sees(".plan", "would be stopped")
@@ -97,6 +102,8 @@ func TestWeb(test *testing.T) {
 			t.eventually("the notice goes", failover, func() (string, bool) { return t.text("#lost"), t.text("#lost") == "" })
 			stop()
 			t.sees("#lost", "does not answer")
+			t.click("Units")
+			t.sees("main", "appears when the connection is back")
 		}},
 	} {
 		test.Run(step.name, func(t *testing.T) { step.do(&tab{newCluster(t, c.lab), admin.ctx, admin.origin}) })
@@ -183,7 +190,16 @@ func (t *tab) confirms(label, command string, plan ...string) {
 	t.click(label + "…")
 	t.sees(".plan", append(plan, command)...)
 	t.click(label)
-	t.sees("#toast", "Done: "+command)
+	t.ends("Done", command)
+}
+
+// ends waits for the result of an action, and leaves its view.
+func (t *tab) ends(verdict string, texts ...string) {
+	t.Helper()
+	t.sees("#result h1:not(.busy)", verdict)
+	t.sees("#result", texts...)
+	t.picture("result-" + verdict)
+	t.click(t.text("#result .button"))
 }
 
 func (t *tab) acts() {
@@ -211,16 +227,22 @@ func (t *tab) acts() {
 	t.click("Roll back to this…")
 	t.sees(".plan", "+Environment=VERSION=1", "clusterctl rollback --set till 1")
 	t.click("Roll back")
-	t.sees("#toast", "the next clusterctl apply undoes this rollback")
+	t.ends("Done", "the next clusterctl apply undoes this rollback")
 	t.sees("main", "Release 3 good", "back to release 1")
 	if got := t.ctl("exec", "till", "env"); !strings.Contains(got, "VERSION=1") {
 		t.Errorf("after the rollback, the unit has %s", got)
 	}
 
+	t.ctl("unload", "talker") // it can't leave m1
+	defer t.ctl("start", "talker")
 	t.open("/machines/" + before.Hostname)
 	t.confirms("Drain", "clusterctl machine drain "+before.Hostname, "till.service would move")
 	t.eventually("the unit has left", soon, func() (string, bool) { return t.text("main"), !strings.Contains(t.text("main"), "till") })
 	t.confirms("Restore", "clusterctl machine restore "+before.Hostname)
+	t.sees(".head", "alive")
+	t.ctl("machine", "cordon", "m2")
+	t.open("/machines/m2")
+	t.confirms("Uncordon", "clusterctl machine uncordon m2")
 	t.sees(".head", "alive")
 }
 
@@ -238,9 +260,11 @@ func (t *tab) actsOnce() {
 	}
 }
 
-// posts makes a request for which the page offers no button, and returns its status.
+// posts asks for an action for which the page offers no button, and returns its exit code.
 func (t *tab) posts(path string) int {
-	return evaluate[int](t, fmt.Sprintf("fetch(%q, {method: 'POST', headers: {Authorization: 'Bearer ' + localStorage.token}}).then(r => r.status)", path))
+	const script = "fetch(%q, {method: 'POST', headers: {Authorization: 'Bearer ' + localStorage.token}})" +
+		".then(r => r.text())"
+	return t.exitCodeIn(evaluate[string](t, fmt.Sprintf(script, path)))
 }
 
 func (t *tab) limitsViewer() {
@@ -251,8 +275,8 @@ func (t *tab) limitsViewer() {
 		t.Errorf("a viewer is offered %s", viewer.text(".actions"))
 	}
 	for _, path := range []string{"/do/stop/till.service", "/do/rollback-set/till?to=2", "/do/drain/m2"} {
-		if status := viewer.posts(path); status != 403 {
-			t.Errorf("%s: a viewer gets the status %d", path, status)
+		if exit := viewer.posts(path); exit != 5 {
+			t.Errorf("%s: a viewer gets the exit code %d", path, exit)
 		}
 	}
 	t.ctl("operator", "revoke", "vera")
@@ -272,8 +296,14 @@ func (t *tab) limitsDeployer() {
 			t.Errorf("%s shows a deployer another unit: %s", path, deployer.text("main"))
 		}
 	}
-	if own, other := deployer.posts("/do/restart/till.service"), deployer.posts("/do/stop/talker.service"); own != 200 || other == 200 {
-		t.Errorf("a deployer gets the status %d for its unit, and %d for another", own, other)
+	if menu := deployer.text("nav"); menu != "Overview Units" {
+		t.Errorf("a deployer's menu has %s", menu)
+	}
+	deployer.open("/apps/till")
+	deployer.sees("tbody", "iB")
+	own := deployer.posts("/do/restart/till.service")
+	if other := deployer.posts("/do/stop/talker.service"); own != 0 || other == 0 {
+		t.Errorf("a deployer gets the exit code %d for its unit, and %d for another", own, other)
 	}
 }
 

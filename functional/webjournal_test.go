@@ -37,6 +37,22 @@ func (t *tab) pausesJournal() {
 	t.seesOnly("during the pause", "plain line")
 	t.open("/units/talker.service?from=soon")
 	t.seesOnly("is not a time", "plain line")
+
+	t.inZone("Asia/Kathmandu")
+	t.open("/units/talker.service?q=during")
+	t.seesOnly("during the pause", "plain line")
+	stamp, _, _ := strings.Cut(t.text("#journal"), " m1")
+	t.open("/units/talker.service?from=" + url.QueryEscape(stamp))
+	t.seesOnly("during the pause", "plain line")
+	inAnHour := evaluate[string](t, "new Date(Date.now() + 3600e3).toTimeString().slice(0, 5)")
+	inAWhile := evaluate[string](t, "new Date(Date.now() + 600e3).toTimeString().slice(0, 5)")
+	t.open("/units/talker.service?q=plain&from=" + inAnHour + "&to=" + inAWhile) // from yesterday
+	t.seesOnly("plain line", "during the pause")
+	t.click("Day")
+	t.sees("#usage [aria-current]", "Day")
+	if got := evaluate[string](t, "document.querySelector('input[name=q]').value"); got != "plain" {
+		t.Errorf("after another period for the charts, the search is %q", got)
+	}
 }
 
 func (t *tab) joinsJournals() {
@@ -60,4 +76,14 @@ func (t *tab) showsEvents() {
 	t.open("/units/talker.service")
 	t.click("Its events")
 	t.seesOnly("talker placed on m1", "till placed on")
+	for _, search := range []string{"talk", "TALKER.service", "ker+Placed"} {
+		t.open("/events?q=" + search)
+		t.seesOnly("talker placed on m1", "till placed on")
+	}
+	t.open("/machines/m1")
+	t.click("Its events")
+	t.sees("h1", "Events of m1")
+	t.do(chromedp.SendKeys("input[name=q]", "placed"))
+	t.seesOnly("talker placed on m1", "started on")
+	t.seesOnly("talker placed on m1", "placed on m2")
 }

@@ -54,6 +54,7 @@ func TestWebForATeam(t *testing.T) {
 	}{
 		{"strangers", teammate.refusesStrangers},
 		{"views and actions", teammate.acts},
+		{"in a browser", teammate.browses},
 		{"a viewer", teammate.limitsViewer},
 		{"a deployer", teammate.limitsDeployer},
 		{"an upgrade", teammate.outlivesUpgrade},
@@ -99,6 +100,14 @@ func (m teammate) posts(path string, status int, headers ...string) string {
 		m.Fatalf("POST %s %v: %s %s, %v; want %d", path, headers, answer.Status, body, err, status)
 	}
 	return string(body)
+}
+
+// carriesOut asks for an action, and wants its command's exit code.
+func (m teammate) carriesOut(action string, exit int) {
+	m.Helper()
+	if events := m.posts("/do/"+action, http.StatusOK); m.exitCodeIn(events) != exit {
+		m.Fatalf("%s: want the exit code %d: %s", action, exit, events)
+	}
 }
 
 // logIn uses a link of clusterctl with these flags, twice.
@@ -159,15 +168,15 @@ func (m teammate) acts() {
 		{"drain/m2", "would move"}, {"restore/m2", "would"},
 		{"rollback/till.service", "VERSION=1"}, {"rollback-set/till?to=2", "VERSION=2"}} {
 		m.sees("/do/"+action[0], action[1])
-		m.posts("/do/"+action[0], http.StatusOK)
+		m.carriesOut(action[0], 0)
 	}
 	m.sees("/apps/till/releases/3", "good")
 }
 
 func (m teammate) limitsViewer() {
 	vera := m.logIn(m.as("vera", "viewer")...)
-	vera.posts("/do/stop/till.service", http.StatusForbidden)
-	vera.posts("/do/drain/m2", http.StatusForbidden)
+	vera.carriesOut("stop/till.service", 5)
+	vera.carriesOut("drain/m2", 5)
 	first, rest := vera.view("/units/till.service")
 	m.ctl("operator", "revoke", "vera")
 	defer time.AfterFunc(soon, func() { rest.Close() }).Stop()
@@ -182,8 +191,8 @@ func (m teammate) limitsDeployer() {
 	ci := m.logIn(flags...)
 	ci.sees("/units/other.service", "Not found")
 	ci.sees("/machines/m1", "Not allowed")
-	ci.posts("/do/stop/other.service", http.StatusBadRequest)
-	ci.posts("/do/restart/till.service", http.StatusOK)
+	ci.carriesOut("stop/other.service", 4)
+	ci.carriesOut("restart/till.service", 0)
 	if who := m.ctl("list-unit-files", "--output=json", "till"); !strings.Contains(who, `"ci"`) {
 		m.Errorf("the restart is not the deployer's: %s", who)
 	}
@@ -217,7 +226,7 @@ func (m teammate) outlivesPowerCut() {
 		return r.String(), r.code == 0 && strings.Contains(r.stdout, " 2/")
 	})
 	m.sees("/machines/m3", "dead")
-	m.logIn().posts("/do/restart/other.service", http.StatusOK)
+	m.logIn().carriesOut("restart/other.service", 0)
 }
 
 func (m teammate) unpublishes() {

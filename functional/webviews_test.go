@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-var screenshots = flag.String("screenshots", "", "directory for pictures of the views that TestWebViews visits")
+var screenshots = flag.String("screenshots", "", "directory for pictures of the views that the tests of the web page visit")
 
 const sceneFiles = `
 -- shop/compose.yaml --
@@ -108,19 +108,33 @@ func TestWebViews(test *testing.T) {
 	t.sees(m2, "dead")
 	t.sees(".machine.good .chips .good", "shop-db") // without a reload
 	take("trouble", "/", "pending: its data")
+	t.sees("#moves", "shop-db", "takes over from m2")
+	t.sees(".problems a[href^='/sites/']", "wiki.example.org")
+	t.click("wiki.example.org")
+	t.sees("h1", "wiki")
+	take("dead", "/machines/m2", "takes over from m2")
 	t.open("/units")
+	t.sees("main", "shop-db")
 	if err := c.lab.Kill("m3"); err != nil {
 		c.Fatal(err)
 	}
 	t.sees("#stale", "The registry does not answer")
 	t.click("Overview")
 	t.sees("main", "doesn't answer, so this information may be out of date")
+	t.sees(".problems code", "clusterctl doctor", "clusterd recover") // not only the last command
 	if err := c.lab.Start(c.Context(), "m3"); err != nil {
 		c.Fatal(err)
 	}
 	t.eventually("the banner goes", failover, func() (string, bool) { return t.text("#stale"), t.text("#stale") == "" })
-	t.click("Log out")
+	evaluate[bool](t, "delete localStorage.token") // Log out would end the server
 	take("login", "/", "Log in")
+}
+
+// picture keeps what the tab shows, if pictures are wanted.
+func (t *tab) picture(name string) {
+	if *screenshots != "" {
+		t.photograph("light", name+".png")
+	}
 }
 
 func (t *tab) photograph(scheme, name string) {

@@ -92,19 +92,17 @@ func endOfTimeout(cmd *cobra.Command) time.Time {
 	return time.Now().Add(timeout)
 }
 
-// runWith executes a command line for the web page. An exit code alone is no error there: the
-// command has printed what it means.
+// runWith executes a command line for the web page.
 func runWith(ctx context.Context, client *api.Client, args []string, out io.Writer) error {
 	p := cli.NewWithClient(client, args, out)
 	root := newRoot(p)
 	root.SetArgs(args)
 	root.SetOut(out)
 	root.SetErr(out)
-	err := root.ExecuteContext(ctx)
-	if _, said := errors.AsType[cli.ExitStatus](err); said {
-		return nil
+	if err := root.ExecuteContext(ctx); err != nil {
+		return err
 	}
-	return err
+	return p.LateFailure
 }
 
 // bypassEscapers takes the escapers away where a command's output has to arrive byte for byte.

@@ -1,24 +1,25 @@
 package web
 
 import (
-	"bytes"
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // labels are the actions, by their names in addresses.
 var labels = map[string]string{"start": "Start", "stop": "Stop", "restart": "Restart", "rollback": "Roll back", "rollback-set": "Roll back",
-	"drain": "Drain", "restore": "Restore"}
+	"drain": "Drain", "restore": "Restore", "uncordon": "Uncordon"}
 
 type actionLink struct{ Label, URL string }
 
@@ -34,7 +35,7 @@ func (v *visit) links(target string, actions ...string) (links []actionLink) {
 
 // may only hides buttons. The cluster checks each call.
 func (v *visit) may(action string) bool {
-	if action == "drain" || action == "restore" {
+	if action == "drain" || action == "restore" || action == "uncordon" {
 		return v.caller.May(api.SetMachineCall.Allow)
 	}
 	return v.caller.May(api.ApplyCall.Allow)
@@ -45,30 +46,25 @@ type action struct {
 	Label, Target string
 	Back          string   // the view of its target
 	args, plan    []string // of the command, and of the one that shows its plan
-	waits         bool     // the command would wait for the result, which the view shows instead
+	rollsBack     bool     // its plan exits with 0 only if there is nothing to do
 }
 
 // actionOf reads the action from a request's address. No text of it becomes a flag or a pattern.
 func (v *visit) actionOf() (action, error) {
 	verb, target, to := v.PathValue("action"), v.PathValue("target"), v.URL.Query().Get("to")
-	a := action{Label: labels[verb], Target: target, waits: verb != "restore"}
+	a := action{Label: labels[verb], Target: target, rollsBack: verb == "rollback" || verb == "rollback-set"}
 	if _, err := strconv.ParseUint(cmp.Or(to, "0"), 10, 64); err != nil || a.Label == "" {
 		return a, api.NotFound("there is no such action")
 	}
 	switch verb {
-	case "drain", "restore":
+	case "drain", "restore", "uncordon":
 		m, all, err := v.machine(target)
 		if err != nil {
 			return a, err
 		}
-		name := string(m.ID)
-		if !strings.ContainsFunc(m.Hostname, isSpecial) && !strings.HasPrefix(m.Hostname, "-") && !slices.ContainsFunc(all, func(other api.Machine) bool {
-			return other.ID != m.ID && other.Hostname == m.Hostname
-		}) {
-			name = cmp.Or(m.Hostname, name)
-		}
+		name := uniqueName(m, all)
 		a.Target, a.Back, a.args = output.MachineName(m), machineURL(m.ID), []string{"machine", verb, name}
-		if verb == "restore" {
+		if verb != "drain" {
 			a.plan = []string{"simulate", "--uncordon", name}
 		}
 	case "rollback-set":
@@ -96,58 +92,12 @@ func (a action) with(flag string) []string {
 	return append(slices.Clone(a.args), flag)
 }
 
-func isSpecial(c rune) bool {
-	return !strings.ContainsRune("-_.", c) && (c < '0' || c > '9') && (c < 'a' || c > 'z') && (c < 'A' || c > 'Z')
-}
-
-// outcome is what a command has printed.
-type outcome struct {
-	Command, Text string
-	Err           error
-}
-
-// outputMax is how many bytes of a command's output are shown.
-const outputMax = 100 << 10
-
-func (v *visit) command(args ...string) outcome {
-	var out bytes.Buffer
-	o := outcome{Command: commandLine(args), Err: v.run(v.Context(), v.client, args, &out)}
-	if o.Text = out.String(); len(o.Text) > outputMax {
-		o.Text = strings.ToValidUTF8(o.Text[:outputMax], "") + "\n… the command prints the rest\n"
-	}
-	return o
-}
-
-func commandLine(args []string) string {
-	line := "clusterctl " + strings.Join(output.Map(args, phrase.ShellWord), " ")
-	if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--set=") }) {
-		return strings.Replace(line, " --set=", " --set ", 1) // as people write it
-	}
-	return line
-}
-
-// notes returns the command's notes and warnings, each after a line break.
-func (o outcome) notes() (text string) {
-	for line := range strings.Lines(o.Text) {
-		if note, is := strings.CutPrefix(line, "clusterctl: "); is {
-			text += "\n" + strings.TrimSpace(note)
-		}
-	}
-	return text
-}
-
-func (o outcome) noAnswer() error {
-	if api.IsUnanswered(o.Err) {
-		return o.Err
-	}
-	return nil
-}
-
 type planPage struct {
 	action
-	Plan         outcome
-	Command, URL string
-	Allowed      bool
+	Plan     outcome
+	Command  string
+	Allowed  bool
+	Needless bool // the action would change nothing
 }
 
 func openPlan(v *visit) func() (page, error) {
@@ -156,28 +106,56 @@ func openPlan(v *visit) func() (page, error) {
 		if err != nil {
 			return page{}, err
 		}
-		p := planPage{action: a, Plan: v.command(a.plan...), Command: commandLine(a.args), URL: v.URL.RequestURI(), Allowed: v.may(v.PathValue("action"))}
+		p := planPage{action: a, Plan: v.command(a.plan...), Command: commandLine(a.args)}
+		p.Allowed = v.may(v.PathValue("action"))
+		p.Needless = a.rollsBack && p.Plan.Exit == 0
 		return newPage(fmt.Sprintf("%s %s?", a.Label, a.Target), "plan.html", p), p.Plan.noAnswer()
 	}
 }
 
-// act carries an action out.
+// leaveGrace is how long a command goes on without its browser, so that leaving a view cuts no change in two.
+const leaveGrace = 30 * time.Second
+
+type resultPage struct {
+	action
+	outcome
+	Is overview.State
+}
+
+// act carries an action out. It answers with views of the command's output, the last one with its verdict.
 func (s *site) act(w http.ResponseWriter, r *http.Request) {
-	client, err := s.Sessions.Client(tokenOf(r))
+	v, err := s.newVisit(w, r)
+	var a action
+	if err == nil {
+		a, err = v.actionOf()
+	}
 	if err != nil {
 		reply(w, answer{}, err)
 		return
 	}
-	v := &visit{Request: r, client: client, run: s.Run}
-	a, err := v.actionOf()
-	if err != nil {
-		reply(w, answer{}, err)
-		return
+	w.Header().Set("Content-Type", mediaEvents)
+	s.streams.Add(1)
+	defer s.streams.Add(-1)
+	show := func(o outcome, is overview.State) {
+		title := fmt.Sprintf("%s %s: %s", a.Label, a.Target, is.Word)
+		send(v, "view", newPage(title, "result.html", resultPage{a, o, is}).render(v.caller))
 	}
-	args := a.args
-	if a.waits {
-		args = a.with("--no-block")
+	ctx, stop := context.WithCancel(context.WithoutCancel(r.Context()))
+	defer stop()
+	defer context.AfterFunc(r.Context(), func() { time.AfterFunc(leaveGrace, stop) })()
+	out := transcript{written: v.redraw}
+	ended := make(chan outcome, 1)
+	go func() { ended <- v.runInto(ctx, &out, a.args) }()
+	for {
+		show(outcome{Command: commandLine(a.args), Text: out.String()}, overview.State{Word: "Working", Grade: overview.Busy})
+		time.Sleep(drawPause)
+		select {
+		case o := <-ended:
+			show(o, o.verdict())
+			send(v, "done", answer{})
+			return
+		case <-v.wake:
+		case <-time.After(tick):
+		}
 	}
-	done := v.command(args...)
-	reply(w, answer{Text: "Done: " + commandLine(a.args) + done.notes(), Next: a.Back}, done.Err)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/registry/ingress"
@@ -18,6 +19,8 @@ type appPage struct {
 	Problems []attention.Problem
 	Table    unitTable
 	Routes   []ingress.RouteState
+	Outages  map[string]string // by route
+	Runs     uint64            // see runsInstead
 	Volumes  []api.Volume
 	Releases []releaseRow
 	Actions  []actionLink
@@ -30,8 +33,6 @@ type releaseRow struct {
 	api.Release
 	Is  overview.State
 	URL string
-	// Runs is set if a later release has failed.
-	Runs bool
 }
 
 func rowOfRelease(set string, r api.Release) releaseRow {
@@ -51,6 +52,7 @@ func rowOfRelease(set string, r api.Release) releaseRow {
 func openApp(v *visit) func() (page, error) {
 	traffic := watchTraffic(v)
 	name, volumes := v.PathValue("set"), watchVolumes(v)
+	table := watchTable(v)
 	return func() (page, error) {
 		ctx := v.Context()
 		set, err := api.SetCall.At(name).Do(ctx, v.client, api.None{})
@@ -74,25 +76,43 @@ func openApp(v *visit) func() (page, error) {
 		for _, u := range list.Units {
 			members[u.Name] = true
 		}
-		p.Table = v.tableOf(shown(list.Units), "")
+		p.Table = table(shown(list.Units), "")
+		p.Outages = outagesOf(problems)
 		p.Volumes, err = volumes(func(volume api.Volume) bool {
 			return slices.ContainsFunc(volume.Units, func(u unit.Name) bool { return members[u] })
 		})
 		p.Volumes = p.Volumes[:min(len(p.Volumes), rowsMax)]
-		running, _ := set.Running()
-		for i, r := range set.Releases {
-			row := rowOfRelease(name, r)
-			row.Runs = i > 0 && r.ID == running.ID && !set.Latest().UnderWay()
-			p.Releases = append(p.Releases, row)
+		p.Runs = runsInstead(set)
+		for _, r := range set.Releases {
+			p.Releases = append(p.Releases, rowOfRelease(name, r))
 		}
 		if latest := set.Begun().Latest(); latest.UnderWay() {
 			p.Reached, p.Touched = progress(latest, list.Units)
 		}
-		if len(set.Releases) > 1 {
+		if set.Latest().State == api.ReleaseRolledBack { // a rollback without a number would do nothing
+			p.Actions = v.linksBackTo(set, p.Runs)
+		} else if len(set.Releases) > 1 {
 			p.Actions = v.links(name, "rollback-set")
 		}
 		return newPage(name, "app.html", p), err
 	}
+}
+
+// linksBackTo returns the action that goes back to a release. If that one runs, the action only ends the
+// problem of the release that has failed.
+func (v *visit) linksBackTo(set api.Set, number uint64) []actionLink {
+	label := "Roll back to this"
+	switch {
+	case number == 0:
+		return nil
+	case number == runsInstead(set) && attention.ReleaseAwaitsRepair(set.Latest()):
+		label = fmt.Sprint("Keep release ", number)
+	case number == runsInstead(set):
+		return nil
+	}
+	return output.Map(v.links(set.Name, "rollback-set"), func(link actionLink) actionLink {
+		return actionLink{label, fmt.Sprintf("%s?to=%d", link.URL, number)}
+	})
 }
 
 // progress counts the units that a release changes, and those of them that have settled.
@@ -134,9 +154,7 @@ func openRelease(v *visit) func() (page, error) {
 			p.Diff = v.command("diff", "--set="+name, fmt.Sprint(set.Releases[i+1+before].Number), fmt.Sprint(p.Number))
 		}
 		if i > 0 && p.IsComplete() {
-			for _, link := range v.links(name, "rollback-set") {
-				p.Actions = append(p.Actions, actionLink{"Roll back to this", fmt.Sprintf("%s?to=%d", link.URL, p.Number)})
-			}
+			p.Actions = v.linksBackTo(set, p.Number)
 		}
 		return newPage(fmt.Sprintf("Release %d of %s", p.Number, name), "release.html", p), p.Diff.noAnswer()
 	}

@@ -27,6 +27,7 @@ type Sessions interface {
 }
 
 // Run runs a command line of clusterctl with a client, and writes its results and notes to out.
+// The error has the command's exit code.
 type Run func(ctx context.Context, client *api.Client, args []string, out io.Writer) error
 
 // Config is what a page needs.
@@ -58,7 +59,7 @@ func Handler(c Config) http.Handler {
 	for pattern, open := range map[string]opener{
 		"/{$}": openOverview, "/units": openUnits, "/units/{unit}": openUnit, "/machines/{machine}": openMachine, "/what-if": openWhatIf,
 		"/apps/{set}": openApp, "/apps/{set}/releases/{release}": openRelease, "/do/{action}/{target}": openPlan, "/": openUnknown,
-		"/apps/{set}/journal": openAppJournal, "/events": openEvents,
+		"/apps/{set}/journal": openAppJournal, "/events": openEvents, "/sites/{site}": openSite,
 	} {
 		mux.HandleFunc("GET "+pattern, func(w http.ResponseWriter, r *http.Request) {
 			if r.Header.Get("Accept") == mediaEvents {
@@ -103,7 +104,6 @@ func (s *site) logIn(w http.ResponseWriter, r *http.Request) {
 type answer struct {
 	Token string `json:"token,omitempty"`
 	Text  string `json:"text,omitempty"`
-	Next  string `json:"next,omitempty"` // the address to go to
 }
 
 func reply(w http.ResponseWriter, a answer, err error) {

@@ -4,12 +4,15 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -18,17 +21,43 @@ const origin = "http://127.0.0.1:8080"
 // rig is a page whose commands are recorded instead of run.
 type rig struct {
 	http.Handler
-	code string
-	ran  []string
+	code      string
+	ran       []string
+	result    error // of each command
+	loggedOut bool
 }
 
-func newRig() *rig {
-	sessions, code := NewLocal(nil)
-	r := &rig{code: code}
-	r.Handler = Handler(Config{Origin: origin, Sessions: sessions, Run: func(_ context.Context, _ *api.Client, args []string, _ io.Writer) error {
+// dialFake returns a client of a cluster that answers with a function.
+func dialFake(t *testing.T, answer http.HandlerFunc) *api.Client {
+	socket := filepath.Join(t.TempDir(), "api")
+	listener, err := net.Listen("unix", socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	go http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", api.MediaJSON)
+		answer(w, r)
+	}))
+	client, err := api.Dial("unix://"+socket, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { client.Close() })
+	return client
+}
+
+func newRig(t *testing.T) *rig {
+	r := &rig{}
+	client := dialFake(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"role": "operator"}`) })
+	sessions, code := NewLocal(client, func() { r.loggedOut = true })
+	r.code = code
+	run := func(_ context.Context, _ *api.Client, args []string, out io.Writer) error {
 		r.ran = args
-		return nil
-	}})
+		io.WriteString(out, "its output\n")
+		return r.result
+	}
+	r.Handler = Handler(Config{Origin: origin, Sessions: sessions, Run: run})
 	return r
 }
 
@@ -52,7 +81,7 @@ func (r *rig) logIn(t *testing.T) []string {
 }
 
 func TestOnlyThePageItselfIsAnswered(t *testing.T) {
-	r := newRig()
+	r := newRig(t)
 	session := r.logIn(t)
 	for name, c := range map[string]struct {
 		method, url string
@@ -75,7 +104,7 @@ func TestOnlyThePageItselfIsAnswered(t *testing.T) {
 }
 
 func TestNothingWorksWithoutTheSession(t *testing.T) {
-	r := newRig()
+	r := newRig(t)
 	refused := func(when string, headers ...string) {
 		for _, request := range [][2]string{{"POST", "/do/stop/a.service"}, {"GET", "/"}} {
 			if got := r.ask(request[0], origin+request[1], append(headers, "Accept", mediaEvents)...); got.Code != 403 || r.ran != nil {
@@ -92,24 +121,47 @@ func TestNothingWorksWithoutTheSession(t *testing.T) {
 		}
 	}
 	refused("with another token", "Authorization", "Bearer other")
-	r.ask("DELETE", origin+"/session", session...)
+	if r.ask("DELETE", origin+"/session", "Authorization", "Bearer other"); r.loggedOut {
+		t.Error("a stranger has ended the page")
+	}
+	if r.ask("DELETE", origin+"/session", session...); !r.loggedOut {
+		t.Error("the page outlasts its only session")
+	}
 	refused("after the logout", session...)
 }
 
 func TestAddressBecomesNoFlagOrPattern(t *testing.T) {
-	r := newRig()
+	r := newRig(t)
 	session := r.logIn(t)
 	for path, want := range map[string]string{
-		"restart/a@1.service":          "restart a@1.service --no-block",
-		"stop/--all.service":           "stop --no-block -- --all.service",
+		"restart/a@1.service":          "restart a@1.service",
+		"stop/--all.service":           "stop -- --all.service",
 		"stop/*.service":               "",
 		"destroy/a.service":            "",
-		"rollback-set/--yes?to=3":      "rollback --set=--yes 3 --no-block",
+		"rollback-set/--yes?to=3":      "rollback --set=--yes 3",
 		"rollback-set/shop?to=--force": "",
 	} {
 		r.ran = nil
 		if got := r.ask("POST", origin+"/do/"+path, session...); strings.Join(r.ran, " ") != want || (got.Code == 200) != (want != "") {
 			t.Errorf("%s: status %d, ran %q, want %q", path, got.Code, r.ran, want)
+		}
+	}
+}
+
+func TestActionEndsWithTheVerdictOfItsCommand(t *testing.T) {
+	r := newRig(t)
+	session := r.logIn(t)
+	for want, result := range map[string]error{
+		"Done":             nil,
+		"Blocked":          cli.Failure(api.ExitUnplaced, "no machine fits"),
+		"Failed":           cli.Failure(api.ExitWentBack, "it was rolled back"),
+		"Result not known": cli.ExitStatus(api.ExitUnconfirmed),
+	} {
+		r.result = result
+		views := strings.Split(r.ask("POST", origin+"/do/start/a.service", session...).Body.String(), "event: view")
+		last := views[len(views)-1]
+		if !strings.Contains(last, "Start a: "+want) || !strings.Contains(last, "its output") {
+			t.Errorf("after %v, the last view is %s", result, last)
 		}
 	}
 }

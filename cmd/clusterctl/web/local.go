@@ -12,14 +12,16 @@ import (
 // Local is the one session of a page that runs on its user's computer.
 type Local struct {
 	client *api.Client
+	ended  func()
 
 	mu          sync.Mutex
 	code, token string // empty: there is none
 }
 
 // NewLocal returns the sessions of a client, and the code that begins the only one.
-func NewLocal(client *api.Client) (_ *Local, code string) {
-	l := &Local{client: client, code: rand.Text()}
+// ended is called when its user logs out.
+func NewLocal(client *api.Client, ended func()) (_ *Local, code string) {
+	l := &Local{client: client, ended: ended, code: rand.Text()}
 	return l, l.code
 }
 
@@ -50,6 +52,7 @@ func (l *Local) End(_ context.Context, token string) error {
 	defer l.mu.Unlock()
 	if matches(token, l.token) {
 		l.token = ""
+		l.ended()
 	}
 	return nil
 }

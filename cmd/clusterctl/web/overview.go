@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -25,8 +26,10 @@ type overviewPage struct {
 	Unlisted int // further problems
 	Map      []machineCard
 	Traffic  trafficTable
-	Releases map[string]releaseRow // the latest of each set
-	Survives survival.Report       // without Machines while there is no answer
+	Apps     []appRow
+	Order    order // of Apps
+	Moves    []journalcmd.Sentence
+	Survives survival.Report // without Machines while there is no answer
 }
 
 type machineCard struct {
@@ -38,6 +41,8 @@ type machineCard struct {
 func openOverview(v *visit) func() (page, error) {
 	traffic := watchTraffic(v)
 	rooms, survives := watchRooms(v), watchSurvival(v)
+	uses := watchSetUse(v)
+	moves := watchMoves(v)
 	return func() (page, error) {
 		o, err := overview.Call.Do(v.Context(), v.client, api.None{})
 		if err != nil {
@@ -51,14 +56,14 @@ func openOverview(v *visit) func() (page, error) {
 		if err != nil {
 			return page{}, err
 		}
-		p := overviewPage{Overview: o, Releases: map[string]releaseRow{}}
+		p := overviewPage{Overview: o, Order: orderOf(v.Request)}
 		p.showProblems(groupsOf(report.Problems))
 		if len(o.Machines) > 0 && o.Stale == 0 { // a deployer sees no machines
 			p.Survives = survives(survival.Request{})
+			p.Moves = moves("")
 		}
-		for _, set := range sets.Sets {
-			p.Releases[set.Name] = rowOfRelease(set.Name, set.Latest())
-		}
+		p.Apps = v.appRows(o.Sets, sets.Sets, uses(o.Units.Total()), o.Stale > 0)
+		sortRows(p.Apps, p.Order, appColumns)
 		room := rooms(output.Map(o.Machines, func(m overview.Machine) registry.MachineID { return m.ID }))
 		for _, m := range o.Machines {
 			p.Map = append(p.Map, machineCard{m, room[m.ID], m.Counts.Total() <= min(namedMax, len(m.Listed))})
@@ -139,8 +144,9 @@ func watchRooms(v *visit) func([]registry.MachineID) map[registry.MachineID]room
 func roomOf(u, before api.Usage) room {
 	used := min(u.Memory, u.MemoryTotal)
 	r := room{Memory: u.MemoryTotal - used, MemoryUsed: 100 * used / u.MemoryTotal, Disks: output.Map(u.Disks, diskOf), usage: u}
-	if r.HasCPU = before.Uptime > 0 && u.Uptime > before.Uptime && u.CPU >= before.CPU; r.HasCPU {
-		busy := min(float64(u.CPU-before.CPU)/float64(u.Uptime-before.Uptime), float64(u.CPUs))
+	if busy, known := (reading{u.CPU, u.Uptime}).coresSince(reading{before.CPU, before.Uptime}); known {
+		busy = min(busy, float64(u.CPUs))
+		r.HasCPU = true
 		r.CPUs, r.CPUUsed = float64(u.CPUs)-busy, int(100*busy)/cmp.Or(u.CPUs, 1)
 	}
 	return r

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"html/template"
 	"io"
+	"maps"
 	"net/url"
 	"strings"
 	"sync"
@@ -28,6 +29,8 @@ type screen struct {
 	Title string `json:"title"`
 	HTML  string `json:"html"`
 	Who   string `json:"who"`
+	// IsViewer says that the user may open the views of the whole cluster.
+	IsViewer bool `json:"isViewer"`
 }
 
 func newPage[T any](title, name string, data T) page {
@@ -39,7 +42,7 @@ func (p page) render(who overview.Caller) screen {
 	if err := p.write(&html); err != nil {
 		return failure(err).render(who)
 	}
-	return screen{p.title, html.String(), fmt.Sprintf("%s · %s", who.Name, who.Role)}
+	return screen{p.title, html.String(), fmt.Sprintf("%s · %s", who.Name, who.Role), who.May(api.ForViewers)}
 }
 
 func failure(err error) page {
@@ -58,7 +61,7 @@ var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"unitURL": unitURL, "appURL": appURL, "machineURL": machineURL, "short": short, "size": phrase.Size, "plural": output.Plural,
 		"machineName": output.MachineName, "hostOf": output.HostOf, "ago": ago, "span": span, "lines": linesOf, "advice": adviceOf,
-		"groups": groupsOf, "severity": severityOf,
+		"groups": groupsOf, "severity": severityOf, "problemURL": problemURL, "percent": percent,
 		"some": phrase.SomeOf[string], "successor": successor, "loss": loss,
 		"stamp": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 		"minus": func(a, b int) int { return a - b },
@@ -68,6 +71,31 @@ var templates = sync.OnceValue(func() *template.Template {
 func unitURL(name unit.Name) string           { return "/units/" + url.PathEscape(string(name)) }
 func appURL(set string) string                { return "/apps/" + url.PathEscape(set) }
 func machineURL(id registry.MachineID) string { return "/machines/" + url.PathEscape(string(id)) }
+
+// address is a view's parameters.
+type address url.Values
+
+// With returns the link to the same view with one other parameter. An empty value removes that.
+func (a address) With(name, value string) string {
+	values := url.Values{}
+	maps.Copy(values, a)
+	values.Del(name)
+	if value != "" {
+		values.Set(name, value)
+	}
+	return "?" + values.Encode()
+}
+
+// Only returns some of the parameters, for a form that keeps them.
+func (a address) Only(names ...string) map[string]string {
+	some := map[string]string{}
+	for _, name := range names {
+		if value := url.Values(a).Get(name); value != "" {
+			some[name] = value
+		}
+	}
+	return some
+}
 
 func short(name unit.Name) string { return strings.TrimSuffix(string(name), ".service") }
 
@@ -103,14 +131,4 @@ func linesOf(text string) (lines []textLine) {
 		lines = append(lines, textLine{kind, strings.TrimSuffix(line, "\n")})
 	}
 	return lines
-}
-
-// advice is a sentence that ends with a command.
-type advice struct{ Words, Command string }
-
-func adviceOf(text string) advice {
-	if i := strings.LastIndex(text, "clusterctl "); i == 0 || i > 1 && text[i-2] == ':' {
-		return advice{text[:i], text[i:]}
-	}
-	return advice{Words: text}
 }

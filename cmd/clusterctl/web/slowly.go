@@ -11,6 +11,9 @@ import (
 // slowWait is how long a first drawing waits for an answer that comes from other machines.
 const slowWait = 100 * time.Millisecond
 
+// secondAfter is the longest pause before the second question, because a rate takes two answers.
+const secondAfter = time.Second
+
 // slowly keeps asking a question that other machines answer, so that a dead one delays no drawing.
 // The function takes the question for the next time, and returns the last answer: the zero value if
 // there is none yet.
@@ -20,7 +23,8 @@ func slowly[Q, A any](v *visit, every time.Duration, ask func(context.Context, Q
 	var last A
 	answered := make(chan struct{})
 	keepAsking := func() {
-		for first := sync.OnceFunc(func() { close(answered) }); ; {
+		first := sync.OnceFunc(func() { close(answered) })
+		for pause := min(every, secondAfter); ; pause = every {
 			mu.Lock()
 			q, begun := question, time.Now()
 			mu.Unlock()
@@ -29,7 +33,7 @@ func slowly[Q, A any](v *visit, every time.Duration, ask func(context.Context, Q
 			last = a
 			mu.Unlock()
 			first()
-			if v.redraw(); !backoff.Sleep(v.Context(), max(every, drawShare*time.Since(begun))) {
+			if v.redraw(); !backoff.Sleep(v.Context(), max(pause, drawShare*time.Since(begun))) {
 				return
 			}
 		}

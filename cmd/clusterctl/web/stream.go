@@ -46,20 +46,28 @@ type visit struct {
 	out   http.ResponseWriter
 }
 
+// newVisit finds out who asks.
+func (s *site) newVisit(w http.ResponseWriter, r *http.Request) (*visit, error) {
+	client, err := s.Sessions.Client(tokenOf(r))
+	if err != nil {
+		return nil, err
+	}
+	v := &visit{Request: r, client: client, run: s.Run, wake: make(chan struct{}, 1), out: w}
+	v.caller, err = overview.CallerCall.Do(r.Context(), client, api.None{})
+	return v, err
+}
+
 // stream answers with a view's events.
 func (s *site) stream(w http.ResponseWriter, r *http.Request, open opener) {
-	ctx, end := context.WithCancelCause(r.Context())
-	v := &visit{Request: r.WithContext(ctx), run: s.Run, wake: make(chan struct{}, 1), out: w}
-	defer v.tasks.Wait()
-	defer end(nil)
-	var err error
-	if v.client, err = s.Sessions.Client(tokenOf(r)); err == nil {
-		v.caller, err = overview.CallerCall.Do(ctx, v.client, api.None{})
-	}
+	v, err := s.newVisit(w, r)
 	if err != nil {
 		reply(w, answer{}, err)
 		return
 	}
+	ctx, end := context.WithCancelCause(r.Context())
+	v.Request = r.WithContext(ctx)
+	defer v.tasks.Wait()
+	defer end(nil)
 	w.Header().Set("Content-Type", mediaEvents)
 	if v.once = s.streams.Add(1) > localStreamsMax && strings.HasPrefix(s.Origin, "http:"); v.once {
 		s.streams.Add(-1)

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"time"
@@ -9,7 +8,6 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitcmd"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/overview"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit"
@@ -27,10 +25,9 @@ type unitPage struct {
 	Explained *api.Explanation
 	Reasons   []unitcmd.ReasonGroup
 
-	Filter  filter
-	Hour    bool // the charts show an hour, not a day
-	Charts  []chart
-	Missing []string
+	Filter filter
+	Past   past
+	At     address
 }
 
 func openUnit(v *visit) func() (page, error) {
@@ -38,25 +35,16 @@ func openUnit(v *visit) func() (page, error) {
 	if err != nil {
 		return func() (page, error) { return page{}, api.NotFound("%v", err) }
 	}
-	period := 24 * time.Hour
-	if v.URL.Query().Get("since") == "1h" {
-		period = time.Hour
-	}
 	v.drawn = func() { v.sendLines(v.Context(), v.journalOf(string(name))) }
-	past := slowly(v, 10*time.Second, func(ctx context.Context, name unit.Name) usage.Past {
-		past, err := usage.PastCall.With("since", period.String()).With("name", cli.QuoteGlob(name)).Do(ctx, v.client, api.None{})
-		if err != nil {
-			past.Missing = []string{err.Error()}
-		}
-		return past
-	})
+	used := watchPast(v)
 	return func() (page, error) {
 		p, err := v.readUnit(name)
 		if err != nil {
 			return page{}, err
 		}
-		used := past(name)
-		p.Filter, p.Hour, p.Charts, p.Missing = filterOf(v.Request), period == time.Hour, chartsOf(used.Series), used.Missing
+		p.Filter = filterOf(v.Request)
+		p.Past = used(name)
+		p.At = address(v.URL.Query())
 		return newPage(short(name), "unit.html", p), nil
 	}
 }
@@ -66,7 +54,7 @@ func (v *visit) readUnit(name unit.Name) (p unitPage, err error) {
 	if p.Unit, err = v.client.Unit(ctx, name); err != nil {
 		return p, err
 	}
-	p.Table = v.tableOf([]api.Unit{p.Unit}, "")
+	p.Table = v.tableOf([]api.Unit{p.Unit}, "").cut()
 	p.Is = p.Table.Counts[0].State
 	p.Problems = append(attention.List(nil, []api.Unit{p.Unit}, time.Now()), new(attention.DataLookup).List(ctx, v.client, name)...)
 	p.Problems = attention.Mark(ctx, v.client, p.Problems)

@@ -1,42 +1,86 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/machinecmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/overview"
-	"github.com/clusterd/clusterd/registry/status/attention"
 )
 
-// rowsMax is how many rows a table has. Those with problems are chosen first.
+// rowsMax is how many rows a table has. Unless it is sorted, those with problems are chosen first.
 const rowsMax = 200
 
 // unitTable lists units on their machines.
 type unitTable struct {
 	Rows   []unitRow
 	Counts overview.Counts
+	Order  order
 	// Links says that the caller may look at machines.
 	Links bool
 }
 
 type unitRow struct {
 	*api.Unit
-	At *api.UnitState // nil: it is on no machine
-	Is overview.State
+	At  *api.UnitState // nil: it is on no machine
+	Is  overview.State
+	Use use
 }
 
-// tableOf lists units; with a machine, only their copies there.
+// state is At, or the zero value.
+func (r unitRow) state() *api.UnitState { return cmp.Or(r.At, &api.UnitState{}) }
+
+var unitColumns = map[string]func(a, b unitRow) int{
+	"unit":     func(a, b unitRow) int { return cmp.Compare(a.Name, b.Name) },
+	"state":    func(a, b unitRow) int { return compareStates(a.Is, b.Is) },
+	"machine":  func(a, b unitRow) int { return cmp.Compare(a.state().Hostname, b.state().Hostname) },
+	"since":    func(a, b unitRow) int { return b.state().Since.Compare(a.state().Since) }, // it shows ages
+	"restarts": func(a, b unitRow) int { return cmp.Compare(a.state().Restarts, b.state().Restarts) },
+	"cpu":      func(a, b unitRow) int { return cmp.Compare(a.Use.CPUs, b.Use.CPUs) },
+	"memory":   func(a, b unitRow) int { return cmp.Compare(a.Use.Memory, b.Use.Memory) },
+}
+
+func compareStates(a, b overview.State) int {
+	return cmp.Or(a.Grade.Rank()-b.Grade.Rank(), cmp.Compare(a.Word, b.Word))
+}
+
+// watchTable returns [visit.tableOf] with what the units use, in the user's order.
+func watchTable(v *visit) func(units []api.Unit, on registry.MachineID) unitTable {
+	measure := watchUse(v)
+	return func(units []api.Unit, on registry.MachineID) unitTable {
+		t := v.tableOf(units, on)
+		machines := map[registry.MachineID]bool{}
+		for _, row := range t.Rows {
+			if row.At != nil {
+				machines[row.At.Machine] = true
+			}
+		}
+		uses := measure(slices.Collect(maps.Keys(machines)))
+		for i, row := range t.Rows {
+			t.Rows[i].Use = uses[place{row.Name, row.state().Machine}]
+		}
+		t.Order = orderOf(v.Request)
+		sortRows(t.Rows, t.Order, unitColumns)
+		return t.cut()
+	}
+}
+
+func (t unitTable) cut() unitTable {
+	t.Rows = t.Rows[:min(len(t.Rows), rowsMax)]
+	return t
+}
+
+// tableOf lists all units, those with problems first; with a machine, only their copies there.
 func (v *visit) tableOf(units []api.Unit, on registry.MachineID) unitTable {
 	t, now := unitTable{Links: v.caller.May(api.MachinesCall.Allow)}, time.Now()
 	add := func(u *api.Unit, at *api.UnitState) {
-		row := unitRow{u, at, overview.StateOf(u, at, now)}
+		row := unitRow{Unit: u, At: at, Is: overview.StateOf(u, at, now)}
 		t.Rows = append(t.Rows, row)
 		t.Counts.Add(row.Is)
 	}
@@ -53,7 +97,6 @@ func (v *visit) tableOf(units []api.Unit, on registry.MachineID) unitTable {
 	}
 	rank := func(r unitRow) int { return min(r.Is.Grade.Rank(), overview.Busy.Rank()) } // a unit that starts keeps its place
 	slices.SortStableFunc(t.Rows, func(a, b unitRow) int { return rank(a) - rank(b) })
-	t.Rows = t.Rows[:min(len(t.Rows), rowsMax)]
 	return t
 }
 
@@ -82,6 +125,7 @@ func containing(text string) string {
 
 func openUnits(v *visit) func() (page, error) {
 	search := strings.TrimSpace(v.URL.Query().Get("q"))
+	table := watchTable(v)
 	return func() (page, error) {
 		list, err := v.client.Units(v.Context(), containing(search))
 		if search == "" {
@@ -90,45 +134,7 @@ func openUnits(v *visit) func() (page, error) {
 		return newPage("Units", "units.html", struct {
 			Search string
 			Table  unitTable
-		}{search, v.tableOf(list.Units, "")}), err
+			At     address
+		}{search, table(list.Units, ""), address(v.URL.Query())}), err
 	}
-}
-
-type machinePage struct {
-	machineCard
-	Problems []attention.Problem
-	Metadata string
-	Table    unitTable
-	Actions  []actionLink
-}
-
-func openMachine(v *visit) func() (page, error) {
-	rooms := watchRooms(v)
-	return func() (page, error) {
-		m, _, err := v.machine(v.PathValue("machine"))
-		if err != nil {
-			return page{}, err
-		}
-		list, err := v.client.MachineUnits(v.Context(), m.ID)
-		p := machinePage{Problems: attention.List([]api.Machine{m}, nil, time.Now()), Metadata: machinecmd.MetadataText(m.Metadata), Table: v.tableOf(shown(list.Units), m.ID)}
-		p.Problems = attention.Mark(v.Context(), v.client, p.Problems)
-		p.machineCard = machineCard{Machine: overview.Machine{Machine: m, Is: overview.StateOfMachine(m)}, Room: rooms([]registry.MachineID{m.ID})[m.ID]}
-		if p.Actions = v.links(string(m.ID), "drain"); m.Drain {
-			p.Actions = v.links(string(m.ID), "restore")
-		}
-		return newPage(output.MachineName(m), "machine.html", p), err
-	}
-}
-
-// machine returns the machine with an id or a host name, and all machines.
-func (v *visit) machine(name string) (api.Machine, []api.Machine, error) {
-	list, err := v.client.MachinesUncounted(v.Context())
-	if err != nil {
-		return api.Machine{}, nil, err
-	}
-	found := slices.DeleteFunc(slices.Clone(list.Machines), func(m api.Machine) bool { return string(m.ID) != name && m.Hostname != name })
-	if len(found) != 1 {
-		return api.Machine{}, list.Machines, api.NotFound("%s is not the id or the host name of one machine; the overview lists them", name)
-	}
-	return found[0], list.Machines, nil
 }

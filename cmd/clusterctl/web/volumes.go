@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/volumecmd"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -53,4 +54,21 @@ func withLags(volumes, measured []api.Volume) []api.Volume {
 		}
 	}
 	return volumes
+}
+
+// movesMax is how many moves of volumes a view shows.
+const movesMax = 5
+
+// watchMoves returns a function for the last volumes that have left a machine, the newest first. Without a
+// machine, they are those of the last day. Only the events say what a failover has lost.
+func watchMoves(v *visit) func(from registry.MachineID) []journalcmd.Sentence {
+	return slowly(v, 10*time.Second, func(ctx context.Context, from registry.MachineID) []journalcmd.Sentence {
+		ask := api.JournalRequest{Lines: rowsMax}
+		if from == "" {
+			_ = journalcmd.SetPeriod(&ask, "-24h", "", time.Now()) // that is a valid time
+		}
+		moves, _ := journalcmd.ReadVolumeMoves(ctx, v.client, ask, from) // the view then makes no claim
+		slices.Reverse(moves)
+		return moves[:min(len(moves), movesMax)]
+	})
 }

@@ -4,10 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -21,14 +19,7 @@ func TestWhatIfCountsAllVolumesWhileTheirHolderIsSilent(t *testing.T) {
 	for i := range rowsMax + 1 {
 		volumes = append(volumes, api.Volume{Name: fmt.Sprint("plain", i), Machine: "m1"})
 	}
-	socket := filepath.Join(t.TempDir(), "api")
-	listener, err := net.Listen("unix", socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	go http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", api.MediaJSON)
+	client := dialFake(t, func(w http.ResponseWriter, r *http.Request) {
 		switch out := json.NewEncoder(w); {
 		case strings.HasSuffix(r.URL.Path, "/machines"):
 			_ = out.Encode(api.Machines{Machines: []api.Machine{{ID: "m1"}}})
@@ -41,12 +32,7 @@ func TestWhatIfCountsAllVolumesWhileTheirHolderIsSilent(t *testing.T) {
 		default:
 			_ = out.Encode(api.None{})
 		}
-	}))
-	client, err := api.Dial("unix://"+socket, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	})
 	ctx, end := context.WithCancel(t.Context())
 	v := &visit{Request: httptest.NewRequestWithContext(ctx, "GET", "/what-if?lose=m1", nil), client: client}
 	defer v.tasks.Wait()

@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,7 +27,8 @@ func NewWeb(p *cli.Program, run web.Run) *cobra.Command {
 		SuggestFor: []string{"ui", "dashboard"},
 		Short:      "Show the cluster in a browser",
 		Long: `Print a link to the cluster's web page, and open it in a browser. The page has your
-rights, and is served on this computer until you press Ctrl-C. The link logs in only once.
+rights, and is served on this computer until you log out or press Ctrl-C. The link logs in
+only once.
 
 With --route, the control machines serve the page through the ingress, for a team. From
 then on, clusterctl web prints a link to that page, and ends.
@@ -79,13 +81,20 @@ func serveLocally(ctx context.Context, p *cli.Program, client *api.Client, port 
 		return err
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(int(port)))
-	if err != nil {
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("%w; if an earlier clusterctl web still runs, end it with Ctrl-C; or choose another --port", err)
+	} else if err != nil {
 		return fmt.Errorf("%w; choose another --port", err)
 	}
 	origin := "http://" + listener.Addr().String()
-	sessions, code := web.NewLocal(client)
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	sessions, code := web.NewLocal(client, func() { // nobody can log in again
+		p.Note("You have logged out, so the page is no longer served.")
+		stop()
+	})
 	showLink(p, web.Link(origin, code), open)
-	p.Note("The page is served until you press Ctrl-C.")
+	p.Note("The page is served until you log out or press Ctrl-C.")
 	return serve(ctx, listener, web.Config{Origin: origin, Sessions: sessions, Run: run})
 }
 
@@ -112,6 +121,9 @@ func showLink(p *cli.Program, link string, open bool) {
 	p.Note("If the browser cannot open its file, paste the link above.") // as under WSL, or in a sandbox
 }
 
+// closeGrace lets the answer to a logout arrive. Open views don't end by themselves.
+const closeGrace = 300 * time.Millisecond
+
 // serve serves the page until ctx ends.
 func serve(ctx context.Context, listener net.Listener, c web.Config) error {
 	// start would take a unit's name for a file of the working directory, if there was one.
@@ -119,10 +131,17 @@ func serve(ctx context.Context, listener net.Listener, c web.Config) error {
 		return err
 	}
 	server := &http.Server{Handler: web.Handler(c), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10}
-	defer context.AfterFunc(ctx, func() { server.Close() })()
-	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+	defer server.Close()
+	failed := make(chan error, 1)
+	go func() { failed <- server.Serve(listener) }()
+	select {
+	case err := <-failed:
 		return err
+	case <-ctx.Done():
 	}
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeGrace)
+	defer cancel()
+	_ = server.Shutdown(closing) // Close ends what is left
 	return nil
 }
 

@@ -70,9 +70,14 @@ function resumeLines() {
   paused = undefined;
 }
 
-let shownPath;
+let shownPath, shownSearch;
 
-function showView({title, html, who}) {
+function showPlace(title) {
+  document.title = title + ' · clusterd';
+  for (const a of document.querySelectorAll('nav a')) a.ariaCurrent = a.pathname === location.pathname ? 'page' : null;
+}
+
+function showView({title, html, who, isViewer}) {
   const fresh = Object.assign(document.createElement('template'), {innerHTML: html}).content;
   const arrives = shownPath !== location.pathname;
   if (arrives) view.replaceChildren();
@@ -83,20 +88,29 @@ function showView({title, html, who}) {
     scrollTo(0, 0);
   }
   shownPath = location.pathname;
-  document.title = title + ' · clusterd';
+  shownSearch = location.search;
+  if (refusedLink) toast(refusedLink); // an earlier session still holds
+  refusedLink = undefined;
+  showPlace(title);
   byId('who').textContent = who;
   byId('session').hidden = false;
   byId('login').hidden = true;
-  for (const a of document.querySelectorAll('nav a')) a.ariaCurrent = a.pathname === location.pathname ? 'page' : null;
+  for (const a of document.querySelectorAll('nav [data-viewers]')) a.hidden = !isViewer;
   showLost();
 }
 
 function showLost(why) {
   byId('lost').hidden = why === undefined;
   byId('why').textContent = why ?? '';
+  if (why === undefined || shownPath === location.pathname && shownSearch === location.search) return;
+  shownPath = undefined; // the last view would pass for that of the new address
+  view.replaceChildren(element('p', 'card alone', 'This view appears when the connection is back.'));
+  showPlace('No connection');
 }
 
 const showStale = stale => byId('stale').hidden = !stale;
+
+let refusedLink; // why the link of this tab has not logged in
 
 function showLogin(why) {
   connection.abort();
@@ -104,31 +118,30 @@ function showLogin(why) {
   resumeLines();
   showLost();
   showStale(false);
-  document.title = 'Log in · clusterd';
+  showPlace('Log in');
   byId('session').hidden = true;
   byId('login').hidden = false;
-  byId('refusal').textContent = why;
+  byId('refusal').textContent = refusedLink ?? why;
 }
 
 let toastTimer;
 
-function toast(text, failed) {
-  Object.assign(byId('toast'), {textContent: text, hidden: false, className: failed ? 'failed' : ''});
+function toast(text) {
+  Object.assign(byId('toast'), {textContent: text, hidden: false});
   clearTimeout(toastTimer);
-  toastTimer = setTimeout(() => byId('toast').hidden = true, failed || text.includes('\n') ? 15000 : 5000);
+  toastTimer = setTimeout(() => byId('toast').hidden = true, 15000);
 }
 
 // listen reads one connection's server-sent events. EventSource can't send the token.
-async function listen(signal) {
+async function listen(method, signal, handlers) {
   const silence = new AbortController();
   let timer = setTimeout(() => silence.abort(), silenceMax);
   try {
-    const response = await ask(location.href, {signal: AbortSignal.any([signal, silence.signal]), headers: {Accept: 'text/event-stream', 'Time-Zone': zone()}});
+    const response = await ask(location.href, {method, signal: AbortSignal.any([signal, silence.signal]), headers: {Accept: 'text/event-stream', 'Time-Zone': zone()}});
     if (response.status === 403) return showLogin((await answerOf(response)).text);
-    if (!response.ok) return showLost((await answerOf(response)).text);
+    if (!response.ok) return handlers.lost(await answerOf(response));
     showStale(false);
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
-    const handlers = {view: showView, lines: showLines, lost: a => showLost(a.text), stale: showStale};
     for (let rest = '', chunk; !(chunk = await reader.read()).done;) {
       clearTimeout(timer);
       timer = setTimeout(() => silence.abort(), silenceMax);
@@ -141,18 +154,29 @@ async function listen(signal) {
       }
     }
   } catch {
-    if (!signal.aborted) showLost('The server of this page does not answer.');
+    if (!signal.aborted) handlers.lost({text: 'The server of this page does not answer.'});
   } finally {
     clearTimeout(timer);
   }
 }
 
+function reconnect() {
+  connection.abort();
+  connection = new AbortController();
+  return connection.signal;
+}
+
+// An action and its result stay until the user leaves. After a rollback, the plan of the same address
+// would offer the way forward again, under the same button.
+let acting = false;
+
 // follow starts again for the present address. A hidden tab keeps no connection.
 async function follow() {
-  connection.abort();
-  const {signal} = connection = new AbortController();
+  acting = false;
+  if (!localStorage.token) return showLogin('');
+  const signal = reconnect();
   while (!signal.aborted && !document.hidden) {
-    await listen(signal);
+    await listen('GET', signal, {view: showView, lines: showLines, lost: a => showLost(a.text), stale: showStale});
     await pause();
   }
 }
@@ -171,23 +195,18 @@ function go(url, how = 'pushState') {
   follow();
 }
 
-// post carries a plan out. The plan is frozen meanwhile: after a rollback it would offer the way
-// forward again, under the same button.
-async function post(button) {
-  if (button.ariaBusy) return;
-  if (!byId('lost').hidden) return toast('Nothing was done: without a connection, this plan may be out of date.', true);
+// act carries out the plan of the present address, and shows its command's output.
+async function act(button) {
+  if (acting) return;
+  if (!byId('lost').hidden) return toast('Nothing was done: without a connection, this plan may be out of date.');
+  acting = true;
   button.ariaBusy = 'true';
-  connection.abort();
-  try {
-    const response = await ask(button.dataset.post, {method: 'POST'});
-    const {text, next} = await answerOf(response);
-    toast(text, !response.ok);
-    if (next && button.isConnected) return go(next, 'replaceState');
-  } catch {
-    toast('There was no answer, so it may or may not have been done.', true);
-  }
-  button.ariaBusy = null;
-  follow();
+  const signal = reconnect();
+  let done = false, why = 'The connection has ended.';
+  await listen('POST', signal, {view: showView, done: () => done = true, lost: a => why = a.text});
+  if (done || signal.aborted) return;
+  view.querySelector('h1').replaceWith(element('h1', 'state warn', 'Result not known'), element('p', 'said', `${why} The cluster may have done it, or may still be at work.`));
+  button.remove();
 }
 
 async function logOut() {
@@ -200,18 +219,19 @@ async function logIn() {
   const code = location.hash.slice(1);
   if (!code || code === 'view') return;
   history.replaceState(null, '', location.pathname + location.search);
+  const redeem = () => ask('/session', {method: 'POST'}, code).catch(() => {});
   let response;
-  for (let tries = 0; (response = await ask('/session', {method: 'POST'}, code)).status > 500 && tries < loginRetries; tries++) await pause();
-  const {token, text} = await answerOf(response);
+  for (let tries = 0; (response = await redeem())?.status > 500 && tries < loginRetries; tries++) await pause();
+  const {token, text} = response ? await answerOf(response) : {text: 'The server of this page does not answer.'};
   if (token) localStorage.token = token;
-  else toast(text, true);
+  refusedLink = text;
 }
 
 addEventListener('click', event => {
   const target = event.target.closest('a, button');
   if (target?.id === 'logout') logOut();
   else if (target?.id === 'pause') paused ? resumeLines() : pauseLines();
-  else if (target?.dataset.post) post(target);
+  else if (target?.id === 'act') act(target);
   else if (target?.origin === location.origin && !target.hash && !(event.ctrlKey || event.metaKey || event.shiftKey || event.altKey)) {
     event.preventDefault();
     forgetTyping();
@@ -241,5 +261,7 @@ addEventListener('popstate', () => {
   logIn().finally(follow);
 });
 addEventListener('storage', follow); // another tab has logged in or out
-document.addEventListener('visibilitychange', follow);
+document.addEventListener('visibilitychange', () => {
+  if (!acting && byId('login').hidden) follow();
+});
 logIn().finally(follow);
