@@ -57,13 +57,20 @@ func openSite(v *visit) func() (page, error) {
 	}
 }
 
+var outageWords = map[attention.Code]string{
+	attention.CodeSiteDown:       "is down",
+	attention.CodeSitePartlyDown: "is partly down",
+	attention.CodeSiteDoubtful:   "may be down",
+	attention.CodeSiteWrites:     "takes no writes",
+}
+
 // outagesOf says in a few words how sites fail, such as "is down", by the names of their routes.
 // Their instances may well be ready meanwhile.
 func outagesOf(problems []attention.Problem) map[string]string {
 	outages := map[string]string{}
 	for _, p := range problems {
-		if site, is := strings.CutPrefix(p.Subject, siteSubject); is && !p.Undecided {
-			outages[site], _, _ = strings.Cut(p.What, ": ")
+		if words := outageWords[p.Code]; words != "" && !p.Undecided {
+			outages[p.About] = words
 		}
 	}
 	return outages

@@ -48,6 +48,9 @@ const (
 	CodeSiteDown         Code = "site-down"
 	CodeSiteWrites       Code = "site-takes-no-writes"
 	CodeSiteDoubtful     Code = "site-may-be-down"
+	CodeSitePartlyDown   Code = "site-partly-down"
+	CodeSiteStarting     Code = "site-starting"
+	CodeSiteStopped      Code = "site-stopped"
 	CodeRoute            Code = "route"
 	CodeRouteCertificate Code = "route-certificate"
 	CodeIngress          Code = "ingress"
@@ -134,6 +137,8 @@ func codeOfSite(state string) Code {
 		return CodeSiteDoubtful
 	case takesNoWrites:
 		return CodeSiteWrites
+	case partlyDown:
+		return CodeSitePartlyDown
 	}
 	return CodeSiteDown
 }

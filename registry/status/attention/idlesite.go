@@ -33,6 +33,7 @@ func ofIdleSite(p Problem, site ingress.Site, known problemIndex, now time.Time)
 			return p
 		}
 		why, _, _ := strings.Cut(site.Why, "; ")
+		p.Code = CodeSiteStarting
 		p.What = "is starting: " + strings.Map(phrase.Printable, why)
 		p.Next = "wait for it; see clusterctl status " + shortName(u.Name)
 		p.Outage = false
@@ -47,6 +48,7 @@ func isAtRest(l ingress.Lack) bool {
 }
 
 func stoppedSite(p Problem, what, command string) Problem {
+	p.Code = CodeSiteStopped
 	p.What = what
 	p.Next = "to serve it again: " + command
 	p.Stopped = true
