@@ -156,7 +156,7 @@ func (c *cluster) pending(name, text, why string) {
 	machines := c.machines()
 	words := []string{"not placed", why}
 	for _, m := range machines {
-		words = append(words, m.ID[:8])
+		words = append(words, m.Hostname)
 	}
 	c.refused(6, words, "start", c.file(name, text))
 	units := c.units(name)

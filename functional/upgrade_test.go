@@ -272,8 +272,8 @@ func (c *cluster) converse() []step {
 	return all
 }
 
-// passing is what differs from one run to the next.
-var passing = regexp.MustCompile(`[0-9a-f]{8}\.\.\./[0-9.]+|[0-9a-f]{32}\b`)
+// passing is what differs from one run to the next, and the name that a message has for a machine.
+var passing = regexp.MustCompile(` on (m\d\b|[0-9a-f]{8}\.\.\./[0-9.]+)|[0-9a-f]{8}\.\.\./[0-9.]+|[0-9a-f]{32}\b`)
 
 // sameAnswers fails where a script would notice that the cluster isn't the one it
 // was written for. JSON may have more fields than it had.

@@ -13,10 +13,18 @@ import (
 //
 //test:slow it simulates a cluster for each case
 //test:norace it simulates a cluster for each case
-func TestReleasesTakeTurns(t *testing.T) {
+func TestReleasesTakeTurns(t *testing.T) { runCases(t, "testdata/turns.txtar") }
+
+// TestWaitsForVolumes has the same verbs.
+//
+//test:slow it simulates a cluster for each case
+//test:norace it simulates a cluster for each case
+func TestWaitsForVolumes(t *testing.T) { runCases(t, "testdata/waits.txtar") }
+
+func runCases(t *testing.T, file string) {
 	stdin := os.Stdin
 	defer func() { os.Stdin = stdin }()
-	for _, c := range readCases("testdata/turns.txtar") {
+	for _, c := range readCases(file) {
 		t.Run(c.title, func(t *testing.T) { seeds.Simulation{Live: c.live}.Tell(t, 1, false) })
 	}
 }

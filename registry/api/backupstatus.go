@@ -25,6 +25,9 @@ const (
 	ProblemHeld    = "held"    // see BackupStatus.Held
 )
 
+// ProblemNoPrimary is the kind of [CopyProblem] of a volume that no machine may write to.
+const ProblemNoPrimary = "holder"
+
 // BackupCoverage says what the cluster backs up, and what it does not.
 type BackupCoverage struct {
 	// Volumes have backups, and get more. Oldest is the time of the oldest of their newest backups.

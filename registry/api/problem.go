@@ -134,6 +134,7 @@ const (
 	NoSuchMachine  ID = "no-such-machine"
 	NotReached     ID = "not-reached"
 	Unprotects     ID = "unprotects"
+	VolumeMoving   ID = "volume-moving"
 )
 
 // Kind is what there is to know of an ID.
@@ -166,6 +167,8 @@ func Kinds() []Kind {
 		{NotReached, ExitNoAnswer, "the endpoint does not answer", "check that machine: systemctl status clusterd; or name another endpoint with --endpoint", http.StatusServiceUnavailable},
 		{MixedReleases, ExitNoAnswer, "a unit file is new or changed, and not all machines are upgraded; nothing was changed",
 			"finish the upgrade, and try again: clusterctl machine upgrade --all", http.StatusServiceUnavailable},
+		{VolumeMoving, ExitNoAnswer, "a release needs a snapshot of a volume that is moving; nothing was changed",
+			"try again after the move: clusterctl volume list", http.StatusServiceUnavailable},
 		{"went-back", ExitWentBack, "a new version failed, and the previous version runs again", "see why: clusterctl history UNIT, clusterctl journal UNIT", http.StatusConflict},
 		{"unconfirmed", ExitUnconfirmed, "the change is made, but it is not known whether it works, or whether all ingress machines have its guards and confirm=",
 			"see clusterctl status, and clusterctl ingress show", http.StatusServiceUnavailable},
@@ -174,9 +177,11 @@ func Kinds() []Kind {
 	}
 }
 
-// IsUnanswered says whether a call's outcome is unknown. A refusal during an upgrade has the same
-// exit code, because it is safe to retry, but it is an answer.
-func IsUnanswered(err error) bool { return ExitCode(err) == ExitNoAnswer && IDOf(err) != MixedReleases }
+// IsUnanswered says whether a call's outcome is unknown. A refusal during an upgrade or a volume's
+// move has the same exit code, because it is safe to retry, but it is an answer.
+func IsUnanswered(err error) bool {
+	return ExitCode(err) == ExitNoAnswer && IDOf(err) != MixedReleases && IDOf(err) != VolumeMoving
+}
 
 // Errorf makes an error of this kind.
 func (id ID) Errorf(format string, args ...any) error {

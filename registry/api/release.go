@@ -297,6 +297,9 @@ type DestroyedSet struct {
 	Units   []Unit   `json:"units"`             // each with the generation that a client waits for
 	Volumes []string `json:"volumes,omitempty"` // that its units used, and that stay; also directories of machines
 	Secrets []string `json:"secrets,omitempty"` // that its units used or that it owns, and that stay
+	// VolumesInUse and SecretsInUse say what else uses some of those, so that they can't be deleted.
+	VolumesInUse map[string]string `json:"volumesInUse,omitempty"`
+	SecretsInUse map[string]string `json:"secretsInUse,omitempty"`
 
 	Unprotects *Unprotection `json:"unprotects,omitempty"` // only in a dry run; as in DryRun
 }

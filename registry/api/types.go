@@ -96,6 +96,8 @@ type UnitState struct {
 	Done       uint64             `json:"done,omitempty"` // the generation the machine has carried out
 	Unclaimed  bool               `json:"unclaimed,omitempty"`
 	Since      time.Time          `json:"since,omitzero"`
+	// SharesHostname says that another machine of the cluster has the same host name.
+	SharesHostname bool `json:"sharesHostname,omitempty"`
 	// ReasonKind says what Reason means: failure, overtaken, pull, dependency, restore, run or wait.
 	// ReasonSubject is the image of a pull, the dependency, or the job whose run is waited for.
 	ReasonKind    registry.ReasonKind `json:"reasonKind,omitempty"`
@@ -169,6 +171,9 @@ type MachineRefusal struct {
 	Machine registry.MachineID `json:"machine"`
 	Address string             `json:"address,omitempty"`
 	Reason  string             `json:"reason"` // as UnitState.Reason
+
+	Hostname       string `json:"hostname,omitempty"`
+	SharesHostname bool   `json:"sharesHostname,omitempty"` // as in UnitState
 }
 
 // Unknown is the state of a unit on a machine that is not heard from: the unit may or may
@@ -192,6 +197,7 @@ type Refusal struct {
 	Detail   string               `json:"detail"`
 	Machines []registry.MachineID `json:"machines"`         // at most 20
 	Others   int                  `json:"others,omitempty"` // how many more there are
+	Names    []string             `json:"names,omitempty"`  // of Machines, as messages have them
 }
 
 // Machine is one machine of the cluster.
@@ -245,6 +251,9 @@ type Machine struct {
 	Own   map[string]string `json:"own,omitempty"`
 	Set   map[string]string `json:"set,omitempty"`
 	Unset []string          `json:"unset,omitempty"`
+
+	// SharesHostname says that another machine of the cluster has the same host name.
+	SharesHostname bool `json:"sharesHostname,omitempty"`
 }
 
 // ProtectionGap is a protection, such as a rule for signatures, that a machine or the cluster lacks.

@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -223,7 +222,7 @@ func (v Volume) WhyForeign(sets ...string) string {
 }
 
 // Called is what people call the machine that has the volume.
-func (v Volume) Called() string { return cmp.Or(v.Hostname, v.Machine.Short()) }
+func (v Volume) Called() string { return NameOfMachine(v.Machine, v.Hostname) }
 
 // The kinds of a DataProblem.
 const (

@@ -146,7 +146,8 @@ func (p *Snapshot) problemsOf(d Dataset) (found []api.CopyProblem) {
 	case d.InElection() && p.OnlyBackupIsLeft(d):
 	case d.InElection():
 		why, next, _ := strings.Cut(r.Waits, "; ")
-		add("holder", true, "has no holder: "+why, p.confirmedAtStake(d)+cmp.Or(next, "wait for its machines; see clusterctl volume list"))
+		next = cmp.Or(next, "wait for its machines; see clusterctl volume list")
+		add(api.ProblemNoPrimary, true, "has no holder: "+why, p.confirmedAtStake(d)+next)
 	case p.hasTwoBranches(d):
 		why, choice, _ := strings.Cut(d.Waits, "; ")
 		add("branches", true, "needs a choice between two copies: "+why, choice)

@@ -28,6 +28,8 @@ type Files struct {
 	lastHash unit.Hash
 	// swept is how many entries the last sweep has left.
 	swept int
+
+	hostnames hostnames // they are no files, but outlast snapshots in the same way
 }
 
 type fileOf struct {

@@ -228,6 +228,7 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 		Reboot: p.rebootOf(id), RebootNeeded: r.GetRebootNeeded(), Boot: p.bootOf(id),
 		Facts: r.GetFacts(), Memory: r.GetMemoryBytes(), CPUs: r.GetCpus(), Software: r.GetSoftware(), Units: units,
 	}
+	m.SharesHostname = p.isShared(m.Hostname)
 	if info.broken != nil {
 		m.Why = info.broken.Error()
 	} else if r.GetSoftware() != "" {
@@ -278,14 +279,17 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 }
 
 // Find returns the machine meant by its id, an unambiguous prefix of it, or
-// its host name.
+// its host name, which may be qualified as in [api.QualifiedName].
 func (p *Snapshot) Find(text string) (registry.MachineID, error) {
 	if _, ok := p.View.Get(registry.MachineKey(registry.MachineID(text))); ok {
 		return registry.MachineID(text), nil
 	}
 	var found []string
 	for m := range registry.Under[string](p.View, registry.MachinesPrefix) {
-		if strings.HasPrefix(m, text) || p.Machine(registry.MachineID(m)).Record.GetHostname() == text {
+		id := registry.MachineID(m)
+		hostname := p.Machine(id).Record.GetHostname()
+		hasName := text == hostname || text == id.Short() || text == api.QualifiedName(id, hostname)
+		if hasName || strings.HasPrefix(m, text) {
 			found = append(found, m)
 		}
 	}
@@ -296,9 +300,4 @@ func (p *Snapshot) Find(text string) (registry.MachineID, error) {
 		return "", api.BadRequest("machine %s: it could be any of %s; give more of its id", text, strings.Join(found, ", "))
 	}
 	return "", api.NoSuchMachine.Errorf("machine %s: no such machine; see clusterctl list-machines", text)
-}
-
-// Called is what people call a machine.
-func (p *Snapshot) Called(m registry.MachineID) string {
-	return cmp.Or(p.Machine(m).Record.GetHostname(), m.Short())
 }

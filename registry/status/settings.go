@@ -35,14 +35,14 @@ func (p *Snapshot) PlanSettings(text string, change api.SettingsChange) (guard r
 	if err != nil {
 		return guard, op, err
 	}
-	if err := checkMetadata(m, change); err != nil {
+	if err := checkMetadata(p.CalledUniquely(m), change); err != nil {
 		return guard, op, err
 	}
 	rec, present := p.View.Get(registry.SettingsKey(m))
 	next := &registry.Settings{}
 	if present {
 		if next, err = ReadSettings(m, rec); err != nil && (next == nil || change.Cordon == nil || change.Drain == nil) {
-			return guard, op, api.Conflict("set machine %s: %v", m.Short(), err)
+			return guard, op, api.Conflict("set machine %s: %v", p.CalledUniquely(m), err)
 		}
 	}
 	if change.Cordon != nil {
@@ -57,7 +57,7 @@ func (p *Snapshot) PlanSettings(text string, change api.SettingsChange) (guard r
 	}
 	changeMetadata(next, change)
 	if n := len(next.Metadata) + len(next.MetadataRemoved); n > metadataMax && len(change.Metadata)+len(change.Unset) > 0 {
-		return guard, op, api.BadRequest("set machine %s: operators would set %d keys of its metadata; the limit is %d, put the rest into its clusterd.conf", m.Short(), n, metadataMax)
+		return guard, op, api.BadRequest("set machine %s: operators would set %d keys of its metadata; the limit is %d, put the rest into its clusterd.conf", p.CalledUniquely(m), n, metadataMax)
 	}
 	guard = registry.Guard{Key: registry.SettingsKey(m), Modified: rec.Modified}
 	return guard, registry.Op{Key: guard.Key, Value: registry.Encode(next)}, nil
@@ -72,18 +72,18 @@ const (
 
 // checkMetadata refuses keys that a unit's MachineMetadata= could not name, and
 // values that no list could show.
-func checkMetadata(machine registry.MachineID, change api.SettingsChange) error {
+func checkMetadata(machine string, change api.SettingsChange) error {
 	said := map[string]bool{}
 	check := func(key string) error {
 		switch {
 		case key == "hostname":
-			return api.BadRequest("set machine %s: the metadata hostname is its own, and can't be changed", machine.Short())
+			return api.BadRequest("set machine %s: the metadata hostname is its own, and can't be changed", machine)
 		case registry.IsFact(key):
-			return api.BadRequest("set machine %s: %s is detected by the machine, and can't be changed", machine.Short(), key)
+			return api.BadRequest("set machine %s: %s is detected by the machine, and can't be changed", machine, key)
 		case key == "" || len(key) > metadataKeyMax || strings.ContainsFunc(key, notInKey):
-			return api.BadRequest("set machine %s: %q can't be a key of metadata; give up to %d characters, without spaces and =<>!,", machine.Short(), key, metadataKeyMax)
+			return api.BadRequest("set machine %s: %q can't be a key of metadata; give up to %d characters, without spaces and =<>!,", machine, key, metadataKeyMax)
 		case said[key]:
-			return api.BadRequest("set machine %s: the metadata %q is named twice", machine.Short(), key)
+			return api.BadRequest("set machine %s: the metadata %q is named twice", machine, key)
 		}
 		said[key] = true
 		return nil
@@ -93,7 +93,7 @@ func checkMetadata(machine registry.MachineID, change api.SettingsChange) error 
 			return err
 		}
 		if value == "" || len(value) > metadataValueMax || strings.ContainsFunc(value, isControl) {
-			return api.BadRequest("set machine %s: %s=%q: a value has 1 to %d printable characters; to remove the key: clusterctl machine unset", machine.Short(), key, value, metadataValueMax)
+			return api.BadRequest("set machine %s: %s=%q: a value has 1 to %d printable characters; to remove the key: clusterctl machine unset", machine, key, value, metadataValueMax)
 		}
 	}
 	for _, key := range slices.Concat(change.Unset, change.Reset) {

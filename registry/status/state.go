@@ -18,6 +18,7 @@ import (
 func (p *Snapshot) unitState(m registry.MachineID, assignment, observation registry.Record) (api.UnitState, bool) {
 	info := p.Machine(m)
 	s := api.UnitState{Machine: m, Hostname: info.Record.GetHostname(), Address: info.Record.GetAddress(), MachineIs: info.State}
+	s.SharesHostname = p.isShared(s.Hostname)
 	order, assigned := p.readAssignment(&s, assignment)
 	s.OnGrant = !info.heard() && p.runsOnGrant(m, order, observation)
 	observed := readObserved(&s, observation, info)
@@ -49,6 +50,8 @@ func (p *Snapshot) readAssignment(s *api.UnitState, rec registry.Record) (a *reg
 	s.ForIngress = a.GetForIngress()
 	if by := registry.MachineID(a.GetRefusedBy()); by != "" {
 		s.FirstRefusal = &api.MachineRefusal{Machine: by, Address: p.Machine(by).Record.GetAddress(), Reason: a.GetRefusal()}
+		s.FirstRefusal.Hostname = p.Machine(by).Record.GetHostname()
+		s.FirstRefusal.SharesHostname = p.isShared(s.FirstRefusal.Hostname)
 	}
 	return a, true
 }

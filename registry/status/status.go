@@ -46,6 +46,8 @@ type Snapshot struct {
 	loaded     []registry.MachineID          // machinesWithUnits, once it was asked for
 	pended     map[unit.Name]registry.Record // the pending records of a window; nil: look each one up
 	mostSilent *bool                         // outOfTouch, once it was asked for
+	// hostnames caches how many machines have each host name. lookup guards it.
+	hostnames map[string]int
 	// templates caches the records of the templates that were asked for.
 	templates map[unit.Name]*registry.Unit
 	// secrets caches the records of the secrets that were asked for.
@@ -80,6 +82,19 @@ func (p *Snapshot) OfSet(set string) []unit.Name {
 	var names []unit.Name
 	for name, u := range p.StoredUnits() {
 		if u.GetSet() == set && !u.GetOneOff() {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// WithInstances returns a set's units, sorted, with the instances of its templates that scale or
+// start have made: those belong to no set.
+func (p *Snapshot) WithInstances(set string) (names []unit.Name) {
+	for name, u := range p.StoredUnits() {
+		template := p.Template(name)
+		isInstance := u.Set == "" && template.GetSet() == set && (u.File == template.File || Behind(template, u.File))
+		if u.Set == set || isInstance {
 			names = append(names, name)
 		}
 	}

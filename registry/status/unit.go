@@ -91,6 +91,7 @@ func (p *Snapshot) pending(name unit.Name) *api.Pending {
 		entry := api.Refusal{Rule: refusal.GetRule(), Detail: refusal.GetDetail(), Others: int(refusal.GetOthers())}
 		for _, m := range refusal.GetMachines() {
 			entry.Machines = append(entry.Machines, registry.MachineID(m))
+			entry.Names = append(entry.Names, p.CalledUniquely(registry.MachineID(m)))
 		}
 		out.Refusals = append(out.Refusals, entry)
 	}

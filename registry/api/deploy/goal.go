@@ -155,9 +155,9 @@ func (g Goal) stopping(u api.Unit, copies ...api.UnitState) Outcome {
 	var places []string
 	for i := range copies {
 		if !AwaitsStop(u, &copies[i]) {
-			return Outcome{Waiting: g.describeAll(copies)}
+			return Outcome{Waiting: describeAll(copies)}
 		}
-		places = append(places, g.place(&copies[i]))
+		places = append(places, copies[i].Called())
 	}
 	return Outcome{Waiting: "its turn to stop on " + strings.Join(places, ", "), Queued: true}
 }
@@ -178,7 +178,7 @@ func (g Goal) judgeUnload(u api.Unit) Outcome {
 			return g.stopping(u, u.States...)
 		}
 	}
-	return Outcome{Done: true, Line: fmt.Sprintf("Unit %s inactive; it stays loaded on %s, as other units there require it", g.Name, Place(&u.States[0], false))}
+	return Outcome{Done: true, Line: fmt.Sprintf("Unit %s inactive; it stays loaded on %s, as other units there require it", g.Name, u.States[0].Called())}
 }
 
 func (g Goal) judgeStop(u api.Unit) Outcome {
@@ -187,7 +187,7 @@ func (g Goal) judgeStop(u api.Unit) Outcome {
 		s := &u.States[i]
 		stopped := s.Active == "inactive" || s.Active == "failed"
 		if s.MachineIs == api.StateDead { // it may never answer
-			dead = append(dead, Place(s, false))
+			dead = append(dead, s.Called())
 			continue
 		}
 		if rule, _, _ := registry.CutRefusal(s.Reason); rule == registry.RuleNameTaken {
@@ -200,7 +200,7 @@ func (g Goal) judgeStop(u api.Unit) Outcome {
 		case !s.Reported || !stopped, s.Assigned == "loaded" && s.Done < g.Generation:
 			return g.stopping(u, *s)
 		}
-		places = append(places, Place(s, false))
+		places = append(places, s.Called())
 	}
 	switch {
 	case len(dead) > 0:
@@ -247,7 +247,7 @@ func (g Goal) judgeRaise(u api.Unit) Outcome {
 		if !o.Done || o.Err != nil {
 			return o
 		}
-		places = append(places, g.place(s))
+		places = append(places, s.Called())
 	}
 	what, version := "launched", ""
 	if g.Verb == VerbLoad && on[0].Assigned == "loaded" { // a load never lowers the target
@@ -262,7 +262,7 @@ func (g Goal) judgeRaise(u api.Unit) Outcome {
 func (g Goal) judgePending(u api.Unit) Outcome {
 	if u.Pending == nil {
 		if len(u.States) > 0 {
-			return Outcome{Waiting: g.describeAll(u.States)}
+			return Outcome{Waiting: describeAll(u.States)}
 		}
 		return Outcome{Waiting: "a machine to be chosen"}
 	}
@@ -271,8 +271,8 @@ func (g Goal) judgePending(u api.Unit) Outcome {
 	}
 	lines := []string{fmt.Sprintf("%s %s: not placed: %s", g.Command(), g.Name, cmp.Or(u.Pending.Text, "no reason given"))}
 	for _, r := range u.Pending.Refusals {
-		var machines []string
-		for _, m := range r.Machines {
+		machines := slices.Clone(r.Names)
+		for _, m := range r.Machines[min(len(r.Names), len(r.Machines)):] {
 			machines = append(machines, m.Short())
 		}
 		if r.Others > 0 {
@@ -298,15 +298,16 @@ func (g Goal) judgePending(u api.Unit) Outcome {
 func (g Goal) judgeState(s *api.UnitState) Outcome {
 	switch {
 	case !s.Reported || s.Done < g.Generation || s.Generation < g.Generation:
-		return Outcome{Waiting: g.describe(s)}
+		return Outcome{Waiting: Describe(s)}
 	case Refusal(s) != "":
-		return Outcome{Waiting: g.describe(s)} // the engine looks for another machine
+		return Outcome{Waiting: Describe(s)} // the engine looks for another machine
 	case s.Cause().Kind == registry.KindOvertaken && s.Active == "inactive": // it may be started again
 		o := g.failedOn(s, s.Reason)
-		o.Waiting, o.Unsure = g.describe(s), true
+		o.Waiting = Describe(s)
+		o.Unsure = true
 		return o
 	case s.Cause().Kind == registry.KindOvertaken && s.Active == "activating": // it is started again
-		return Outcome{Waiting: g.describe(s)}
+		return Outcome{Waiting: Describe(s)}
 	case s.Cause().Kind == registry.KindOvertaken && s.Active == "active":
 		return Outcome{Done: true}
 	case s.Reason != "" && s.Reason != s.Result:
@@ -326,7 +327,7 @@ func (g Goal) judgeState(s *api.UnitState) Outcome {
 	case state == registry.InstanceFailed, s.Result != "success" && s.Result != "":
 		return g.failedOn(s, result(s))
 	}
-	return Outcome{Waiting: g.describe(s)}
+	return Outcome{Waiting: Describe(s)}
 }
 
 // Refusal says why the machine refuses the unit; empty if it doesn't.
@@ -344,7 +345,7 @@ func Refusal(s *api.UnitState) string {
 }
 
 func (g Goal) failedOn(s *api.UnitState, why string) Outcome {
-	o := g.failed(api.ExitFailed, "on %s: %s; see clusterctl journal %s", g.place(s), why, g.Name)
+	o := g.failed(api.ExitFailed, "on %s: %s; see clusterctl journal %s", s.Called(), why, g.Name)
 	o.Machine = s.Machine
 	o.Hostname = s.Hostname
 	o.Cause = why
@@ -378,10 +379,8 @@ const (
 )
 
 // Describe says where a unit is and what it is doing there.
-func Describe(s *api.UnitState) string { return describeAt(Place(s, false), s) }
-
-func describeAt(place string, s *api.UnitState) string {
-	text := place + ": " + cmp.Or(activity(s), s.Reason, "not begun yet")
+func Describe(s *api.UnitState) string {
+	text := s.Called() + ": " + cmp.Or(activity(s), s.Reason, "not begun yet")
 	if activity(s) != "" && s.Reason != "" {
 		text += ", " + s.Reason
 	}
@@ -400,18 +399,15 @@ func describeAt(place string, s *api.UnitState) string {
 	return text
 }
 
-// describe describes a unit on a machine for the user of the goal's command.
-func (g Goal) describe(s *api.UnitState) string { return describeAt(g.place(s), s) }
-
-func (g Goal) describeAll(states []api.UnitState) string {
+func describeAll(states []api.UnitState) string {
 	var all []string
 	for i := range states {
-		all = append(all, g.describe(&states[i]))
+		all = append(all, Describe(&states[i]))
 	}
 	return strings.Join(all, "; ")
 }
 
-// Place is a machine as lists show it: the beginning of its id and its address.
+// Place is a machine as fleet's column MACHINE shows it: the beginning of its id and its address.
 func Place(s *api.UnitState, full bool) string {
 	id := s.Machine.Short()
 	if full {

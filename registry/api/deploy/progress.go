@@ -18,14 +18,6 @@ func (g Goal) Command() string {
 	return cmp.Or(g.Typed, string(g.Verb))
 }
 
-// place says where a unit is. It uses the machine's name where no script expects its id.
-func (g Goal) place(s *api.UnitState) string {
-	if g.Applied && s.Hostname != "" {
-		return s.Hostname
-	}
-	return Place(s, false)
-}
-
 // judgeRollout returns the progress of a unit that may be changing from one version to
 // the next. The argument is says how its start went.
 func (g Goal) judgeRollout(u api.Unit, is Outcome) Outcome {
@@ -45,13 +37,13 @@ func (g Goal) judgeRollout(u api.Unit, is Outcome) Outcome {
 		switch s := &u.States[i]; {
 		case s.Assigned != "launched":
 		case s.AwaitsStandIn() && s.StandIn.State == api.StandInServing && s.StandIn.Reason != "":
-			return Outcome{Waiting: g.place(s) + ": stand-in running, but " + s.StandIn.Reason}
+			return Outcome{Waiting: s.Called() + ": stand-in running, but " + s.StandIn.Reason}
 		case s.AwaitsStandIn():
-			return Outcome{Waiting: g.place(s) + ": stand-in " + s.StandIn.State + ", watched until it has settled"}
+			return Outcome{Waiting: s.Called() + ": stand-in " + s.StandIn.State + ", watched until it has settled"}
 		case s.Generation < r.Generation:
-			turn = append(turn, g.place(s))
+			turn = append(turn, s.Called())
 		default:
-			at = append(at, describeAt(g.place(s), s))
+			at = append(at, Describe(s))
 			healthy := s.Health == "" || s.Health == "healthy"
 			serves = serves && healthy && s.Ingress == ""
 			serves = serves && s.Watch != api.WatchDoubted && !s.NotListening
@@ -96,9 +88,11 @@ func (g Goal) judgeMove(u api.Unit) Outcome {
 	case u.Revision < g.Revision:
 		return Outcome{Waiting: "the change to arrive"}
 	case u.Wish != nil && u.Wish.Machine != g.To:
-		return g.failed(api.ExitFailed, "%s asked for another machine meanwhile, %s", cmp.Or(u.Wish.Who, "someone"), cmp.Or(u.Wish.Hostname, u.Wish.Machine.Short()))
+		other := api.NameOfMachine(u.Wish.Machine, u.Wish.Hostname)
+		return g.failed(api.ExitFailed, "%s asked for another machine meanwhile, %s", cmp.Or(u.Wish.Who, "someone"), other)
 	case u.Wish != nil && len(u.Wish.Declined) > 0:
-		return g.failed(api.ExitUnplaced, "%s can't take it, and nothing was changed:\n  %s", cmp.Or(u.Wish.Hostname, u.Wish.Machine.Short()), strings.Join(u.Wish.Declined, "\n  "))
+		to := api.NameOfMachine(u.Wish.Machine, u.Wish.Hostname)
+		return g.failed(api.ExitUnplaced, "%s can't take it, and nothing was changed:\n  %s", to, strings.Join(u.Wish.Declined, "\n  "))
 	case u.Wish != nil && u.Pending != nil:
 		why, _ := blocker(u.Pending)
 		return Outcome{Waiting: why}
@@ -120,22 +114,22 @@ func (g Goal) judgeMove(u api.Unit) Outcome {
 	case !o.Done:
 		return o
 	case len(u.States) > 1:
-		return Outcome{Waiting: g.describeAll(u.States)}
+		return Outcome{Waiting: describeAll(u.States)}
 	}
-	return Outcome{Done: true, Line: fmt.Sprintf("Unit %s moved to %s", g.Name, Place(s, false))}
+	return Outcome{Done: true, Line: fmt.Sprintf("Unit %s moved to %s", g.Name, s.Called())}
 }
 
 // wentElsewhere is the outcome of a move whose machine no longer has the unit.
 func (g Goal) wentElsewhere(u api.Unit) Outcome {
 	for _, s := range u.States {
 		if r := s.FirstRefusal; r != nil && r.Machine == g.To && s.Machine != g.To {
-			s = api.UnitState{Machine: r.Machine, Address: r.Address, Reason: r.Reason}
+			s = r.AsState()
 		}
 		if why := Refusal(&s); why != "" && s.Machine == g.To {
-			return g.failed(api.ExitFailed, "%s has refused it: %s; see clusterctl status %s", Place(&s, false), why, g.Name)
+			return g.failed(api.ExitFailed, "%s has refused it: %s; see clusterctl status %s", s.Called(), why, g.Name)
 		}
 	}
-	where := g.describeAll(u.States)
+	where := describeAll(u.States)
 	return g.failed(api.ExitFailed, "it went elsewhere meanwhile: %s", cmp.Or(where, "it is on no machine"))
 }
 
@@ -143,6 +137,7 @@ func (g Goal) wentElsewhere(u api.Unit) Outcome {
 type Leaving struct {
 	Left    bool   // it is off the machines, and has settled
 	To      string // where it is now
+	Place   string // the same, as [Place] has it
 	Failed  string // why it doesn't run there
 	Waiting string // what is still to come
 	Blocked string // why it can't leave
@@ -164,7 +159,7 @@ func EvaluateLeaving(u api.Unit, from func(registry.MachineID) bool) Leaving {
 		case Lingers(s):
 			continue
 		case to && OutOfReach(s.MachineIs) && s.MachineIs != api.StateAway:
-			l.Blocked = Place(s, false) + " is " + s.MachineIs + ", and can't stop it"
+			l.Blocked = s.Called() + " is " + s.MachineIs + ", and can't stop it"
 			return l
 		case to:
 			l.Waiting = "the engine to decide"
@@ -200,7 +195,7 @@ func EvaluateLeaving(u api.Unit, from func(registry.MachineID) bool) Leaving {
 		l.Waiting = o.Waiting
 		return l
 	}
-	l = Leaving{Left: true, To: Place(on, false)}
+	l = Leaving{Left: true, To: on.Called(), Place: Place(on, false)}
 	if o.Err != nil {
 		l.Failed = o.Err.Error()
 	}

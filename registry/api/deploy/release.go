@@ -53,7 +53,7 @@ func IsOnDead(s api.UnitState) bool { return s.MachineIs == api.StateDead }
 // Concluded is Evaluate for a change that is no longer being rolled out: copies on dead machines don't count.
 func (g Goal) Concluded(u api.Unit) Outcome {
 	if dead := slices.IndexFunc(u.States, IsOnDead); dead >= 0 && !g.submitted {
-		place := g.place(&u.States[dead])
+		place := u.States[dead].Called()
 		if u.States = slices.DeleteFunc(slices.Clone(u.States), IsOnDead); len(u.States) == 0 {
 			return Outcome{Done: true, Line: fmt.Sprintf("Unit %s waits for %s, which is dead", g.Name, place)}
 		}

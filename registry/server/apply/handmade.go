@@ -57,7 +57,7 @@ func (h Applier) checkHandMade(ctx context.Context, c *changeSet, p *status.Snap
 	}
 	var machines []host
 	for id := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		machines = append(machines, host{id: id, machine: cmp.Or(p.Machine(id).Record.GetHostname(), id.Short())})
+		machines = append(machines, host{id: id, machine: p.Called(id)})
 	}
 	request := api.VerifyRequest{HandMade: slices.Sorted(maps.Keys(names))}
 	var unanswered error

@@ -131,7 +131,7 @@ func (h handlers) execAt(r *handler.Request, m registry.MachineID, name unit.Nam
 	defer cancel()
 	there, err := calls.LocalExec(ctx, client, name, e)
 	if err != nil {
-		return fmt.Errorf("machine %s: %w", m.Short(), err)
+		return fmt.Errorf("machine %s: %w", h.Cached().CalledUniquely(m), err)
 	}
 	defer there.Close()
 	here, err := r.OpenSession()
@@ -213,7 +213,7 @@ func (h handlers) unitOrder(r *handler.Request, o api.Order) error {
 	m := u.On[0].Machine
 	for _, other := range o.Also { // the machine's own units are not the caller's business
 		if _, there := h.Copy.Get(registry.ObservedKey(m, other)); !there {
-			return api.NotFound("%s %s: it is not on machine %s", o.Verb, other, m.Short())
+			return api.NotFound("%s %s: it is not on machine %s", o.Verb, other, u.On[0].Called())
 		}
 	}
 	if !o.Looks() {

@@ -82,9 +82,9 @@ func (r *Remote) Peer(p *status.Snapshot, m registry.MachineID) (*api.Client, er
 	info := p.Machine(m)
 	switch {
 	case r.Peers == nil:
-		return nil, api.Refused("machine %s can't be asked: this clusterd has no certificate", m.Short())
+		return nil, api.Refused("machine %s can't be asked: this clusterd has no certificate", p.CalledUniquely(m))
 	case info.Record.GetApi() == "":
-		return nil, api.NoAnswer("machine %s can't be asked: its address is not known", m.Short())
+		return nil, api.NoAnswer("machine %s can't be asked: its address is not known", p.CalledUniquely(m))
 	}
 	return r.Peers.Client(m, info.Record.GetApi())
 }
@@ -110,9 +110,9 @@ func MachineError(p *status.Snapshot, m registry.MachineID, err error) error {
 	}
 	info := p.Machine(m)
 	if info.State == api.StateAlive {
-		return fmt.Errorf("machine %s %s: %w", m.Short(), info.Record.GetHostname(), err)
+		return fmt.Errorf("machine %s: %w", p.CalledUniquely(m), err)
 	}
-	return fmt.Errorf("machine %s %s, which is %s: %w", m.Short(), info.Record.GetHostname(), info.State, err)
+	return fmt.Errorf("machine %s, which is %s: %w", p.CalledUniquely(m), info.State, err)
 }
 
 // Located is the unit in a call's path, with the machines to ask about it.
@@ -142,7 +142,7 @@ func (e *Env) Locate(r *Request) (*Located, error) {
 			return nil, err
 		}
 		if on = slices.DeleteFunc(slices.Clone(on), func(s api.UnitState) bool { return s.Machine != chosen }); len(on) == 0 {
-			return nil, api.NotFound("%s: it is not on machine %s; %s", name, chosen.Short(), WhereIs(u))
+			return nil, api.NotFound("%s: it is not on machine %s; %s", name, p.CalledUniquely(chosen), WhereIs(u))
 		}
 	}
 	unassigned := func(s api.UnitState) bool { return s.Assigned != api.TargetLoaded && s.Assigned != api.TargetLaunched }
@@ -183,7 +183,7 @@ func WhereIs(u api.Unit) string {
 	}
 	words := make([]string, len(u.States))
 	for i, s := range u.States {
-		words[i] = strings.TrimSpace(s.Machine.Short() + " " + s.Hostname)
+		words[i] = s.Called()
 	}
 	return "it is on " + strings.Join(words, ", ")
 }

@@ -64,7 +64,7 @@ func (h handlers) carryOut(r *handler.Request, set string, makePlan func() (plan
 		if len(p.Set) > 0 && !p.waits() && !snapshotted { // without a record, it joins a release under way
 			needsSnapshot := p.needsSnapshot && p.mayMigrate()
 			release := replica.Release{Set: set, ID: p.Release.Id, Volumes: p.Volumes, NeedsSnapshot: needsSnapshot}
-			if notes, err = release.Snapshot(r, h.Remote, h.Cached()); err != nil {
+			if notes, err = release.Snapshot(r, h.Remote, h.Cached); err != nil {
 				return nil, err
 			}
 			snapshotted = true

@@ -71,7 +71,7 @@ func (h handlers) checkDestroy(r *handler.Request, set string) (*status.Snapshot
 	if err != nil {
 		return nil, nil, err
 	}
-	names := withInstances(p, set)
+	names := p.WithInstances(set)
 	if _, released := p.View.Get(registry.SetKey(set)); !released && len(names) == 0 {
 		return nil, nil, api.NotFound("set %s: there is none; see clusterctl list-sets", set)
 	}
@@ -89,7 +89,7 @@ func checkDestruction(whole *status.Snapshot, caller handler.Caller, set string,
 
 // Destructible returns a set's units, sorted, unless the caller may not destroy them.
 func Destructible(whole *status.Snapshot, caller handler.Caller, set string) ([]unit.Name, error) {
-	names := withInstances(whole, set)
+	names := whole.WithInstances(set)
 	return names, checkDestruction(whole, caller, set, names)
 }
 
@@ -98,7 +98,7 @@ func checkDetached(whole *status.Snapshot, caller handler.Caller, set string) er
 	if !caller.IsDeployer() {
 		return nil
 	}
-	names := withInstances(whole, set)
+	names := whole.WithInstances(set)
 	if i := slices.IndexFunc(names, scope.New(whole.View, []string{set}).Detached); i >= 0 {
 		return scope.DetachedError(names[i])
 	}
@@ -117,7 +117,7 @@ func (h handlers) destroy(r *handler.Request, set string, _ api.None) (*api.Dest
 	if err != nil {
 		return nil, fmt.Errorf("destroy set %s: %w; run the same command again to finish", set, err)
 	}
-	names := withInstances(p, set)
+	names := p.WithInstances(set)
 	out := leftBehind(p, set, names)
 	if len(names) == 0 {
 		r.Audit.Add("set", set)
@@ -138,18 +138,6 @@ func Destruction(names []unit.Name) (changes []api.Change) {
 		changes = append(changes, api.Change{Name: name, Target: api.TargetGone})
 	}
 	return changes
-}
-
-// withInstances returns a set's units, sorted, with the instances of its templates that scale or
-// start have made: those belong to no set.
-func withInstances(p *status.Snapshot, set string) (names []unit.Name) {
-	for name, u := range p.StoredUnits() {
-		template := p.Template(name)
-		if u.Set == set || u.Set == "" && template.GetSet() == set && (u.File == template.File || status.Behind(template, u.File)) {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // leftBehind lists the data and the secrets that outlast a set's units.
@@ -174,5 +162,7 @@ func leftBehind(p *status.Snapshot, set string, names []unit.Name) *api.Destroye
 	}
 	maps.DeleteFunc(volumes, func(_ string, ours bool) bool { return !ours })
 	out.Volumes, out.Secrets = slices.Sorted(maps.Keys(volumes)), slices.Sorted(maps.Keys(secrets))
+	out.VolumesInUse = volumesInUse(p, out.Volumes, names)
+	out.SecretsInUse = secretsInUse(p, out.Secrets, names)
 	return out
 }

@@ -105,7 +105,7 @@ func (q Queues) begin(ctx context.Context, set string, due *registry.Release, ma
 		return nil
 	case errors.Is(err, errNotDue):
 		return nil
-	case ctx.Err() != nil, mayPass && mayRetry:
+	case ctx.Err() != nil, mayPass && mayRetry, api.IDOf(err) == api.VolumeMoving:
 		return err
 	}
 	return q.refuse(ctx, set, due, err.Error())

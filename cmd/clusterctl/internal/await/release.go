@@ -237,7 +237,7 @@ func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 	if takesWrites := (&Flags{Timeout: w.timeout}).Writes(ctx, w.p, client, w.release.Confirming); !takesWrites {
 		return nil
 	}
-	if w.noticed != "" || w.live.Terminal() {
+	if w.hasWaited || w.live.Terminal() {
 		w.p.Note("release %d of %s is good", r.Number, w.release.Set)
 	}
 	return nil

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -98,7 +97,9 @@ func (w *waiter) rollbackErrors(ctx context.Context, client *api.Client) []error
 		failure := unitreport.Failure{Unit: f.Unit, Machine: on, Reason: cause}
 		for _, s := range w.tried[f.Unit] {
 			if on == "" || s.Hostname == on {
-				where, machine, until = " on "+output.MachineOf(&s.UnitState), s.Machine, s.Since
+				where = " on " + s.Called()
+				machine = s.Machine
+				until = s.Since
 				changed = s.changed
 				failure.Machine = s.Hostname
 				ran = s.notRun == "" || s.notRun != cause

@@ -37,7 +37,7 @@ func (w *waiter) show(now time.Time) {
 	}
 	for _, name := range w.openNames() {
 		o, label := w.last[name], fmt.Sprintf("%-*s", padding, short(name))
-		state := cmp.Or(w.pulls[name], o.Waiting, "no answer yet")
+		state := cmp.Or(w.pulls[name], w.stateOf(name))
 		if _, runs := w.runs[name]; runs {
 			state = "started"
 		}
@@ -77,7 +77,7 @@ func pullOf(u api.Unit) string {
 		_, said, _ := strings.Cut(reason.Text, ": ")
 		image, _, _ := strings.Cut(reason.Subject, "@")
 		image = image[strings.LastIndexByte(image, '/')+1:]
-		pulls = append(pulls, fmt.Sprintf("%s: pulling %s%s", cmp.Or(s.Hostname, s.Machine.Short()), image, pullProgress(said)))
+		pulls = append(pulls, fmt.Sprintf("%s: pulling %s%s", s.Called(), image, pullProgress(said)))
 	}
 	return strings.Join(pulls, "; ")
 }

@@ -98,7 +98,7 @@ func TestWhoGetsLiveLines(t *testing.T) {
 			tt.change(p, &pipe)
 			w := waiterOfShop(p, "db.service", "web.service")
 			w.observe(inRelease("db.service", registry.Reason{}), time.Now())
-			w.notice()
+			w.notice(time.Now())
 			w.show(time.Now())
 			if screen.Want(tt.screen); pipe.String() != tt.pipe {
 				t.Errorf("the pipe has %q, want %q", &pipe, tt.pipe)

@@ -81,8 +81,8 @@ type waiter struct {
 	goals   []deploy.Goal
 	open    map[unit.Name]int // goals not yet done, by unit: index in goals
 	last    map[unit.Name]deploy.Outcome
-	errs    []error                 // by goal
-	noticed string                  // the last notice
+	errs    []error // by goal
+	notices *Notices
 	since   map[unit.Name]time.Time // of unsure outcomes
 	runs    map[unit.Name]time.Time // when a started unit will have run for long enough
 	refused map[unit.Name][]string  // machines that refused a unit, with the reasons
@@ -95,8 +95,10 @@ type waiter struct {
 	timeout time.Duration
 	over    <-chan time.Time // when that has passed; nil: there is no limit
 
-	unknown  map[unit.Name]string // see noteUnknown
-	backedUp map[unit.Name]bool   // see noteBackedUp; true while the unit is held
+	unknown   map[unit.Name]string // see noteUnknown
+	backedUp  map[unit.Name]bool   // see noteBackedUp; true while the unit is held
+	stalls    stalls
+	hasWaited bool // for NoticeAfter at least
 
 	watches     Watches
 	release     *Release // nil: the goals belong to none
@@ -119,6 +121,7 @@ func newWaiter(p *cli.Program, verb string, goals []deploy.Goal, timeout time.Du
 		live: p.Live(), began: map[unit.Name]time.Time{}, tried: map[unit.Name][]attempt{}, backs: map[string]*rollback{}}
 	w.backedUp, w.pulls = map[unit.Name]bool{}, map[unit.Name]string{}
 	w.unknown = map[unit.Name]string{}
+	w.notices = NewNotices(p)
 	w.redraw = time.NewTimer(output.RedrawEvery)
 	if w.timeout = timeout; timeout > 0 {
 		w.over = time.After(timeout)
@@ -150,6 +153,7 @@ func (w *waiter) result(ctx context.Context, client *api.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, journalWait)
 	defer cancel()
 	w.showJournals(ctx, client)
+	w.explainUnplaced(ctx, client)
 	return errors.Join(append(w.rollbackErrors(ctx, client), w.errs...)...)
 }
 
@@ -270,10 +274,13 @@ func (w *waiter) loop(ctx context.Context, client *api.Client, updates <-chan Up
 			if err := w.heldError(ctx, client); err != nil {
 				return err
 			}
+			if err := w.checkPrimaries(ctx, client, now); err != nil {
+				return err
+			}
 			w.acceptUnsure(now)
 			w.noteServing(now)
 			w.noteSparedJobs()
-			w.notice()
+			w.notice(now)
 		case now := <-w.redraw.C:
 			w.show(now)
 			w.redraw.Reset(output.RedrawEvery)
@@ -304,6 +311,7 @@ func (w *waiter) observe(u api.Unit, now time.Time) {
 	w.noteTried(u)
 	w.noteUnknown(u)
 	w.noteBackedUp(*g, u)
+	w.stalls.note(*g, u)
 	if r := u.Rollout; r != nil && r.Failed != "" && r.Generation >= g.Generation && g.Back == nil {
 		g.Back = r
 	}
@@ -357,7 +365,7 @@ func (w *waiter) confirmRunning(now time.Time) {
 // only for a moment.
 func (w *waiter) noteRefused(u api.Unit) {
 	note := func(s *api.UnitState) {
-		text := deploy.Place(s, false) + " " + deploy.Refusal(s)
+		text := s.Called() + " " + deploy.Refusal(s)
 		if deploy.Refusal(s) != "" && !slices.Contains(w.refused[u.Name], text) {
 			w.refused[u.Name] = append(w.refused[u.Name], text)
 		}
@@ -365,7 +373,7 @@ func (w *waiter) noteRefused(u api.Unit) {
 	for i := range u.States {
 		s := &u.States[i]
 		if r := s.FirstRefusal; r != nil && s.Generation >= w.goals[w.open[u.Name]].Generation {
-			note(&api.UnitState{Machine: r.Machine, Address: r.Address, Reason: r.Reason})
+			note(new(r.AsState()))
 		}
 		note(s)
 	}
@@ -432,36 +440,53 @@ func (w *waiter) openNames() (names []unit.Name) {
 	return names
 }
 
-// waiting says what the first open goals wait for. Those whose turn has come are first.
-func (w *waiter) waiting() string {
-	var names, queued []unit.Name
+// awaited returns what the open goals wait for: those whose turn has come, and the others. A release
+// stands for the units that wait for their turn in it.
+func (w *waiter) awaited() (active, queued []Awaited) {
 	for _, name := range w.openNames() {
+		a := Awaited{Subject: string(name), State: w.stateOf(name)}
+		if w.pulls[name] != "" { // its text names each layer
+			a.Stage = "pull"
+		}
 		if w.last[name].Queued {
-			queued = append(queued, name)
+			queued = append(queued, a)
 		} else {
-			names = append(names, name)
+			active = append(active, a)
 		}
 	}
 	if !w.releasing() {
-		names = append(names, queued...)
-	} else if r := w.release.Release; len(names) == 0 || r.State == api.ReleaseRollingBack {
-		return fmt.Sprintf("release %d of %s (%s)", r.Number, w.release.Set, r.State)
+		return active, queued
 	}
-	return output.Described(names, phrase.NamesMax, func(name unit.Name) string {
-		return fmt.Sprintf("%s (%s)", name, cmp.Or(w.last[name].Waiting, "no answer yet"))
-	})
+	if r := w.release.Release; len(active) == 0 || r.State == api.ReleaseRollingBack {
+		return []Awaited{{Subject: fmt.Sprintf("release %d of %s", r.Number, w.release.Set), State: string(r.State)}}, nil
+	}
+	return active, nil
+}
+
+// stateOf says what an open goal waits for.
+func (w *waiter) stateOf(name unit.Name) string {
+	return cmp.Or(w.stalls.causes[name], w.last[name].Waiting, "no answer yet")
+}
+
+// waiting says what the first open goals wait for. Those whose turn has come are first.
+func (w *waiter) waiting() string {
+	return output.Described(slices.Concat(w.awaited()), phrase.NamesMax, Awaited.String)
 }
 
 // notice tells the user what is waited for, whenever that changes.
-func (w *waiter) notice() {
+func (w *waiter) notice(now time.Time) {
 	if len(w.open) == 0 && !w.releasing() {
 		return
 	}
-	if text := w.waiting(); text != w.noticed {
-		if w.noticed = text; !w.live.Terminal() {
-			w.p.Note("waiting for %s", text)
-		}
+	w.hasWaited = true
+	if w.live.Terminal() {
+		return
 	}
+	active, queued := w.awaited()
+	if len(active) == 0 {
+		active = queued
+	}
+	w.notices.Print(now, active...)
 }
 
 func (w *waiter) timedOut() error {

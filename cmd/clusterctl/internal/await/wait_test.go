@@ -121,9 +121,10 @@ not JSON
 func TestStartNotesARefusalOnce(t *testing.T) {
 	refusing := apitest.State(apitest.M1, "launched", "inactive", "dead", 3)
 	refusing.Reason = "name-taken(/etc/web.service)"
+	refusing.Hostname = "m1"
 	moved := apitest.State(apitest.M2, "launched", "active", "running", 3)
 	moved.Ready = true
-	moved.FirstRefusal = &api.MachineRefusal{Machine: refusing.Machine, Address: refusing.Address, Reason: refusing.Reason}
+	moved.FirstRefusal = &api.MachineRefusal{Machine: refusing.Machine, Hostname: "m1", Reason: refusing.Reason}
 	for name, seen := range map[string][]api.UnitState{"seen": {refusing, moved}, "missed": {moved}} {
 		var notes strings.Builder
 		p := &cli.Program{Stdout: io.Discard, Stderr: &notes, Getenv: func(string) string { return "" }}
@@ -131,7 +132,7 @@ func TestStartNotesARefusalOnce(t *testing.T) {
 		for _, s := range seen {
 			w.observe(api.Unit{Name: "web.service", Known: true, Generation: 3, Target: "launched", States: []api.UnitState{s}}, time.Now())
 		}
-		if got := notes.String(); strings.Count(got, "/etc/web.service") != 1 || !strings.Contains(got, refusing.Address) {
+		if got := notes.String(); strings.Count(got, "/etc/web.service") != 1 || !strings.Contains(got, "m1 has") {
 			t.Errorf("the refusal was %s: start notes %q", name, got)
 		}
 	}

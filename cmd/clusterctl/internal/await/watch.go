@@ -58,7 +58,7 @@ func (ws Watches) judge(g deploy.Goal, u api.Unit, is deploy.Outcome, now time.T
 		}
 		if why := w.failure(s); why != "" {
 			const format = "%s %s: on %s: %s; see clusterctl journal %[2]s"
-			err := cli.Failure(api.ExitFailed, format, g.Command(), u.Name, s.Hostname, why)
+			err := cli.Failure(api.ExitFailed, format, g.Command(), u.Name, s.Called(), why)
 			return deploy.Outcome{Done: true, Machine: s.Machine, Hostname: s.Hostname, Cause: why, Err: err}
 		}
 		if s.NotListening { // its watch begins when it listens

@@ -93,7 +93,7 @@ func CheckIDPrefix(verb, text string, machines ...api.Machine) error {
 	}
 	for _, m := range machines {
 		if m.Hostname != text && strings.HasPrefix(string(m.ID), begun) {
-			return UsageError("%s: no machine is called %s; the id of %s has this prefix: write %[3]s, or at least %d letters of the id", verb, text, output.MachineName(m), idLeast)
+			return UsageError("%s: no machine is called %s; the id of %s has this prefix: write %[3]s, or at least %d letters of the id", verb, text, m.Called(), idLeast)
 		}
 	}
 	return nil

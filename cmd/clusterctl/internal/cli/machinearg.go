@@ -41,7 +41,8 @@ func FindMachineToChange(ctx context.Context, client *api.Client, verb, text str
 
 // HasName says whether a machine has the host name or the address.
 func HasName(m api.Machine, text string) bool {
-	return text != "" && (strings.EqualFold(m.Hostname, text) || m.Address == text)
+	isQualified := strings.EqualFold(api.QualifiedName(m.ID, m.Hostname), text)
+	return text != "" && (strings.EqualFold(m.Hostname, text) || isQualified || m.Address == text)
 }
 
 func chooseMachine(machines []api.Machine, verb, text string) (api.Machine, error) {

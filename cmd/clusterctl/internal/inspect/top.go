@@ -180,7 +180,7 @@ func (t *sampler) measure(ctx context.Context, after time.Duration) error {
 	t.before = map[registry.MachineID]api.Usage{}
 	for _, now := range answers {
 		if now.Error != "" {
-			t.silent = append(t.silent, fmt.Sprintf("machine %s: %s", cmp.Or(now.Hostname, now.Machine.Short()), now.Error))
+			t.silent = append(t.silent, fmt.Sprintf("machine %s: %s", api.NameOfMachine(now.Machine, now.Hostname), now.Error))
 			continue
 		}
 		t.before[now.Machine] = now
@@ -200,7 +200,7 @@ func (t *sampler) measure(ctx context.Context, after time.Duration) error {
 
 // usedSince is what a machine and its units used between two answers of it.
 func usedSince(before, now api.Usage) (machine used, units []used) {
-	name := cmp.Or(now.Hostname, now.Machine.Short())
+	name := api.NameOfMachine(now.Machine, now.Hostname)
 	percent := func(from, to time.Duration) float64 {
 		if took := now.Uptime - before.Uptime; took > 0 && to > from && before.Uptime > 0 {
 			return 100 * float64(to-from) / float64(took)

@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -65,7 +64,7 @@ func printPast(cmd *cobra.Command, p *cli.Program, flags *output.TableFlags, glo
 	rows := []usedBefore{}
 	for _, series := range past.Series {
 		for _, s := range series.Samples {
-			rows = append(rows, usedBefore{string(series.Unit), cmp.Or(series.Hostname, series.Machine.Short()),
+			rows = append(rows, usedBefore{string(series.Unit), api.NameOfMachine(series.Machine, series.Hostname),
 				100 * s.CPUs, 100 * s.CPUsPeak, s.MemoryMean, s.Memory, s.Span.Seconds(), s.Time})
 		}
 	}

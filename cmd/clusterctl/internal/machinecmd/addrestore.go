@@ -85,7 +85,7 @@ func (a *addition) removeReplaced(ctx context.Context, client *api.Client) error
 			continue
 		}
 		if _, err := client.RemoveMachine(ctx, old.ID, false); err != nil {
-			return fmt.Errorf("remove the lost machine %s: %w", old.ID.Short(), err)
+			return fmt.Errorf("remove the lost machine %s: %w", old.Called(), err)
 		}
 		reportMachines(a.Program, "remove", old)
 	}

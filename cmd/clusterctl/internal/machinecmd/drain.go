@@ -63,7 +63,7 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 		reportMachines(p, "drain", machines...)
 		if *noBlock {
 			for _, m := range machines {
-				fmt.Fprintf(p.Stdout, "Triggered machine %s drain\n", output.MachineName(m))
+				fmt.Fprintf(p.Stdout, "Triggered machine %s drain\n", m.Called())
 			}
 			return nil
 		}
@@ -99,7 +99,7 @@ func unitsToMove(ctx context.Context, client *api.Client, machines []api.Machine
 	for _, m := range machines {
 		list, err := client.MachineUnits(ctx, m.ID)
 		if err != nil {
-			return nil, fmt.Errorf("machine drain %s: %w", output.MachineName(m), err)
+			return nil, fmt.Errorf("machine drain %s: %w", m.Called(), err)
 		}
 		for _, u := range list.Units {
 			if !deploy.DrainIgnores(u, m.ID) && !deploy.StaysInDrain(u) {
@@ -134,9 +134,9 @@ If a machine's settings are damaged, they are rewritten from the readable part.`
 		}
 		reportMachines(p, "restore", machines...)
 		for _, m := range machines {
-			fmt.Fprintf(p.Stdout, "Machine %s restored\n", output.MachineName(m))
+			fmt.Fprintf(p.Stdout, "Machine %s restored\n", m.Called())
 			if m.Damaged {
-				p.Note("clusterctl: note: the settings of %s could not be read in full, and were rewritten from the readable part; to see its metadata: clusterctl machine show %s", output.MachineName(m), output.MachineName(m))
+				p.Note("clusterctl: note: the settings of %s could not be read in full, and were rewritten from the readable part; to see its metadata: clusterctl machine show %s", m.Called(), m.Called())
 			}
 		}
 		return nil
@@ -158,7 +158,7 @@ func setMachines(ctx context.Context, client *api.Client, verb string, machines 
 	for _, change := range changes {
 		for _, m := range machines {
 			if err := client.SetMachine(ctx, m.ID, change); err != nil {
-				return fmt.Errorf("machine %s %s: %w", verb, output.MachineName(m), err)
+				return fmt.Errorf("machine %s %s: %w", verb, m.Called(), err)
 			}
 		}
 	}
@@ -172,15 +172,16 @@ const stuckAfter = 3 * time.Second
 // runDrain waits until the machines have no units any more.
 func runDrain(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine, before map[unit.Name]bool, deadline time.Duration) error {
 	d := &drain{p: p, from: map[registry.MachineID]api.Machine{}, live: p.Live(), before: before, moved: map[unit.Name]bool{}}
+	d.notices = await.NewNotices(p)
 	defer d.report()
 	for _, m := range machines {
 		d.from[m.ID] = m
-		d.names = append(d.names, output.MachineName(m))
+		d.names = append(d.names, m.Called())
 		switch m.State {
 		case api.StateAway:
-			p.Note("clusterctl: note: clusterd is stopped on %s: its units start elsewhere now, and keep running there, too, until clusterd is back", output.MachineName(m))
+			p.Note("clusterctl: note: clusterd is stopped on %s: its units start elsewhere now, and keep running there, too, until clusterd is back", m.Called())
 		case api.StateSilent:
-			p.Note("clusterctl: note: %s is %s, and can't stop its units: they leave once it is back; if it is really off: clusterctl machine confirm-dead %s", output.MachineName(m), m.State, output.MachineName(m))
+			p.Note("clusterctl: note: %s is %s, and can't stop its units: they leave once it is back; if it is really off: clusterctl machine confirm-dead %s", m.Called(), m.State, m.Called())
 		}
 	}
 	limited := ctx
@@ -221,6 +222,8 @@ type drain struct {
 	from  map[registry.MachineID]api.Machine
 	names []string // of these machines
 	live  *output.Live
+
+	notices *await.Notices
 
 	before map[unit.Name]bool // see unitsToMove; nil after the first call of left
 	open   map[unit.Name]deploy.Leaving
@@ -280,7 +283,7 @@ var (
 // drop says that a machine's units are no longer waited for.
 func (d *drain) drop(id registry.MachineID, how string) {
 	d.live.Clear()
-	d.p.Note("clusterctl: note: somebody has %s %s meanwhile", how, output.MachineName(d.from[id]))
+	d.p.Note("clusterctl: note: somebody has %s %s meanwhile", how, d.from[id].Called())
 	delete(d.from, id)
 }
 
@@ -309,7 +312,7 @@ func (d *drain) follow(ctx context.Context, client *api.Client, names []unit.Nam
 	defer stop()
 	tick := time.NewTicker(await.NoticeAfter)
 	defer tick.Stop()
-	changed, noticed := time.Now(), ""
+	changed := time.Now()
 	for len(d.open) > 0 {
 		select {
 		case u, ok := <-updates:
@@ -332,9 +335,8 @@ func (d *drain) follow(ctx context.Context, client *api.Client, names []unit.Nam
 					return errStuck
 				}
 			}
-			if text := d.waiting(); !d.live.Terminal() && text != noticed {
-				noticed = text
-				d.p.Note("waiting for %s", text)
+			if !d.live.Terminal() {
+				d.notices.Print(now, d.awaited()...)
 			}
 		case <-ctx.Done():
 			return ctx.Err()
@@ -359,7 +361,7 @@ func (d *drain) observe(u api.Unit) {
 		return
 	}
 	d.moved[u.Name] = true
-	d.p.Report.Changed(cli.Change{Kind: "unit", Name: string(u.Name), Action: "move", Machine: l.To})
+	d.p.Report.Changed(cli.Change{Kind: "unit", Name: string(u.Name), Action: "move", Machine: l.Place})
 	text := fmt.Sprintf("Unit %s moved to %s", u.Name, l.To)
 	if l.To == "" {
 		text = fmt.Sprintf("Unit %s is on no machine any more", u.Name)
@@ -381,10 +383,10 @@ func (d *drain) stuck() bool {
 	return true
 }
 
-// waiting says what is waited for, the units that can move first.
-func (d *drain) waiting() string {
-	return output.Described(d.ordered(), phrase.NamesMax, func(name unit.Name) string {
-		return fmt.Sprintf("%s (%s)", name, cmp.Or(d.open[name].Blocked, d.open[name].Waiting))
+// awaited says what is waited for, the units that can move first.
+func (d *drain) awaited() []await.Awaited {
+	return output.Map(d.ordered(), func(name unit.Name) await.Awaited {
+		return await.Awaited{Subject: string(name), State: cmp.Or(d.open[name].Blocked, d.open[name].Waiting)}
 	})
 }
 
@@ -414,7 +416,7 @@ func (d *drain) progress() string {
 		text += fmt.Sprintf(", %d waiting", blocked)
 	}
 	if len(d.open) > 0 {
-		text += "; " + d.waiting()
+		text += "; " + output.Described(d.awaited(), phrase.NamesMax, await.Awaited.String)
 	}
 	return text
 }
@@ -423,7 +425,7 @@ func (d *drain) done(machines []api.Machine) error {
 	d.live.Clear()
 	for _, m := range machines {
 		if _, still := d.from[m.ID]; still {
-			fmt.Fprintf(d.p.Stdout, "Machine %s drained\n", output.MachineName(m))
+			fmt.Fprintf(d.p.Stdout, "Machine %s drained\n", m.Called())
 		}
 	}
 	d.p.Note("%s moved; to place units there again: %s", output.Plural(len(d.moved), "unit", "units"), d.undo())

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/expiry"
 )
@@ -13,7 +12,7 @@ import (
 func noteExpired(p *cli.Program, machines ...api.Machine) {
 	for _, m := range machines {
 		if cert := expiry.OfMachine(m.Facts); cert.IsExpired(time.Now()) {
-			name := output.MachineName(m)
+			name := m.Called()
 			p.Note("clusterctl: note: the certificate of %s has expired, so it can't connect even if it runs; to bring it back: %s", name, cert.Remedy(name))
 		}
 	}

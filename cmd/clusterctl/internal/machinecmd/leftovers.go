@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/agent/network/firewall"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
@@ -20,7 +19,7 @@ func leftoversOf(ctx context.Context, client *api.Client, m api.Machine) []strin
 }
 
 func leftovers(m api.Machine, all []api.Machine, state ingress.State) (notes []string) {
-	name := output.MachineName(m)
+	name := m.Called()
 	for _, served := range state.Machines {
 		if served.Machine != m.ID || len(state.Settings.Addresses) > 0 {
 			continue
@@ -36,7 +35,7 @@ func leftovers(m api.Machine, all []api.Machine, state ingress.State) (notes []s
 		name, firewall.Cluster().Name, firewall.Ingress().Name))
 	others := slices.DeleteFunc(slices.Clone(all), func(o api.Machine) bool { return o.ID == m.ID })
 	if len(others) == 2 && others[0].Member && others[1].Member {
-		notes = append(notes, "with two control machines, the cluster survives the loss of neither; add a third machine, or run: clusterctl machine demote --keep-copy "+output.MachineName(others[1]))
+		notes = append(notes, "with two control machines, the cluster survives the loss of neither; add a third machine, or run: clusterctl machine demote --keep-copy "+others[1].Called())
 	}
 	return notes
 }

@@ -61,7 +61,7 @@ A machine that comes back is used as before.` + cli.MachineLong,
 	dry := addDryRun(cmd)
 	missing := func(m api.Machine) error {
 		if !deploy.OutOfReach(m.State) {
-			return cli.Failure(api.ExitFailed, "it is %s, and nothing was changed; turn it off first, or move its units away: clusterctl machine drain %s", m.State, output.MachineName(m))
+			return cli.Failure(api.ExitFailed, "it is %s, and nothing was changed; turn it off first, or move its units away: clusterctl machine drain %s", m.State, m.Called())
 		}
 		return nil
 	}
@@ -74,7 +74,7 @@ A machine that comes back is used as before.` + cli.MachineLong,
 			return err
 		}
 		reportMachines(p, "confirm-dead", m)
-		fmt.Fprintf(p.Stdout, "Machine %s confirmed dead\n", output.MachineName(m))
+		fmt.Fprintf(p.Stdout, "Machine %s confirmed dead\n", m.Called())
 		noteMovingUnits(p, had.Units, m)
 		return nil
 	}, missing)
@@ -91,7 +91,7 @@ func noteMovingUnits(p *cli.Program, units []api.Unit, m api.Machine) {
 		}
 	}
 	if move > 0 {
-		p.Note("clusterctl: note: %s off %s now, unless data or a rule holds them; to see where: clusterctl list-units", output.Plural(move, "unit moves", "units move"), output.MachineName(m))
+		p.Note("clusterctl: note: %s off %s now, unless data or a rule holds them; to see where: clusterctl list-units", output.Plural(move, "unit moves", "units move"), m.Called())
 	}
 }
 
@@ -102,9 +102,9 @@ func newMachineSettings(p *cli.Program, cmd *cobra.Command, change api.SettingsC
 			return err
 		}
 		reportMachines(p, cmd.Name(), m)
-		fmt.Fprintf(p.Stdout, "Machine %s %s\n", output.MachineName(m), done)
+		fmt.Fprintf(p.Stdout, "Machine %s %s\n", m.Called(), done)
 		if m.Drain && change.Drain == nil {
-			p.Note("clusterctl: note: %s is still being drained; to end that: clusterctl machine restore %s", output.MachineName(m), output.MachineName(m))
+			p.Note("clusterctl: note: %s is still being drained; to end that: clusterctl machine restore %s", m.Called(), m.Called())
 		}
 		return nil
 	})
@@ -144,7 +144,7 @@ func forMachines(verb string, machines []api.Machine, checks ...machineCheck) er
 	for _, m := range machines {
 		for _, check := range checks {
 			if err := check(m); err != nil {
-				return fmt.Errorf("%s %s: %w", verb, output.MachineName(m), err)
+				return fmt.Errorf("%s %s: %w", verb, m.Called(), err)
 			}
 		}
 	}

@@ -78,7 +78,7 @@ func newRoleChange(p *cli.Program, cmd *cobra.Command, control bool) *cobra.Comm
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(p.Stdout, "Machine %s is %s\n", output.MachineName(m), is)
+		fmt.Fprintf(p.Stdout, "Machine %s is %s\n", m.Called(), is)
 		p.Note("control machines: %s", MachineNames(after, IsControlMachine))
 		return nil
 	})
@@ -197,7 +197,7 @@ func (r *removal) preview(cmd *cobra.Command, client *api.Client, _ []string, ma
 	}
 	for _, m := range machines {
 		if lost := lostDataAndImages(ctx, client, prospect, m); lost != "" {
-			fmt.Fprintf(r.Stdout, "The data on %s would be lost, and its units would wait for a restore: %s\n", output.MachineName(m), lost)
+			fmt.Fprintf(r.Stdout, "The data on %s would be lost, and its units would wait for a restore: %s\n", m.Called(), lost)
 		}
 	}
 	reportMachines(r.Program, "remove", machines...)
@@ -233,14 +233,14 @@ func (r *removal) remove(ctx context.Context, client *api.Client, m api.Machine)
 	reportMachines(r.Program, "remove", m)
 	r.lost = append(r.lost, prospect.Lost...)
 	r.Report.Set(lossResult{Lost: cli.List(r.lost)})
-	fmt.Fprintf(r.Stdout, "Machine %s removed\n", output.MachineName(m))
+	fmt.Fprintf(r.Stdout, "Machine %s removed\n", m.Called())
 	noteMovingUnits(r.Program, had.Units, m)
 	noteExposedKeys(ctx, r.Program, client)
 	if !deploy.OutOfReach(m.State) {
-		r.Note("clusterctl: note: %s was %s: its units keep running until it is turned off, or joins again", output.MachineName(m), m.State)
+		r.Note("clusterctl: note: %s was %s: its units keep running until it is turned off, or joins again", m.Called(), m.State)
 	}
 	if gone.Leaving {
-		r.Note("clusterctl: note: etcd may still need %s for a moment: turn it off when systemctl status clusterd there says that it should join again", output.MachineName(m))
+		r.Note("clusterctl: note: etcd may still need %s for a moment: turn it off when systemctl status clusterd there says that it should join again", m.Called())
 	}
 	r.NoteAll(notes)
 	return nil
@@ -280,11 +280,11 @@ func (r *removal) agreeToLose(ctx context.Context, m api.Machine, lost string) e
 	if lost == "" {
 		return nil
 	}
-	r.Note("clusterctl: note: the data on %s is lost, and its units wait until you restore it, or give it up with clusterctl volume promote: %s", output.MachineName(m), lost)
+	r.Note("clusterctl: note: the data on %s is lost, and its units wait until you restore it, or give it up with clusterctl volume promote: %s", m.Called(), lost)
 	if r.yes || !output.IsTerminal(os.Stdin) {
 		return nil
 	}
-	err := r.Confirm(ctx, "machine remove", "Remove "+output.MachineName(m)+"?")
+	err := r.Confirm(ctx, "machine remove", "Remove "+m.Called()+"?")
 	if api.ExitCode(err) == api.ExitFailed {
 		return cli.Failure(api.ExitFailed, "nothing is changed") // the caller names the machine
 	}

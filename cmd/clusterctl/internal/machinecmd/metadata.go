@@ -185,13 +185,13 @@ func newMetadata(p *cli.Program, cmd *cobra.Command, change func(words []string)
 			if whole {
 				if to = resetAll(m); len(to.Reset) == 0 {
 					p.Report.Unchanged()
-					fmt.Fprintf(p.Stdout, "Machine %s has only its own metadata already\n", output.MachineName(m))
+					fmt.Fprintf(p.Stdout, "Machine %s has only its own metadata already\n", m.Called())
 					return nil
 				}
 			}
 			for _, key := range append(slices.Clone(to.Unset), to.Reset...) {
 				if _, has := m.Metadata[key]; !has && !slices.Contains(m.Unset, key) {
-					p.Note("clusterctl: note: %s has no metadata %s", output.MachineName(m), key)
+					p.Note("clusterctl: note: %s has no metadata %s", m.Called(), key)
 				}
 			}
 			if err := client.SetMachine(ctx, m.ID, to); err != nil {
@@ -201,7 +201,7 @@ func newMetadata(p *cli.Program, cmd *cobra.Command, change func(words []string)
 				Kind: "machine", Name: output.MachineName(m), Action: cmd.Name(),
 				Details: settingsDetails{SettingsChange: to},
 			})
-			fmt.Fprintf(p.Stdout, "Machine %s %s\n", output.MachineName(m), describeChange(m, to))
+			fmt.Fprintf(p.Stdout, "Machine %s %s\n", m.Called(), describeChange(m, to))
 			return nil
 		}))(cmd, args[:1])
 	}

@@ -111,7 +111,7 @@ func planCancel(ctx context.Context, p *cli.Program, client *api.Client) error {
 	for _, m := range list.Machines {
 		if r := m.Reboot; r != nil && (r.Phase == api.RebootWaiting || r.Phase == api.RebootLeaving || r.Failed != "") {
 			result.Canceled = append(result.Canceled, output.MachineName(m))
-			fmt.Fprintf(p.Stdout, "The reboot of %s would be cancelled\n", output.MachineName(m))
+			fmt.Fprintf(p.Stdout, "The reboot of %s would be cancelled\n", m.Called())
 		}
 	}
 	fmt.Fprintln(p.Stdout, "No more machines would be rebooted")
@@ -144,7 +144,7 @@ func toReboot(ctx context.Context, p *cli.Program, client *api.Client, w rebootS
 			switch {
 			case w.needed && m.RebootNeeded == "":
 			case m.State != api.StateAlive:
-				p.Note("clusterctl: note: %s is %s, and is left out", output.MachineName(m), m.State)
+				p.Note("clusterctl: note: %s is %s, and is left out", m.Called(), m.State)
 			default:
 				machines = append(machines, m)
 			}
@@ -181,7 +181,7 @@ func planReboots(ctx context.Context, p *cli.Program, client *api.Client, machin
 		}
 		plan.Sequence = append(plan.Sequence, plannedReboot{output.MachineName(m), whatif.PlacementOf(prospect, names)})
 		moves, stops := rebootOf(m.ID, prospect, names, arrived)
-		fmt.Fprintf(p.Stdout, "%d. %s: %s\n", i+1, output.MachineName(m), moves)
+		fmt.Fprintf(p.Stdout, "%d. %s: %s\n", i+1, m.Called(), moves)
 		for _, line := range stops {
 			fmt.Fprintf(p.Stdout, "   %s\n", line)
 		}
@@ -273,6 +273,7 @@ type reboots struct {
 	why    string
 
 	volumes []api.Volume
+	noticed []string // the lags that were printed in this phase
 }
 
 // followReboots reports the machines' progress until all are back, or one fails to come back.
@@ -307,7 +308,7 @@ func (r *reboots) observe(machines []api.Machine) {
 		i := slices.IndexFunc(machines, func(m api.Machine) bool { return m.ID == was.ID })
 		switch {
 		case i < 0:
-			r.left = append(r.left, output.MachineName(was))
+			r.left = append(r.left, was.Called())
 		case machines[i].Reboot != nil && machines[i].Reboot.Failed != "":
 			r.failed, r.why = output.MachineName(was), machines[i].Reboot.Failed
 		case machines[i].Reboot != nil:
@@ -315,11 +316,11 @@ func (r *reboots) observe(machines []api.Machine) {
 			r.print(machines[i])
 		case machines[i].Boot != was.Boot:
 			r.live.Clear()
-			fmt.Fprintf(r.p.Stdout, "Machine %s rebooted\n", output.MachineName(was))
+			fmt.Fprintf(r.p.Stdout, "Machine %s rebooted\n", was.Called())
 			r.p.Warn(laggingCopy(r.volumes, was))
 			r.done = append(r.done, output.MachineName(was))
 		default:
-			r.left = append(r.left, output.MachineName(was))
+			r.left = append(r.left, was.Called())
 		}
 	}
 	r.open = open
@@ -330,11 +331,11 @@ func (r *reboots) print(m api.Machine) {
 	text := ""
 	switch m.Reboot.Phase {
 	case api.RebootLeaving:
-		text = fmt.Sprintf("%s: units are leaving it, %d left", output.MachineName(m), m.Units)
+		text = fmt.Sprintf("%s: units are leaving it, %d left", m.Called(), m.Units)
 	case api.RebootDown:
-		text = output.MachineName(m) + ": it reboots"
+		text = m.Called() + ": it reboots"
 	case api.RebootBack:
-		text = output.MachineName(m) + ": it is back, its units are still starting"
+		text = m.Called() + ": it is back, its units are still starting"
 	default:
 		return
 	}
@@ -345,11 +346,16 @@ func (r *reboots) print(m api.Machine) {
 	if lag != "" {
 		text += "; " + lag
 	}
-	if phase := output.MachineName(m) + m.Reboot.Phase + lag; phase != r.phase {
-		r.phase, r.since = phase, time.Now()
-		if !r.live.Terminal() {
-			r.p.Note("%s", text)
-		}
+	phase := string(m.ID) + m.Reboot.Phase
+	if phase != r.phase {
+		r.phase = phase
+		r.since = time.Now()
+		r.noticed = nil
+	}
+	isNew := len(r.noticed) == 0 || lag != "" && !slices.Contains(r.noticed, lag) // a standby may fall behind repeatedly
+	if isNew && !r.live.Terminal() {
+		r.noticed = append(r.noticed, lag)
+		r.p.Note("%s", text)
 	}
 	r.live.Show(fmt.Sprintf("%s (%v); %d done, %d to come", text, time.Since(r.since).Round(time.Second), len(r.done), len(r.open)-1))
 }

@@ -176,23 +176,23 @@ func (r *rotator) followOrder(ctx context.Context) error {
 // progressPrinter prints each phase once, and whom a phase waits for if that takes long.
 type progressPrinter struct {
 	*cli.Program
-	last       rekey.Progress
-	since      time.Time
-	isReported bool
+	last     rekey.Progress
+	since    time.Time
+	reported string // what was last said to be awaited in this phase
 }
 
 func (p *progressPrinter) print(now rekey.Progress) {
 	const patience = 20 * time.Second
 	if now.Phase != p.last.Phase {
 		p.Note("%s", now.Phase)
+		p.reported = ""
 	}
 	if now != p.last {
 		p.last = now
 		p.since = time.Now()
-		p.isReported = false
 	}
-	if now.Awaited != "" && !p.isReported && time.Since(p.since) > patience {
-		p.isReported = true
+	if now.Awaited != "" && now.Awaited != p.reported && time.Since(p.since) > patience {
+		p.reported = now.Awaited
 		p.Note("waiting for %s", now.Awaited)
 	}
 }

@@ -22,7 +22,7 @@ func ofUnreached(m api.Machine, cause error) []doctor.Finding {
 	case len(found) > 0:
 		return found
 	}
-	fix := "clusterctl machine remove " + output.MachineName(m) + ", if it is permanently gone"
+	fix := "clusterctl machine remove " + m.Called() + ", if it is permanently gone"
 	if m.State == api.StateSuspect {
 		fix = "if it is up, it may accept no incoming connections: " + here + "; or " + fix
 	}

@@ -14,7 +14,7 @@ import (
 // awaitVolumes returns once the drained machines have no copy of a volume with a standby, or these
 // can't leave.
 func (d *drain) awaitVolumes(ctx context.Context, client *api.Client) error {
-	noticed := ""
+	noticed := map[string]bool{}
 	for lastMoving := time.Now(); ; {
 		list, err := client.Volumes(ctx)
 		if err != nil {
@@ -23,10 +23,12 @@ func (d *drain) awaitVolumes(ctx context.Context, client *api.Client) error {
 		held, copies, moving := d.volumesLeft(list.Volumes)
 		if len(moving) > 0 {
 			lastMoving = time.Now()
-			if text := strings.Join(moving, ", "); text != noticed {
-				noticed = text
+		}
+		for _, volume := range moving {
+			if !noticed[volume] {
+				noticed[volume] = true
 				d.live.Clear()
-				d.p.Note("waiting for another machine's copy of volume %s", text)
+				d.p.Note("waiting for another machine's copy of volume %s", volume)
 			}
 		}
 		if time.Since(lastMoving) > stuckAfter {

@@ -1,7 +1,6 @@
 package networkcmd
 
 import (
-	"cmp"
 	"fmt"
 	"strconv"
 	"time"
@@ -86,7 +85,7 @@ func pairColumns(bool) []output.Column[overlay.Pair] {
 	}
 	return []output.Column[overlay.Pair]{
 		{Name: "from", Cell: func(p overlay.Pair) string { return output.HostOf(p.From) }},
-		{Name: "to", Cell: func(p overlay.Pair) string { return cmp.Or(p.Hostname, p.To.Short()) }},
+		{Name: "to", Cell: func(p overlay.Pair) string { return api.NameOfMachine(p.To, p.Hostname) }},
 		{Name: "handshake", Cell: func(p overlay.Pair) string {
 			return known(!p.Handshake.IsZero(), max(time.Since(p.Handshake), 0).Round(time.Second).String()+" ago")
 		}},

@@ -1,7 +1,6 @@
 package networkcmd
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -117,7 +116,7 @@ func printParts[T any](w io.Writer, flags output.TableFlags, networks []overlay.
 
 func machineColumns() []output.Column[overlay.Machine] {
 	return []output.Column[overlay.Machine]{
-		{Name: "machine", Cell: func(m overlay.Machine) string { return cmp.Or(m.Hostname, m.Machine.Short()) }},
+		{Name: "machine", Cell: func(m overlay.Machine) string { return api.NameOfMachine(m.Machine, m.Hostname) }},
 		{Name: "slice", Cell: func(m overlay.Machine) string { return m.Slice.String() }},
 		{Name: "endpoint", Cell: func(m overlay.Machine) string { return ifValid(m.Endpoint) }},
 		{Name: "state", Cell: func(m overlay.Machine) string { return m.State }},

@@ -1,7 +1,6 @@
 package output
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,8 +19,8 @@ func Plural(n int, one, more string) string {
 	return fmt.Sprintf("%d %s", n, more)
 }
 
-// MachineName is what texts call a machine.
-func MachineName(m api.Machine) string { return cmp.Or(m.Hostname, m.ID.Short()) }
+// MachineName is what tables and JSON call a machine. Messages have [api.Machine.Called].
+func MachineName(m api.Machine) string { return api.NameOfMachine(m.ID, m.Hostname) }
 
 // Map returns what f makes of each item; nil without items.
 func Map[T, U any](items []T, f func(T) U) []U {
@@ -75,11 +74,11 @@ func ShortHash(h unit.Hash, full bool) string {
 	return h.Short()
 }
 
-// MachineOf is what texts call the machine of a unit's state.
-func MachineOf(s *api.UnitState) string { return cmp.Or(s.Hostname, s.Machine.Short()) }
+// MachineOf is what tables and JSON call the machine of a unit's state.
+func MachineOf(s *api.UnitState) string { return api.NameOfMachine(s.Machine, s.Hostname) }
 
 // HostOf is what texts call a machine that an answer refers to.
-func HostOf(m api.MachineName) string { return cmp.Or(m.Hostname, m.Machine.Short()) }
+func HostOf(m api.MachineName) string { return api.NameOfMachine(m.Machine, m.Hostname) }
 
 // NamesByID returns what texts call each of the machines.
 func NamesByID(machines []api.Machine) map[registry.MachineID]string {

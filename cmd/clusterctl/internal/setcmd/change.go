@@ -92,7 +92,7 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 
 // release begins the release of a rollback, and waits for it.
 func (c Change) release(ctx context.Context, request api.ReleaseRequest) error {
-	released, err := Begin(ctx, c.Client, c.Set, request)
+	released, err := c.Wait.Begin(ctx, c.Program, c.Client, c.Set, request)
 	if err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
@@ -111,15 +111,6 @@ func (c Change) awaitRelease(ctx context.Context, released api.Released) error {
 		defer c.Wait.Guards(ctx, c.Program, c.Client)
 	}
 	return c.Wait.Release(ctx, c.Program, c.Client, "rollback", await.Release{Released: released, Set: c.Set})
-}
-
-// Begin begins a release.
-func Begin(ctx context.Context, client *api.Client, set string, request api.ReleaseRequest) (api.Released, error) {
-	released, err := api.ReleaseCall.At(set).Do(ctx, client, request)
-	if err != nil && (ctx.Err() != nil || api.IDOf(err) == api.NotReached) {
-		err = fmt.Errorf("%w; the release has begun as a whole, or not at all; see clusterctl history --set %s", err, set)
-	}
-	return released, err
 }
 
 // rollbackTarget is the release with a number, or else the newest good one that the set has left,
@@ -296,11 +287,17 @@ func (c Change) printRemains(set api.DestroyedSet) {
 	for _, name := range set.Volumes {
 		if strings.HasPrefix(name, "/") {
 			fmt.Fprintf(c.Stdout, "Directory %s stays on its machine\n", name)
+		} else if users := set.VolumesInUse[name]; users != "" {
+			fmt.Fprintf(c.Stdout, "Volume %s stays, and is still used by %s\n", name, users)
 		} else {
 			fmt.Fprintf(c.Stdout, "Volume %s stays; to delete its data: clusterctl volume rm %[1]s\n", name)
 		}
 	}
 	for _, name := range set.Secrets {
-		fmt.Fprintf(c.Stdout, "Secret %s stays; to delete it: clusterctl secret rm %[1]s\n", name)
+		if users := set.SecretsInUse[name]; users != "" {
+			fmt.Fprintf(c.Stdout, "Secret %s stays, and is still used by %s\n", name, users)
+		} else {
+			fmt.Fprintf(c.Stdout, "Secret %s stays; to delete it: clusterctl secret rm %[1]s\n", name)
+		}
 	}
 }

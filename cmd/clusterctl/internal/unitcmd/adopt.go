@@ -105,7 +105,7 @@ func adopt(ctx context.Context, p *cli.Program, client *api.Client, found []stra
 		p.Report.Changed(cli.Change{
 			Kind: "unit", Name: string(s.unit), Action: "adopt", Machine: output.MachineOf(s.state),
 		})
-		fmt.Fprintf(p.Stdout, "Unit %s taken up as %s has it\n", s.unit, deploy.Place(s.state, false))
+		fmt.Fprintf(p.Stdout, "Unit %s taken up as %s has it\n", s.unit, s.state.Called())
 	}
 	return nil
 }

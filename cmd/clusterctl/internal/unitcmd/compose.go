@@ -45,7 +45,7 @@ func addVolumes(ctx context.Context, client *api.Client, c *unitfile.Compose) er
 			continue
 		}
 		c.Request.Volumes = append(c.Request.Volumes, v.Name)
-		place := compose.VolumePlace{Machine: cmp.Or(v.Hostname, v.Machine.Short())}
+		place := compose.VolumePlace{Machine: api.NameOfMachine(v.Machine, v.Hostname)}
 		for _, name := range v.Units {
 			place.Units = append(place.Units, string(name))
 		}

@@ -105,7 +105,7 @@ func deployedService(project string, u api.Unit, text []byte) (name string, s co
 	s.Text, s.Stays = string(text), hasVolumes || hasPaths || len(f.Devices(u.Name)) > 0
 	s.Active = slices.ContainsFunc(u.States, func(state api.UnitState) bool { return state.Active == "active" })
 	if len(u.States) == 1 {
-		s.Machine = cmp.Or(u.States[0].Hostname, u.States[0].Machine.Short())
+		s.Machine = api.NameOfMachine(u.States[0].Machine, u.States[0].Hostname)
 	}
 	return name, s
 }

@@ -52,7 +52,7 @@ The unit may move again later. To tie it to a machine, write MachineID= into its
 		}
 		if s := before.On(to.ID); s != nil && before.Wish == nil && (s.Assigned == "loaded" || s.Assigned == "launched") && !before.Global && !before.Overlay {
 			p.Report.Unchanged()
-			fmt.Fprintf(p.Stdout, "Unit %s is on %s already\n", name, deploy.Place(s, false))
+			fmt.Fprintf(p.Stdout, "Unit %s is on %s already\n", name, s.Called())
 			return nil
 		}
 		if *dry {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
@@ -109,7 +108,7 @@ func (u update) release(ctx context.Context, request api.ReleaseRequest, r await
 			return fmt.Errorf("%s: %w; nothing was changed", u.verb, err)
 		}
 	}
-	released, err := setcmd.Begin(ctx, u.client, r.Set, request)
+	released, err := u.wait.Begin(ctx, u.p, u.client, r.Set, request)
 	if err != nil {
 		return fmt.Errorf("%s: %w", u.verb, explainVersionSkew(ctx, u.client, err))
 	}

@@ -94,14 +94,15 @@ func backUp(
 // awaitBackups repeats a call until its backups are complete, and prints their progress and the result.
 func awaitBackups(p *cli.Program, ask func() (api.VolumeBackups, error)) ([]api.VolumeBackup, error) {
 	made, err := ask()
-	for printed := (time.Time{}); err == nil && made.UnderWay; made, err = ask() {
-		if len(made.Progress) == 0 || time.Since(printed) < printEvery {
-			continue
-		}
-		printed = time.Now()
+	var log progressLog
+	for ; err == nil && made.UnderWay; made, err = ask() {
+		var lines []string
 		for _, now := range made.Progress {
-			p.Note("Volume %s: %s of %s read", now.Volume, phrase.Size(uint64(now.Bytes)), phrase.Size(uint64(now.Of)))
+			read := phrase.Size(uint64(now.Bytes))
+			total := phrase.Size(uint64(now.Of))
+			lines = append(lines, fmt.Sprintf("Volume %s: %s of %s read", now.Volume, read, total))
 		}
+		log.print(p, lines...)
 	}
 	if err != nil {
 		return nil, err

@@ -264,7 +264,7 @@ func (m *volumeMove) handOver(ctx context.Context, all []api.Volume) error {
 	}
 	for _, v := range moving {
 		reportPart(m.p, "move", volumeop.Part{Volumes: v.Replication.Volumes, Machine: v.Called()}, output.MachineName(m.to))
-		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s\n", strings.Join(v.Replication.Volumes, ", "), v.Called(), output.MachineName(m.to))
+		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s\n", strings.Join(v.Replication.Volumes, ", "), v.Called(), m.to.Called())
 	}
 	return nil
 }
@@ -273,7 +273,7 @@ func (m *volumeMove) handOver(ctx context.Context, all []api.Volume) error {
 func (m *volumeMove) watchHandOver(ctx context.Context, moving []api.Volume) error {
 	w := watcher{p: m.p, client: m.client, verb: "volume move", wait: m.wait, report: func(part volumeop.Part) {
 		reportPart(m.p, "move", part, output.MachineName(m.to))
-		fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s\n", strings.Join(part.Volumes, ", "), output.MachineName(m.to))
+		fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s\n", strings.Join(part.Volumes, ", "), m.to.Called())
 	}}
 	var running []unit.Name
 	for _, v := range moving {

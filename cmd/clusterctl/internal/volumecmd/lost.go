@@ -24,7 +24,7 @@ func giveUpLost(ctx context.Context, p *cli.Program, client *api.Client, name st
 		if problem.Kind == api.DataDuplicate || problem.Volume != name {
 			continue
 		}
-		machines = append(machines, cmp.Or(problem.From.Hostname, problem.From.Machine.Short()))
+		machines = append(machines, api.NameOfMachine(problem.From.Machine, problem.From.Hostname))
 		for _, u := range problem.Units {
 			units = append(units, string(u))
 		}

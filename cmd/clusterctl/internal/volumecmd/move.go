@@ -85,7 +85,7 @@ func (m *volumeMove) run(ctx context.Context, names []string, machine string) er
 			kept = "; the old copy stays on " + part.Machine
 		}
 		reportPart(m.p, "move", part, output.MachineName(m.to))
-		fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s, %s copied%s\n", part.Volumes[0], output.MachineName(m.to), phrase.Size(uint64(part.Bytes)), kept)
+		fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s, %s copied%s\n", part.Volumes[0], m.to.Called(), phrase.Size(uint64(part.Bytes)), kept)
 	}}
 	return w.run(ctx, volumeop.Request{Volumes: names, Stop: m.request.Stop, Move: &m.request.VolumeMove})
 }
@@ -114,7 +114,7 @@ func (m *volumeMove) printPlan(ctx context.Context) error {
 	for _, v := range plan.Volumes {
 		part := volumeop.Part{Volumes: []string{v.Name}, Machine: v.Called(), Bytes: int64(v.Bytes)}
 		reportPart(m.p, "move", part, output.MachineName(m.to))
-		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s, %s\n", v.Name, v.Called(), output.MachineName(m.to), phrase.Size(v.Bytes))
+		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s, %s\n", v.Name, v.Called(), m.to.Called(), phrase.Size(v.Bytes))
 	}
 	reportStops(m.p, plan.Stop)
 	for _, name := range plan.Stop {

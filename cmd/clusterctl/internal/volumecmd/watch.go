@@ -26,9 +26,6 @@ import (
 // defaultTimeout is how long units may take to stop, and to start again.
 const defaultTimeout = 5 * time.Minute
 
-// printEvery is how often progress is written to a log.
-const printEvery = 10 * time.Second
-
 // watcher follows an operation, which the cluster finishes or undoes with or without it.
 type watcher struct {
 	p      *cli.Program
@@ -41,9 +38,9 @@ type watcher struct {
 	report  func(volumeop.Part)                       // prints the result for a part
 	release func(context.Context, api.Released) error // waits for the release of a rollback
 
-	now       volumeop.Operation
-	noted     []string
-	printedAt time.Time // of the last line of progress
+	now      volumeop.Operation
+	noted    []string
+	progress progressLog
 }
 
 // run begins an operation, and returns its result.
@@ -119,7 +116,7 @@ func (w *watcher) awaitStop(ctx context.Context) error {
 	var stopped strings.Builder
 	for _, name := range w.now.Stops { // now, before they move
 		if u, err := w.client.Unit(ctx, name); err == nil && len(u.States) == 1 && !slices.Contains(w.now.Waiting, name) {
-			fmt.Fprintf(&stopped, "Unit %s stopped on %s\n", name, deploy.Place(&u.States[0], false))
+			fmt.Fprintf(&stopped, "Unit %s stopped on %s\n", name, u.States[0].Called())
 		}
 	}
 	err := w.until(ctx, func(o volumeop.Operation) bool { return o.Phase != volumeop.Prepare && o.Phase != volumeop.Stop })
@@ -177,9 +174,8 @@ func (w *watcher) showProgress(line *output.Live) {
 		}
 		line.Show(describeProgress(part))
 		downloads := len(part.Backups) > 0 && part.Bytes < part.Of
-		if downloads && !line.Terminal() && time.Since(w.printedAt) >= printEvery {
-			w.p.Note("%s", describeProgress(part))
-			w.printedAt = time.Now()
+		if downloads && !line.Terminal() {
+			w.progress.print(w.p, describeProgress(part))
 		}
 		return
 	}

@@ -96,7 +96,8 @@ func (h handlers) askAll(ctx context.Context, p *status.Snapshot, rules []run.Tr
 	var mu sync.Mutex // guards all
 	slots := make(chan struct{}, asksMax)
 	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		name, ask := cmp.Or(p.Machine(m).Record.GetHostname(), m.Short()), h.trier(p, m)
+		name := p.Called(m)
+		ask := h.trier(p, m)
 		slots <- struct{}{}
 		asking.Go(func() {
 			defer func() { <-slots }()

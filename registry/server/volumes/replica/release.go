@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -20,6 +22,12 @@ import (
 
 // releaseWait is how long a release waits for its snapshots.
 const releaseWait = 20 * time.Second
+
+const (
+	// moveWait is how long one call waits for the end of a hand-over, and then for the new holder.
+	moveWait      = 5 * time.Second
+	moveLookEvery = 250 * time.Millisecond
+)
 
 // Release is one that is about to begin.
 type Release struct {
@@ -73,11 +81,76 @@ func eachDataset(ctx context.Context, all []*setDataset, f func(context.Context,
 
 // Snapshot takes a snapshot of each of the set's datasets. Without NeedsSnapshot, a failure is only a
 // note: the release may be the repair.
-func (r Release) Snapshot(call *handler.Request, remote *handler.Remote, p *status.Snapshot) (notes []string, err error) {
-	all := r.datasets(p)
-	eachDataset(call.Context(), all, func(ctx context.Context, d *setDataset) {
-		d.taken, d.err = askMachine(ctx, remote, p, d.Dataset, registry.MachineID(d.Holder), calls.LocalTakeSnapshotCall, api.SnapshotRequest{Release: r.ID})
+//
+// No machine takes a snapshot while a dataset is handed over, so it waits for that. After moveWait it
+// returns [api.VolumeMoving], and the caller asks again. current returns the cluster as it is now.
+func (r Release) Snapshot(
+	call *handler.Request, remote *handler.Remote, current func() *status.Snapshot,
+) (notes []string, err error) {
+	ctx := call.Context()
+	moveEnd := time.Now().Add(moveWait)
+	retryEnd := moveEnd
+	for {
+		p := current()
+		all := r.datasets(p)
+		moving := slices.IndexFunc(all, func(d *setDataset) bool { return d.isHandedOver(p) })
+		switch {
+		case moving >= 0 && time.Now().Before(moveEnd):
+			retryEnd = time.Now().Add(moveWait) // the new holder needs a moment, too
+		case moving >= 0 && r.NeedsSnapshot:
+			return nil, all[moving].movingError(p, r.Set)
+		default:
+			r.take(ctx, remote, p, all)
+			mayPass := slices.ContainsFunc(all, func(d *setDataset) bool { return d.mayPass(p) })
+			if !mayPass || moving >= 0 || !time.Now().Before(retryEnd) {
+				return r.conclude(call, remote, p, all)
+			}
+			discard(ctx, remote, p, all) // all are to be of one moment
+		}
+		if !backoff.Sleep(ctx, moveLookEvery) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// isHandedOver says that the dataset is between two holders in a planned move.
+func (d *setDataset) isHandedOver(p *status.Snapshot) bool {
+	return d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && p.Machine(registry.MachineID(d.Holder)).Reachable()
+}
+
+// mayPass says that a working holder has declined the snapshot, as it does just before and after a move.
+func (d *setDataset) mayPass(p *status.Snapshot) bool {
+	isDeclined := d.err != nil && api.ProblemOf(d.err).Status == http.StatusConflict
+	return isDeclined && !d.InElection() && p.Machine(registry.MachineID(d.Holder)).Reachable()
+}
+
+func (d *setDataset) movingError(p *status.Snapshot, set string) error {
+	const format = "set %s: volume %s is moving to %s; the release has not begun; try again after the move"
+	return api.VolumeMoving.Errorf(format, set, strings.Join(d.used, ", "), p.Called(registry.MachineID(d.Successor)))
+}
+
+func (r Release) take(ctx context.Context, remote *handler.Remote, p *status.Snapshot, all []*setDataset) {
+	eachDataset(ctx, all, func(ctx context.Context, d *setDataset) {
+		request := api.SnapshotRequest{Release: r.ID}
+		holder := registry.MachineID(d.Holder)
+		d.taken, d.err = askMachine(ctx, remote, p, d.Dataset, holder, calls.LocalTakeSnapshotCall, request)
 	})
+}
+
+// discard deletes the snapshots that were taken. Repeated attempts would otherwise displace those of
+// earlier releases. One that stays expires.
+func discard(ctx context.Context, remote *handler.Remote, p *status.Snapshot, all []*setDataset) {
+	eachDataset(ctx, all, func(ctx context.Context, d *setDataset) {
+		if d.err == nil {
+			_, _ = askMachine(ctx, remote, p, d.Dataset, registry.MachineID(d.Holder), calls.LocalDeleteSnapshotCall, d.taken)
+		}
+	})
+}
+
+// conclude turns the failed snapshots into notes, or into the release's refusal.
+func (r Release) conclude(
+	call *handler.Request, remote *handler.Remote, p *status.Snapshot, all []*setDataset,
+) (notes []string, err error) {
 	var failures []string
 	for _, d := range all {
 		volumes, holder := strings.Join(d.used, ", "), p.Called(registry.MachineID(d.Holder))
@@ -91,11 +164,6 @@ func (r Release) Snapshot(call *handler.Request, remote *handler.Remote, p *stat
 	if len(failures) == 0 || !r.NeedsSnapshot {
 		return failures, nil
 	}
-	// Repeated attempts would otherwise displace the snapshots of earlier releases.
-	eachDataset(call.Context(), all, func(ctx context.Context, d *setDataset) {
-		if d.err == nil {
-			_, _ = askMachine(ctx, remote, p, d.Dataset, registry.MachineID(d.Holder), calls.LocalDeleteSnapshotCall, d.taken) // one that stays expires
-		}
-	})
+	discard(call.Context(), remote, p, all)
 	return nil, api.Conflict("set %s: %s; the release has not begun; correct that, or go on without a way back for the data: --allow-no-snapshot", r.Set, strings.Join(failures, "; "))
 }
