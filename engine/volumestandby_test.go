@@ -83,6 +83,10 @@ func TestVolumeStandbyNeedsTheImage(t *testing.T) {
 	if d := r.pass(time.Minute); d.Unready["m2"] != "lacks the image r.test/db:1: denied" || !slices.Equal(d.ImageUsers, []string{"db.service"}) {
 		t.Error(d)
 	}
+	r.put(report, &registry.ImageReport{Bytes: 1, Problem: "no space"})
+	if d := r.pass(time.Minute); d.Unready["m2"] != "has the image r.test/db:1, but can't reserve it: no space" {
+		t.Error(d)
+	}
 	r.put(report, &registry.ImageReport{Digest: "sha256:1"})
 	if d := r.pass(time.Minute); len(d.Unready) > 0 {
 		t.Error(d)

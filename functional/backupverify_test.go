@@ -37,7 +37,7 @@ func TestDamagedBackupIsFoundAndRepaired(t *testing.T) {
 	shell("head -c 2000000 /dev/urandom >/var/lib/nsrun/volumes/ledger/rows")
 	c.ctl("volume", "backup", "ledger")
 	c.ctl("backup", "--schedule", "yearly", "--to-key", backupPublicKey)
-	statusSays("Verified: repository backup on m1: not read yet")
+	statusSays("Verified: repository backup on m1: no data verified yet")
 
 	pack := strings.TrimSpace(shell("ls -S /var/backups/repo/data/*/* | head -1"))
 	shell("printf damage | dd of=" + pack + " bs=1 seek=1000 conv=notrunc")
@@ -58,7 +58,7 @@ func TestDamagedBackupIsFoundAndRepaired(t *testing.T) {
 
 	shell("mv /var/backups/repo /var/backups/unmounted")
 	c.editRegistry(func(ctx context.Context, kv clientv3.KV) { forgetReads(ctx, t, kv) })
-	statusSays("repository backup on m1: not known; not read yet; the last attempt failed")
+	statusSays("repository backup on m1: not known; no data verified yet; the last attempt failed")
 	shell("mv /var/backups/unmounted /var/backups/repo")
 	c.adviceEnds("was not read in time", "clusterctl backup --verify")
 	statusSays("all data since")

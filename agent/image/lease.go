@@ -60,6 +60,9 @@ func (s *Store) Hold(ctx context.Context, holder string, img *Image) error {
 			err = os.Rename(next, path)
 		}
 	}
+	if failed, is := errors.AsType[*os.LinkError](err); is {
+		err = failed.Err // its text has the whole lease, with three digests
+	}
 	if err != nil {
 		return fmt.Errorf("hold image %s: %w", img.Ref, err)
 	}

@@ -35,6 +35,7 @@ func Survival(ctx context.Context, eng *engine.Engine, p *status.Snapshot, in su
 	}
 	s := survey{eng: eng, facts: loss.Read(p, eng.Brake())}
 	s.Machines = len(s.facts.Candidates)
+	s.WithoutPrimary = s.facts.WithoutPrimary()
 	for _, e := range p.Exposures() {
 		if len(e.Standbys) > 0 {
 			limit := time.Duration(e.MaxLossMs) * time.Millisecond

@@ -48,6 +48,14 @@ func (s sketch) say(verb string, on, words []string) {
 		case "copies": // the words are those in sync
 			s.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows"}, Copies: 2, Holder: on[0], Standbys: on[1:], Started: true})
 			s.put(registry.CopyReportsOf(id)+"rows", &registry.DatasetCopy{InSync: words})
+		case "unready", "electing": // after copies
+			d, _ := registry.Decode[registry.Dataset](registry.Record{Value: s[registry.DatasetKey("rows")]})
+			if verb == "electing" {
+				d.Phase = registry.DatasetPhase_DATASET_ELECTING
+			} else {
+				d.Unready = map[string]string{name: "lacks the image db"}
+			}
+			s.put(registry.DatasetKey("rows"), d)
 		case "image": // with a word, it is unused
 			i := &registry.Image{Name: "docker.io/library/shop:1", Digest: "sha256:" + strings.Repeat("a", 64), Copies: 2, UnusedUnixMs: int64(len(words))}
 			s.put(registry.ImageKey("i"), i)
@@ -158,6 +166,10 @@ func TestWhatAClusterSurvives(t *testing.T) {
 		{"that passes the data on", three + db + "copies m2,m3 m3; cordoned m3", anyOne},
 		{"or can't", three + db + "copies m2,m3 m3; cordoned m1,m3", "m2 (no other machine fits db)"},
 		{"a standby behind", three + db + "copies m2,m3", "m2 (no standby is in sync for rows)"},
+		{"a standby that is not ready", three + db + "copies m2,m3 m3; unready m3", "m2 (no standby is ready for rows)"},
+		{"beside one that is", three + db + "copies m2,m1,m3 m1 m3; unready m3", anyOne},
+		{"no primary", three + "machines m4; dead m4; launched m4 db Volume=rows Copies=2; copies m4,m3; electing m4",
+			"not known while there is no primary for rows"},
 		{"only backups", three + "launched m2 db Volume=rows Backup=daily; copies m2",
 			"m2 (no other machine has the data of rows)"},
 		{"a dead standby", three + db + "machines m4; dead m4; copies m2,m4 m4", "m2 (no standby is in sync for rows)"},

@@ -26,6 +26,7 @@ type Facts struct {
 
 	datasets map[string]status.Dataset // by volume
 	strict   []status.Dataset          // those with confirm=always
+	unready  []status.Dataset          // those with a standby that is not ready
 }
 
 type machines map[registry.MachineID]bool
@@ -60,7 +61,7 @@ func Read(p *status.Snapshot, brake float64) *Facts {
 		}
 	}
 	for _, m := range p.AllMachines(nil) {
-		f.names[m.ID] = cmp.Or(m.Hostname, m.ID.Short())
+		f.names[m.ID] = api.NameOfMachine(m.ID, m.Hostname)
 		addIf(f.reachable, m.ID, true)
 		addIf(f.voters, m.ID, m.Member && m.MemberFault == "")
 		addIf(f.engines, m.ID, m.Gate != "")
@@ -88,6 +89,7 @@ func Read(p *status.Snapshot, brake float64) *Facts {
 	f.grantors = readGrantors(p)
 	f.datasets = p.Datasets()
 	f.strict = confirmingAlways(f.datasets)
+	f.unready = withUnreadyStandby(f.datasets)
 	f.sortCandidates()
 	return f
 }

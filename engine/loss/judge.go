@@ -37,6 +37,7 @@ var (
 	noMajority  = cause{survival.Majority, "quorum %s would have no majority"}
 	onlyCopy    = cause{survival.Data, "no other machine has the data of %s"}
 	notInSync   = cause{survival.Data, "no standby is in sync for %s"}
+	notReady    = cause{survival.Data, "no standby is ready for %s"}
 	noIngress   = cause{survival.Ingress, "no other machine serves the %s"}
 	pinned      = cause{survival.Pinned, "MachineID= pins %s"}
 	noRoom      = cause{survival.NoPlace, "no other machine has room for %s"}
@@ -49,7 +50,7 @@ var (
 
 	worstFirst = []cause{
 		fenced, noMajority, onlyCopy, notInSync, noIngress, pinned, noRoom, noProgram, noFit, unconfirmed,
-		noStandby, onlyImage, leftBehind,
+		notReady, noStandby, onlyImage, leftBehind,
 	}
 )
 
@@ -63,6 +64,7 @@ func (f *Facts) Judge(c *placement.Cluster, lost []registry.MachineID, tooMuch f
 		return survival.Loss{}, false
 	}
 	j.judgeUnits(outcome)
+	j.judgeStandbys()
 	j.judgePauses()
 	if !j.Frozen {
 		j.judgeOrder(outcome.Moves)

@@ -73,6 +73,7 @@ func (ds *Controller) fitOf(rec *registry.Dataset, id registry.MachineID) replic
 		if r := state.Read[registry.ImageReport](ds.Records, stored); r.GetDigest() == "" && fit.ImageProblem == "" {
 			ref, _ := run.ParseImage(image) // noteImages wrote it
 			fit.Image, fit.ImageProblem = ref.Familiar(), r.GetProblem()
+			fit.HasImage = r.GetBytes() > 0
 		}
 	}
 	return fit

@@ -44,8 +44,11 @@ func (p *Snapshot) memberProblems(d Dataset, standbys []api.Standby) (found []ap
 		case isSenderAtFault && p.takesRounds(d, id) && p.CopyReport(d, id).GetProblem() == "":
 		case s.Problem != "":
 			add("standby "+id, false, fmt.Sprintf("is not replicated to %s: %s", on, s.Problem), list)
+		case s.InSync && s.Unready != "" && s.Unready == report.GetMissingSnapshots()[id]:
+			add("standby "+id, false, "has its current data on the standby "+on+", but that machine "+s.Unready,
+				"wait: the cluster sends the snapshots again, and replaces the standby if that keeps failing")
 		case s.Unready != "":
-			add("standby "+id, false, "has a standby that is not ready: "+on+" "+s.Unready, "put that right, or wait until a machine that fits has replaced it: "+list)
+			add("standby "+id, false, "has a standby that is not ready: "+on+" "+s.Unready, "remove that cause, or wait until a machine that fits has replaced it: "+list)
 		case d.ConfirmsAlways && !d.lacksConfirmed(id) && !p.CopyReport(d, id).WasSeenInThisBoot():
 			add("standby "+id, false, "has a standby that would not take over by itself: "+on+" was not compared with "+holder+" since its reboot",
 				"wait for the next round; if this lasts, see journalctl -u clusterd-copies on "+on)

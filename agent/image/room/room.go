@@ -2,9 +2,11 @@ package room
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"iter"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -70,12 +72,12 @@ func hasName(text []byte, name string) bool {
 // Hold holds images for the cluster, by holder, and releases all that it held before.
 func Hold(ctx context.Context, store *image.Store, held map[string]string) error {
 	holders, failed := store.Holders()
-	for holder, ref := range held {
-		img, err := store.Resolve(ref)
+	for _, holder := range slices.Sorted(maps.Keys(held)) {
+		img, err := store.Resolve(held[holder])
 		if err == nil {
 			err = store.Hold(ctx, holder, img)
 		}
-		failed = errors.Join(failed, err)
+		failed = cmp.Or(failed, err) // on a full disk, all fail alike
 	}
 	for _, holder := range holders {
 		if strings.HasPrefix(holder, HolderPrefix) && held[holder] == "" {

@@ -210,7 +210,7 @@ func (k *decider) obstacle(best, absent string) string {
 	case k.grantObstacle() != "":
 		return k.grantObstacle()
 	case !k.d.AcceptLoss && k.missedBarrier(best):
-		return fmt.Sprintf("the copy on %s may lack the work of a release's job, or a restore; wait for %s, or accept that, and repeat the work: %s", k.machine(best).Name, holder.Name, promote)
+		return fmt.Sprintf("the copy on %s may lack the work of a release's job, or a restore; %saccept that, and repeat the work: %s", k.machine(best).Name, k.waitOr(), promote)
 	case k.confirmedObstacle(best, absent) != "":
 		return k.confirmedObstacle(best, absent)
 	case k.setBack() != nil && absent == "" && !k.Reports[best].Partial: // there is no better copy to wait for
@@ -220,6 +220,15 @@ func (k *decider) obstacle(best, absent string) string {
 	case k.d.AcceptLoss || k.withinLimit(best):
 		return ""
 	}
-	return fmt.Sprintf("the copy on %s may be further behind than MaxLoss=%v; wait for %s, or accept that %s: %s",
-		k.machine(best).Name, k.maxLoss(), holder.Name, k.describeLoss(best), promote)
+	return fmt.Sprintf("the copy on %s may be further behind than MaxLoss=%v; %saccept that %s: %s",
+		k.machine(best).Name, k.maxLoss(), k.waitOr(), k.describeLoss(best), promote)
+}
+
+// waitOr begins the advice to accept a loss. It is empty if the holder was removed, and so can't return.
+func (k *decider) waitOr() string {
+	holder := k.machine(k.d.Holder)
+	if holder.Removed {
+		return ""
+	}
+	return "wait for " + holder.Name + ", or "
 }

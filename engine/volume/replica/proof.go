@@ -60,8 +60,8 @@ func (k *decider) confirmedObstacle(best, absent string) string {
 		return ""
 	}
 	choice := fmt.Sprintf("accept that %s: clusterctl volume promote %s", k.describeLoss(best), k.d.Volumes[0])
-	if holder := k.machine(k.d.Holder); !holder.Ready {
-		choice = "wait for " + holder.Name + ", or " + choice
+	if !k.machine(k.d.Holder).Ready {
+		choice = k.waitOr() + choice
 	}
 	return fmt.Sprintf("the copy on %s %s; %s", k.machine(best).Name, doubt, choice)
 }

@@ -13,6 +13,8 @@ type Fit struct {
 	Cordoned bool
 	// Image is one that the machine lacks, and ImageProblem why; empty while its first pull lasts.
 	Image, ImageProblem string
+	// HasImage says that the machine has Image, but can't protect it from removal, as on a full disk.
+	HasImage bool
 }
 
 // Condition names something that lasts on a machine.
@@ -62,6 +64,9 @@ func flawOf(id string, fit Fit, own, holder *registry.DatasetCopy) flaw {
 		return flaw{"rounds", why, failureNoticeAfter, ReplaceAfter, true}
 	case holder.GetStandbyProblems()[id] != "":
 		return flaw{"rounds", "takes no snapshots: " + holder.StandbyProblems[id], failureNoticeAfter, ReplaceAfter, true}
+	case fit.ImageProblem != "" && fit.HasImage:
+		why := "has the image " + fit.Image + ", but can't reserve it: " + fit.ImageProblem
+		return flaw{"image", why, failureNoticeAfter, ReplaceAfter, true}
 	case fit.ImageProblem != "":
 		return flaw{"image", "lacks the image " + fit.Image + ": " + fit.ImageProblem, failureNoticeAfter, ReplaceAfter, true}
 	case own.GetLacksFree() && holder != nil && !holder.LacksFree: // no other machine may have the room either

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -14,7 +13,7 @@ func (k *decider) torn(best string) string {
 		return ""
 	}
 	joined := strings.Join(slices.Sorted(maps.Keys(k.d.Sources)), ", ")
-	choice := fmt.Sprintf("wait for %s, or accept that: clusterctl volume promote %s", k.machine(k.d.Holder).Name, k.d.Volumes[0])
+	choice := k.waitOr() + "accept that: clusterctl volume promote " + k.d.Volumes[0]
 	switch anchors := k.d.Anchors(); {
 	case joined != "" && (best == "" || k.Reports[best].Partial):
 		return "no standby has " + joined + " since it joined these volumes, so it would be of an earlier instant, or empty; " + choice

@@ -34,6 +34,8 @@ type Name struct {
 // Result is what one machine has found.
 type Result struct {
 	Failure string `json:"failure,omitempty"` // empty: the credential works
+	// NoBucket says that the server has answered, and that a backup would have to create the bucket.
+	NoBucket bool `json:"noBucket,omitempty"`
 }
 
 // ResultOf returns the result of an attempt that has ended with err.

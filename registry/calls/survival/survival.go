@@ -36,6 +36,9 @@ type Report struct {
 	Quorums []api.Quorum `json:"quorums,omitempty"`
 	// Unconfirmed are the volumes that fail over without their last writes.
 	Unconfirmed []Unconfirmed `json:"unconfirmed,omitempty"`
+	// WithoutPrimary are the replicated volumes that have no primary now. It is not known which of
+	// their copies they need.
+	WithoutPrimary []string `json:"withoutPrimary,omitempty"`
 }
 
 // Unconfirmed is a dataset that takes writes for which no route waits.
@@ -117,7 +120,10 @@ func (l Loss) Names() string {
 }
 
 // AnyOne says that the cluster is known to survive the loss of any one machine.
-func (r Report) AnyOne() bool { return len(r.Losses) == 0 && r.Checked == r.Machines && r.Machines > 0 }
+func (r Report) AnyOne() bool {
+	isComplete := r.Checked == r.Machines && r.Machines > 0
+	return isComplete && len(r.Losses) == 0 && len(r.WithoutPrimary) == 0
+}
 
 // Line continues "Survives:".
 func (r Report) Line() string {
@@ -129,6 +135,8 @@ func (r Report) Line() string {
 	switch {
 	case r.AnyOne():
 		text = "the loss of any one machine"
+	case len(losses) == 0 && len(r.WithoutPrimary) > 0:
+		text = "not known while there is no primary for " + strings.Map(phrase.Printable, phrase.SomeOf(r.WithoutPrimary))
 	case r.Checked == 0:
 		text = "not known"
 	case len(losses) == 0:

@@ -83,7 +83,7 @@ func (r Repository) Summary(now time.Time) string {
 		read = fmt.Sprintf("last read %s; all data since %s", ago(r.Last), r.AllSince.Local().Format(time.DateOnly))
 	}
 	if r.Read == 0 {
-		read = "not read yet"
+		read = "no data verified yet"
 	}
 	switch {
 	case r.Damage != "":
@@ -93,7 +93,7 @@ func (r Repository) Summary(now time.Time) string {
 	case r.Overdue:
 		return "not known; " + read
 	case r.Read == 0:
-		return read
+		return read + "; that happens daily, or now with clusterctl backup --verify"
 	}
 	return "no damage found; " + read
 }

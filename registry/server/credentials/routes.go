@@ -138,6 +138,8 @@ func tryOn(
 		switch {
 		case errs[i] != nil:
 			warnings = append(warnings, fmt.Sprintf("could not be tried on machine %s: %v", p.Called(m), errs[i]))
+		case results[i].NoBucket && !slices.Contains(results[:i], results[i]):
+			warnings = append(warnings, "names a bucket that does not exist yet; the first backup tries to create it, so check the name if the bucket is not new")
 		case results[i].Failure != "" && !slices.Contains(results[:i], results[i]):
 			warnings = append(warnings, fmt.Sprintf("fails on machine %s: %s", p.Called(m), results[i].Failure))
 		}

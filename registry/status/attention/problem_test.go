@@ -35,6 +35,9 @@ func TestTroubleOf(t *testing.T) {
 		{"pending", api.Unit{Name: "web.service", Pending: &api.Pending{Text: "no machine fits"}}, "pending: no machine fits -> clusterctl explain web"},
 		{"a pull hides no failure",
 			on(api.UnitState{Active: "active", Health: "unhealthy", Reason: "pulling shop", ReasonKind: registry.KindPull}), "unhealthy on m1 -> clusterctl journal web"},
+		{"taken back with another instance", api.Unit{Name: "web.service", Rollout: &api.Rollout{
+			Failed: "b: it ended", Number: 4, Failure: api.RolloutFailure{Unit: "b.service", Cause: "it ended"}}},
+			"has its previous version, because version 4 failed in b: it ended -> clusterctl history web"},
 		{"taken back", api.Unit{Name: "web.service", Rollout: &api.Rollout{Failed: "it ended", Number: 4}}, "version 4 was rolled back: it ended -> clusterctl history web"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

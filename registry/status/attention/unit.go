@@ -101,10 +101,7 @@ func worstOfUnit(u api.Unit, troubles map[Code]spread, now time.Time) Problem {
 	case starting.exists():
 		return unlessStuck(inProgress(p, starting.progress, strings.Join(starting.hosts, ", ")), u, now)
 	case AwaitsRepair(u):
-		p.Code = CodeRolledBack
-		p.Kind = fmt.Sprint("rolled back ", u.Rollout.Number)
-		p.What = fmt.Sprintf("version %d was rolled back: %s", u.Rollout.Number, u.Rollout.Failed)
-		p.Next = "clusterctl history " + name
+		return ofRolledBack(p, u)
 	case troubles[CodeRestarted].exists():
 		p.Undecided = true
 		return troubles[CodeRestarted].describe(p, "has just restarted")
@@ -121,6 +118,19 @@ func ofPending(p Problem, u api.Unit) Problem {
 	if len(u.States) == 1 && deploy.OutOfReach(u.States[0].MachineIs) {
 		p.Bad = IsStranded(u)
 		p.Cause = machineSubject(u.States[0].Machine)
+	}
+	return p
+}
+
+func ofRolledBack(p Problem, u api.Unit) Problem {
+	number := u.Rollout.Number
+	p.Code = CodeRolledBack
+	p.Kind = fmt.Sprint("rolled back ", number)
+	p.What = fmt.Sprintf("version %d was rolled back: %s", number, u.Rollout.Failed)
+	p.Next = "clusterctl history " + p.About
+	if f := u.Rollout.Failure; f.Unit != "" && f.Unit != u.Name { // this instance may never have run that version
+		p.What = fmt.Sprintf("has its previous version, because version %d failed in %s: %s", number, shortName(f.Unit), f.Cause)
+		p.Cause = unitSubject(f.Unit)
 	}
 	return p
 }

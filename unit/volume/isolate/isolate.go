@@ -27,7 +27,7 @@ type Container struct {
 func Read(argv []string) (*Container, error) {
 	verb := slices.Index(argv, "run")
 	if verb < 1 || !slices.Contains([]string{"nsrun", "docker", "podman"}, path.Base(argv[0])) {
-		return nil, errors.New("its ExecStart= does not run a container itself")
+		return nil, errors.New("its ExecStart= does not run a container itself; call docker, podman or nsrun there, without a shell or a script")
 	}
 	c := &Container{program: argv[0]}
 	var err error

@@ -18,7 +18,7 @@ func TestCommands(t *testing.T) {
 		{"a variable may name the live volume", "nsrun run -v ${DATA}:/data db", "a variable hides what -v=${DATA}:/data mounts"},
 		{"a variable may stand for flags", "nsrun run $FLAGS db", "write ${IMAGE} for an image"},
 		{"another container's volumes are live", "nsrun run --volumes-from db db", "a check can't repeat"},
-		{"a script", "/bin/sh -c run", "does not run a container itself"},
+		{"a script", "/bin/sh -c run", "without a shell or a script"},
 	} {
 		c, err := Read(strings.Fields(row.command))
 		var got string

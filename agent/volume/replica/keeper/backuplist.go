@@ -2,6 +2,7 @@ package keeper
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -41,6 +42,9 @@ func tryRepository(r *http.Request, in backuplist.Repository) (credential.Result
 	if err == nil {
 		repo.Urgent = true
 		err = repo.Try(r.Context(), credential.ServiceWait)
+	}
+	if errors.Is(err, restic.ErrNoBucket) {
+		return credential.Result{NoBucket: true}, nil
 	}
 	return credential.ResultOf(err), nil
 }

@@ -192,7 +192,7 @@ func (k *keeper) readCheck(ctx context.Context, c *check, volume string) (mounts
 		return c.readPlainCheck(ctx, volume)
 	}
 	if err != nil {
-		return false, err
+		return false, fmt.Errorf("its backup can't be tested: %w", err)
 	}
 	for _, written := range c.container.Volumes() {
 		c.volumes[written], _ = k.store.FindVolume(written) // one that is missing has no backup

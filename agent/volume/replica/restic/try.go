@@ -9,6 +9,9 @@ import (
 	"time"
 )
 
+// ErrNoBucket is an [ErrNoRepository], which may be a mistyped name or no fault at all.
+var ErrNoBucket = fmt.Errorf("%w: its bucket does not exist", ErrNoRepository)
+
 // Try reads the repository's configuration, which needs the keys and the password. It writes
 // nothing. A location that answers and has no repository yet passes.
 func (r *Repository) Try(ctx context.Context, wait time.Duration) error {
@@ -25,7 +28,7 @@ func (r *Repository) Try(ctx context.Context, wait time.Duration) error {
 	case !IsAbsent(err):
 		return err
 	case strings.Contains(err.Error(), "bucket does not exist"):
-		return fmt.Errorf("%w; check its name, unless it is new: the first backup tries to create it", err)
+		return ErrNoBucket
 	}
 	return nil
 }

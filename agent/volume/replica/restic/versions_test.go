@@ -66,10 +66,10 @@ func onS3(t *testing.T, handler http.HandlerFunc) *Repository {
 func TestMistakesEndWithTheServersReason(t *testing.T) {
 	const mismatch = "The request signature we calculated does not match the signature you provided"
 	for want, server := range map[string]http.HandlerFunc{
-		mismatch:                       s3Error(403, "SignatureDoesNotMatch", mismatch),
-		"'$AWS_ACCESS_KEY_ID' is not":  s3Error(403, "InvalidAccessKeyId", "The key 'AKIA1' is not valid"),
-		"first backup tries to create": s3Error(404, "NoSuchBucket", "The specified bucket does not exist"),
-		"connection refused":           nil,
+		mismatch:                      s3Error(403, "SignatureDoesNotMatch", mismatch),
+		"'$AWS_ACCESS_KEY_ID' is not": s3Error(403, "InvalidAccessKeyId", "The key 'AKIA1' is not valid"),
+		"its bucket does not exist":   s3Error(404, "NoSuchBucket", "The specified bucket does not exist"),
+		"connection refused":          nil,
 	} {
 		err := onS3(t, server).Try(t.Context(), time.Minute)
 		if !errors.Is(err, ErrNoRepository) || !strings.Contains(err.Error(), want) {

@@ -144,7 +144,7 @@ func shared() *registry.Repository { return &registry.Repository{Id: "one"} }
 func TestSharedRepositoryIsReadOnceInAMonth(t *testing.T) {
 	inWorld(t, shared(), func(w *world) {
 		w.readsIn(time.Minute)
-		w.says("not read yet, no problem")
+		w.says("no data verified yet, no problem")
 		w.readsIn(2*time.Hour, 1)
 		w.readsIn(28*day, append(shares(2, 28), 1)...)
 		w.says("no damage found, no problem")
