@@ -22,6 +22,8 @@ type JournalRequest struct {
 	Units    []string `json:"units,omitempty"`    // names of units; the cluster's may be given by patterns
 	Machines []string `json:"machines,omitempty"` // as an operator writes them; none: all that may have entries
 	Control  bool     `json:"control,omitempty"`  // of the control machines only
+	// Set stands for the units of a set, also for those that join it while they are followed.
+	Set string `json:"set,omitempty"`
 	// Fields are alternatives: an entry must match one of these lists of KEY=VALUE. Of the
 	// fields in a list that have the same key, one must match.
 	Fields   [][]string `json:"fields,omitempty"`

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,9 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/scope"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit"
 )
 
 const (
@@ -36,6 +39,8 @@ type journalFollower struct {
 	reading map[registry.MachineID]map[string]bool
 	known   map[string]bool // units that the registry has had
 	readers sync.WaitGroup
+
+	finished map[unit.Name]uint64 // see knownUnit; as at the last look
 }
 
 // errDestroyed is the normal end of following.
@@ -47,6 +52,7 @@ var errDestroyed = errors.New("all units are destroyed")
 func (q *journalQuery) follow(ctx context.Context, places map[registry.MachineID][]string) error {
 	f := &journalFollower{journalQuery: q, before: places, entries: make(chan api.JournalEntry, readAhead),
 		reading: map[registry.MachineID]map[string]bool{}, known: map[string]bool{}}
+	f.finished = map[unit.Name]uint64{}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer f.readers.Wait()
 	defer stop(nil)
@@ -58,7 +64,7 @@ func (q *journalQuery) follow(ctx context.Context, places map[registry.MachineID
 			case context.Canceled:
 				return nil
 			case errDestroyed:
-				q.note("%s: destroyed", strings.Join(q.Units, ", "))
+				q.note("%s: destroyed", cmp.Or(strings.Join(q.Units, ", "), "set "+q.Set))
 				return nil
 			default:
 				return cause
@@ -157,10 +163,8 @@ func (f *journalFollower) startReaders(ctx context.Context, p *status.Snapshot, 
 	there = slices.ContainsFunc(f.Units, isPattern)
 	for _, u := range known {
 		there, f.known[string(u.name)] = true, true
-		for _, m := range u.on {
-			if slices.Contains(among, m) {
-				add(m, string(u.name))
-			}
+		for _, m := range f.machinesOf(p, u, among, first) {
+			add(m, string(u.name))
 		}
 	}
 	for _, name := range unknown {
@@ -180,6 +184,31 @@ func (f *journalFollower) startReaders(ctx context.Context, p *status.Snapshot, 
 	return there, nil
 }
 
+// machinesOf returns those of some machines on which a unit is to be read.
+func (f *journalFollower) machinesOf(
+	p *status.Snapshot, u knownUnit, among []registry.MachineID, first bool,
+) []registry.MachineID {
+	wasMissed := !first && u.finished != f.finished[u.name] && u.finished != 0 && !f.isRead(u.name)
+	f.finished[u.name] = u.finished
+	on := u.on
+	if wasMissed && len(on) == 0 && len(among) <= machinesSearchedMax { // a job has come and gone between two looks
+		on = slices.DeleteFunc(slices.Clone(among), func(m registry.MachineID) bool { return !p.Machine(m).Reachable() })
+	}
+	return slices.DeleteFunc(slices.Clone(on), func(m registry.MachineID) bool {
+		isTooEarly := f.Scope() != nil && scope.Loaded(p.View, m, u.name) == "" // see ownEntries
+		return isTooEarly || !slices.Contains(among, m)
+	})
+}
+
+func (f *journalFollower) isRead(name unit.Name) bool {
+	for _, names := range f.reading {
+		if names[string(name)] {
+			return true
+		}
+	}
+	return false
+}
+
 // begin reads the journal of some units on a machine from now on.
 func (f *journalFollower) begin(ctx context.Context, m registry.MachineID, names []string, first bool) {
 	if f.reading[m] == nil {
@@ -189,7 +218,7 @@ func (f *journalFollower) begin(ctx context.Context, m registry.MachineID, names
 	for _, name := range names {
 		f.reading[m][name] = true
 		seen = seen && slices.Contains(f.before[m], name)
-		if !first && f.known[name] {
+		if !first && f.known[name] && f.finished[unit.Name(name)] == 0 {
 			f.enqueueNote(ctx, "%s is on %s now", name, f.hostname(m))
 		}
 	}

@@ -3,7 +3,6 @@ package journal
 import (
 	"bufio"
 	"io"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,11 +34,7 @@ func matcher(r api.JournalRequest) (func(api.JournalEntry) bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	pattern := r.Grep
-	if pattern == strings.ToLower(pattern) {
-		pattern = "(?i)" + pattern
-	}
-	grep, err := regexp.Compile(pattern)
+	grep, err := journals.Pattern(r.Grep)
 	if err != nil {
 		return nil, api.BadRequest("read journal: bad pattern %q: %v", r.Grep, err)
 	}

@@ -68,7 +68,7 @@ type journalQuery struct {
 
 // readJournals merges the journals of the cluster's machines.
 func (h handlers) readJournals(r *handler.Request, request api.JournalRequest) error {
-	if len(request.Units) == 0 {
+	if len(request.Units) == 0 && request.Set == "" {
 		return api.BadRequest("journal: no unit given")
 	}
 	if err := checkForDeployer(request); err != nil && r.Caller.IsDeployer() {
@@ -78,7 +78,7 @@ func (h handlers) readJournals(r *handler.Request, request api.JournalRequest) e
 	q := &journalQuery{handlers: h, JournalRequest: request, now: h.Now(), last: map[registry.MachineID]string{}, reported: map[registry.MachineID]bool{}}
 	maps.Copy(q.last, request.After)
 	p, err := h.Recent(r.Context())
-	if err == nil && slices.ContainsFunc(q.Units, isPattern) {
+	if err == nil && (q.Set != "" || slices.ContainsFunc(q.Units, isPattern)) {
 		err = r.AwaitListTurn()
 	}
 	if err != nil {
@@ -122,6 +122,8 @@ func (h handlers) readJournals(r *handler.Request, request api.JournalRequest) e
 type knownUnit struct {
 	name unit.Name
 	on   []registry.MachineID
+	// finished is the generation of a job that has done its work; 0: it has not.
+	finished uint64
 }
 
 // units are the units that were asked for, each once, and the names that the registry
@@ -133,10 +135,18 @@ func (q *journalQuery) units(p *status.Snapshot) (known []knownUnit, unknown []s
 			return
 		}
 		k := knownUnit{name: u.Name}
+		if u.Finished {
+			k.finished = u.Generation
+		}
 		for _, s := range u.States {
 			k.on = append(k.on, s.Machine)
 		}
 		known, seen[u.Name] = append(known, k), true
+	}
+	for _, name := range q.members(p) {
+		if u, ok := p.Unit(name); ok {
+			add(u)
+		}
 	}
 	for _, text := range q.Units {
 		if isPattern(text) {
@@ -161,6 +171,14 @@ func (q *journalQuery) units(p *status.Snapshot) (known []knownUnit, unknown []s
 		}
 	}
 	return known, unknown, nil
+}
+
+// members are the units of the set that was asked for. Templates have no journal.
+func (q *journalQuery) members(p *status.Snapshot) []unit.Name {
+	if q.Set == "" {
+		return nil
+	}
+	return slices.DeleteFunc(p.WithInstances(q.Set), unit.Name.IsTemplate)
 }
 
 func isPattern(name string) bool { return strings.ContainsAny(name, `*?[`) }
@@ -201,6 +219,9 @@ func (q *journalQuery) places(p *status.Snapshot) (places map[registry.MachineID
 	known, others, err := q.units(p)
 	if err != nil {
 		return nil, "", err
+	}
+	if q.Set != "" && len(q.members(p)) == 0 {
+		return nil, "", api.NotFound("journal: no unit belongs to the set %s; see clusterctl list-sets", q.Set)
 	}
 	if len(others) > 0 && q.Scope() != nil { // a deployer has no units outside the registry
 		return nil, "", status.UnknownUnit(unit.Name(others[0]))
@@ -371,6 +392,7 @@ func (q *journalQuery) missing(p *status.Snapshot, m registry.MachineID, why err
 func (q *journalQuery) on(m registry.MachineID, units []string) api.JournalRequest {
 	r := q.JournalRequest
 	r.Units, r.Machines, r.Follow, r.After = units, nil, false, nil
+	r.Set = ""
 	if last := q.last[m]; last != "" {
 		r.After = map[registry.MachineID]string{m: last}
 		return r
@@ -436,5 +458,5 @@ func (q *journalQuery) startHeartbeat(each time.Duration) (stop func()) {
 func (q *journalQuery) hostname(m registry.MachineID) string {
 	rec, _ := q.Copy.Get(registry.MachineKey(m))
 	record, _ := registry.Decode[registry.Machine](rec) // nil without one
-	return cmp.Or(record.GetHostname(), m.Short())
+	return api.NameOfMachine(m, record.GetHostname())
 }

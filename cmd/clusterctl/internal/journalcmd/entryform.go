@@ -110,10 +110,19 @@ func (f *entryForm) text(e api.JournalEntry) []byte {
 }
 
 // Fields returns a function for an entry's fields, as text.
-func Fields(e api.JournalEntry) func(field string) string {
-	var fields entryFields
+func Fields(e api.JournalEntry) func(field string) string { return fieldsOf(e).text }
+
+func fieldsOf(e api.JournalEntry) (fields entryFields) {
 	_ = json.Unmarshal(e.JSON, &fields.of) // it was read before
-	return fields.text
+	return fields
+}
+
+// separator stands between two groups of context lines. Forms for programs have none.
+func (f *entryForm) separator() string {
+	if f.fields == nil {
+		return ""
+	}
+	return "--\n"
 }
 
 // text is a field as text. Journald gives bytes that are not text as numbers, and a

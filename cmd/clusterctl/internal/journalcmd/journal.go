@@ -26,24 +26,31 @@ import (
 const journalHelp = `Print what units wrote to the journal, from all machines where they are or were, sorted
 by time.
 
-UNIT may be a pattern, a unit that was destroyed, or clusterd itself. Times are those of
-this machine: 03:00, yesterday, -1h, "2026-12-24 03:00".
+UNIT may be a pattern, a unit that was destroyed, or one of the machines themselves, such
+as clusterd. The lines of clusterd-ingress are the access log. --set stands for all units of
+an application, and with --follow also for those that join it. Times are those of this
+machine: 03:00, yesterday, -1h, "2026-12-24 03:00".
 
 Without --lines the last 10 lines are printed; with --since, --until, --boot or --grep all
 lines that match. If there are several units, each line has its unit's name;
---output=short leaves that out.`
+--output=short leaves that out.
+
+-A, -B and -C add the lines around each match of --grep, from the same unit and machine.
+All lines are then fetched, so use --since for a long journal.`
 
 // NewJournal builds the command journal.
 func NewJournal(p *cli.Program) *cobra.Command {
 	var ask api.JournalRequest
 	var output string
+	var around contextLines
 	cmd := &cobra.Command{
-		Use:        "journal UNIT...",
+		Use:        "journal [UNIT...]",
 		SuggestFor: []string{"logs"},
 		Short:      "Print the journal of units, from all machines, sorted by time",
 		Long:       journalHelp,
 		Example: `  clusterctl journal --follow busybox
   clusterctl journal 'web@*' db --since -1h --priority err
+  clusterctl journal --set shop --since today --grep Traceback -A 20
   clusterctl journal clusterd --machine m1`,
 	}
 	flags, named := cmd.Flags(), asJournalctl(cmd)
@@ -54,6 +61,8 @@ func NewJournal(p *cli.Program) *cobra.Command {
 	flags.StringVarP(&ask.Until, "until", "U", "", "only lines until this time")
 	flags.StringVarP(&ask.Priority, "priority", "p", "", "only lines of this priority or a more severe one: emerg, alert, crit, err, warning, notice, info, debug, or a range such as err..info")
 	flags.StringVarP(&ask.Grep, "grep", "g", "", "only lines that match a regular expression")
+	around.addFlags(flags)
+	flags.StringVar(&ask.Set, "set", "", "the units of this application, in place of UNIT")
 	flags.StringVarP(&ask.Boot, "boot", "b", "", "only lines since the machine booted; -1 is the previous boot")
 	flags.Lookup("boot").NoOptDefVal = "0"
 	flags.StringSliceVar(&ask.Machines, "machine", nil, "only from these machines: ids, id prefixes, or host names")
@@ -67,7 +76,7 @@ func NewJournal(p *cli.Program) *cobra.Command {
 			}
 		}
 		args = append(args, *named...)
-		several := len(args) > 1 || cli.IsGlob(args[0])
+		several := ask.Set != "" || len(args) > 1 || cli.IsGlob(args[0])
 		form, err := newEntryForm(output, several)
 		if err != nil {
 			return cli.UsageError("journal: %v", err)
@@ -75,21 +84,17 @@ func NewJournal(p *cli.Program) *cobra.Command {
 		if err := absolute(time.Now(), &ask.Since, &ask.Until); err != nil {
 			return cli.UsageError("journal: %v", err)
 		}
-		if args, err = cli.UnitsOfPaths("journal", args); err != nil {
+		ask.Units, err = unitsOf(args)
+		if err != nil {
 			return err
 		}
-		for _, arg := range args {
-			name := unit.Name(arg)
-			if !cli.IsGlob(arg) {
-				if name, err = cli.ParseName(arg); err != nil {
-					return cli.UsageError("journal: %v", err)
-				}
-			}
-			ask.Units = append(ask.Units, string(name))
+		filter, err := around.filter(flags, ask)
+		if err != nil {
+			return err
 		}
 		ask.Show = form.fields
 		return WhileRead(cmd.Context(), p, func(ctx context.Context, client *api.Client) error {
-			err := readJournal(ctx, p, client, ask, form)
+			err := readJournal(ctx, p, client, ask, form, filter)
 			if api.ExitCode(err) == api.ExitUnknown && !several {
 				if fix := cli.SuggestFix(ctx, client, "journal", unit.Name(ask.Units[0])); fix != "" {
 					return cli.Failure(api.ExitUnknown, "%v; %s", err, fix)
@@ -99,6 +104,38 @@ func NewJournal(p *cli.Program) *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// unitsOf returns the names and patterns that arguments mean.
+func unitsOf(args []string) (units []string, err error) {
+	if args, err = cli.UnitsOfPaths("journal", args); err != nil {
+		return nil, err
+	}
+	for _, arg := range args {
+		name := unit.Name(arg)
+		if !cli.IsGlob(arg) {
+			if name, err = cli.ParseName(arg); err != nil {
+				return nil, cli.UsageError("journal: %v", err)
+			}
+		}
+		units = append(units, string(name))
+	}
+	return units, nil
+}
+
+// checkSubject wants either units or a set.
+func checkSubject(cmd *cobra.Command, units []string) error {
+	set := cmd.Flags().Lookup("set")
+	if !set.Changed {
+		return cli.UnitArgs(cmd, units)
+	}
+	if len(units) > 0 {
+		return cli.UsageError("journal: --set stands for all units of the set; give either it or units")
+	}
+	if err := api.CheckSetName(set.Value.String()); err != nil {
+		return cli.UsageError("journal: %v", err)
+	}
+	return nil
 }
 
 // asJournalctl takes the flags that users know from journalctl and docker, and returns the
@@ -115,22 +152,40 @@ func asJournalctl(cmd *cobra.Command) *[]string {
 		}
 		return pflag.NormalizedName(name)
 	})
-	cmd.Args = func(cmd *cobra.Command, args []string) error { return cli.UnitArgs(cmd, append(args, *named...)) }
+	cmd.Args = func(cmd *cobra.Command, args []string) error { return checkSubject(cmd, append(args, *named...)) }
 	return named
 }
 
-// readJournal prints entries.
-func readJournal(ctx context.Context, p *cli.Program, client *api.Client, ask api.JournalRequest, form *entryForm) error {
+// readJournal prints entries. filter may be nil.
+func readJournal(
+	ctx context.Context, p *cli.Program, client *api.Client,
+	ask api.JournalRequest, form *entryForm, filter *contextFilter,
+) error {
 	form.colour, form.terminal = p.Colours(), output.IsTerminal(p.Stdout)
 	out, comes := bufio.NewWriterSize(p.Stdout, 64<<10), ask.Follow || ask.Lines < 0 // otherwise it all arrives at once
-	err := readEntries(ctx, p, client, ask, func(e api.JournalEntry) error {
+	print := func(e api.JournalEntry, afterGap bool) error {
+		if afterGap {
+			_, _ = out.WriteString(form.separator()) // the next write has the error
+		}
 		_, err := out.Write(form.text(e))
 		if comes {
 			err = out.Flush()
 		}
 		return err
+	}
+	if filter == nil {
+		err := readEntries(ctx, p, client, ask, func(e api.JournalEntry) error { return print(e, false) })
+		return cmp.Or(err, out.Flush())
+	}
+	ask, err := filter.request(ctx, client, ask)
+	if err != nil {
+		return err
+	}
+	err = readEntries(ctx, p, client, ask, func(e api.JournalEntry) error {
+		filter.add(e)
+		return filter.flush(false, print)
 	})
-	return cmp.Or(err, out.Flush())
+	return cmp.Or(err, filter.flush(true, print), out.Flush())
 }
 
 // readEntries passes on entries of journals. When following, it goes on over a
