@@ -1,7 +1,6 @@
 package attention
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -31,7 +30,7 @@ func troubleOf(name string, s api.UnitState, now time.Time) trouble {
 		return trouble{code: CodeUnitFailed, why: endedWith(s)}
 	case s.OutputBlocked:
 		return trouble{code: CodeOutputBlocked, why: "the journal or its log file takes no more lines",
-			next: "on " + hostOf(s) + ": systemctl status systemd-journald nsrun-output; check its disks"}
+			next: "on " + s.Called() + ": systemctl status systemd-journald nsrun-output; check its disks"}
 	case s.Cause().Kind == registry.KindRun && !runsUnhealthy: // it works, with its previous version
 		return trouble{}
 	case isProgress && !runsUnhealthy:
@@ -96,5 +95,3 @@ func whyNotReady(s api.UnitState) string {
 	}
 	return ""
 }
-
-func hostOf(s api.UnitState) string { return cmp.Or(s.Hostname, s.Machine.Short()) }

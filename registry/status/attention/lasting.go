@@ -47,7 +47,7 @@ func unlessStuck(p Problem, u api.Unit, now time.Time) Problem {
 		return Problem{
 			Code:  CodeUnitStuck,
 			About: p.About, Unit: p.Unit, Subject: p.Subject, Kind: kindStarting, Next: "clusterctl status " + p.About,
-			What: fmt.Sprintf("has not started on %s in %.0f minutes: %s", hostOf(s), progressMax.Minutes(), why),
+			What: fmt.Sprintf("has not started on %s in %.0f minutes: %s", s.Called(), progressMax.Minutes(), why),
 		}
 	}
 	return p

@@ -77,7 +77,7 @@ const diskNearlyFull = 95
 
 // OfMachine says what is wrong with a machine; false when nothing is.
 func OfMachine(m api.Machine) (Problem, bool) {
-	name := cmp.Or(m.Hostname, m.ID.Short())
+	name := api.NameOfMachine(m.ID, m.Hostname)
 	t := Problem{About: name, Machine: m.ID, What: m.State, Next: "clusterctl events " + name, Subject: machineSubject(m.ID), Kind: m.State,
 		Absent: m.State != api.StateAlive}
 	if m.Why != "" {
@@ -140,7 +140,7 @@ func OfServices(m api.Machine) (all []Problem) {
 	if m.State != api.StateAlive {
 		return nil
 	}
-	host := cmp.Or(m.Hostname, m.ID.Short())
+	host := api.NameOfMachine(m.ID, m.Hostname)
 	failed := registry.FailedServicesIn(m.Facts)
 	for _, name := range slices.Sorted(maps.Keys(failed)) {
 		what := fmt.Sprintf("its service %s has failed (%s)", name, strings.Map(phrase.Printable, failed[name]))
@@ -158,7 +158,7 @@ func OfServices(m api.Machine) (all []Problem) {
 
 // OfPaths returns the network paths that a machine has found closed.
 func OfPaths(m api.Machine) (all []Problem) {
-	name := cmp.Or(m.Hostname, m.ID.Short())
+	name := api.NameOfMachine(m.ID, m.Hostname)
 	for _, f := range m.PathFaults {
 		all = append(all, Problem{Code: CodeMachinePath, About: name, Machine: m.ID,
 			What: strings.Map(phrase.Printable, f.What),
@@ -170,7 +170,8 @@ func OfPaths(m api.Machine) (all []Problem) {
 // ofGaps returns the protections that don't hold because of a machine.
 func ofGaps(m api.Machine) (all []Problem) {
 	for _, g := range m.Gaps {
-		all = append(all, Problem{About: cmp.Or(m.Hostname, m.ID.Short()), Machine: m.ID, What: strings.Map(phrase.Printable, g.What),
+		all = append(all, Problem{About: api.NameOfMachine(m.ID, m.Hostname), Machine: m.ID,
+			What: strings.Map(phrase.Printable, g.What),
 			Code: CodeMachineProtection, Next: g.Fix, Subject: "protection " + string(m.ID) + " " + g.Kind})
 	}
 	return all
@@ -258,11 +259,11 @@ func OfData(p api.DataProblem) Problem {
 		units = append(units, strings.TrimSuffix(string(name), ".service"))
 	}
 	for _, m := range p.On {
-		on = append(on, cmp.Or(m.Hostname, m.Machine.Short()))
+		on = append(on, api.NameOfMachine(m.Machine, m.Hostname))
 	}
 	from := ""
 	if p.From != nil {
-		from = cmp.Or(p.From.Hostname, p.From.Machine.Short())
+		from = api.NameOfMachine(p.From.Machine, p.From.Hostname)
 	}
 	name := phrase.ShellWord(p.Volume)
 	subject := fmt.Sprint("data ", p.Kind, " ", p.Volume, " ", from)

@@ -74,7 +74,7 @@ func proxyFault(site ingress.Site) (Problem, bool) {
 	if m.Machine == "" {
 		return Problem{What: "no machine runs the ingress", Next: choose, Kind: "no proxy"}, site.NoProxy
 	}
-	host := cmp.Or(m.Hostname, m.Machine.Short())
+	host := api.NameOfMachine(m.Machine, m.Hostname)
 	return Problem{What: host + " is dead, and no other machine runs the ingress", Next: "bring " + host + " back, or " + choose, Cause: machineSubject(m.Machine)}, true
 }
 
@@ -95,7 +95,8 @@ func faultOf(l ingress.Lack, known problemIndex, now time.Time) (Problem, bool) 
 	var fault Problem
 	switch at, isStranded := strandedOn(u); {
 	case isStranded:
-		host, name := hostOf(at), shortName(u.Name)
+		host := at.Called()
+		name := shortName(u.Name)
 		fault.What, fault.Next = host+" is dead, and ran "+name, "bring "+host+" back, or see what else helps: clusterctl explain "+name
 		fault.Cause = machineSubject(at.Machine)
 		if hasVolumeFault || isBoundByData(u) {

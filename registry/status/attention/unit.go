@@ -53,7 +53,7 @@ func OfUnit(u api.Unit, now time.Time) (Problem, bool) {
 		if troubles == nil {
 			troubles = map[Code]spread{}
 		}
-		troubles[t.code] = spread{t, append(troubles[t.code].hosts, hostOf(s))}
+		troubles[t.code] = spread{t, append(troubles[t.code].hosts, s.Called())}
 	}
 	p := worstOfUnit(u, troubles, now)
 	if p.Code == "" {

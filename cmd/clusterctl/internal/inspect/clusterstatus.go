@@ -144,7 +144,11 @@ func machineCounts(machines []api.Machine) string {
 	for _, is := range []struct {
 		word string
 		ok   func(api.Machine) bool
-	}{{"cordoned", func(m api.Machine) bool { return m.Cordon && !m.Drain }}, {"drained", func(m api.Machine) bool { return m.Drain }}} {
+	}{
+		{"cordoned", func(m api.Machine) bool { return m.Cordon && !m.Drain }},
+		{"drained", func(m api.Machine) bool { return m.Drain && m.Units == 0 }},
+		{"drained, but with units", func(m api.Machine) bool { return m.Drain && m.Units > 0 }},
+	} {
 		if names := machinecmd.MachineNames(machines, is.ok); names != "" {
 			text += "; " + is.word + ": " + names
 		}
