@@ -26,6 +26,7 @@ var departures = []struct {
 	reason string
 }{
 	{"autoupdate", []int{45}, "every command exits with 9 after a rollback"},
+	{"compose-crash", nil, "compose up -d awaits the release's verdict, as apply does"},
 	{"compose-down-shared", nil, "two projects can't both declare a volume as their own"},
 	{"compose-unkept-older", nil, "it needs a control machine of 0.3"},
 	{"grant", []int{8}, "a unit outside a set may mount the set's volume only as an external one"},
