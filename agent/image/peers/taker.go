@@ -28,6 +28,8 @@ import (
 const (
 	// sourcesWait is how long a pull waits for a control machine before it goes on alone.
 	sourcesWait = 3 * time.Second
+	// sourcesMax is how long it asks again if it has no other way to the image.
+	sourcesMax = time.Minute
 	// answerMax is how long a neighbour may take to answer, and stallMax to send stallBytes.
 	answerMax, stallMax, stallBytes = holdMax + 6*time.Second, 15 * time.Second, 64 << 10
 	// comingWait is how long a machine that also needs the image may take to begin its own pull.
@@ -47,6 +49,8 @@ type pull struct {
 	turn     image.Digest // see awaitTurn; guarded by Exchange.mu
 	received atomic.Int64 // bytes
 	progress progress     // during its turn; guarded by Exchange.mu
+
+	unanswered time.Time // since when no control machine has named sources in time; zero: one has answered
 }
 
 // Serve answers this machine's pulls, and all who need room, until ctx ends.
@@ -90,15 +94,28 @@ func (x *Exchange) followPull(ctx context.Context, w http.ResponseWriter, _ neig
 		close(x.ended)
 		x.ended = make(chan struct{})
 	}()
-	asking, cancel := context.WithTimeout(ctx, sourcesWait)
-	defer cancel()
-	sources, err := x.Sources(asking, api.ImageName{Image: ref.String()})
-	if p.sources = sources; err != nil {
-		p.failures = []string{"no control machine names sources: " + err.Error()}
-	}
+	x.askForSources(ctx, p)
+	sources := p.sources
 	_ = json.NewEncoder(w).Encode(neighbour.Help{Pull: id, Pushed: sources.Pushed, Neighbours: len(sources.Machines) > 0, Login: sources.Login})
 	_ = http.NewResponseController(w).Flush() // if the pull is gone, ctx ends
 	<-ctx.Done()
+}
+
+// askForSources asks a control machine which machines have a pull's image.
+func (x *Exchange) askForSources(ctx context.Context, p *pull) {
+	asking, cancel := context.WithTimeout(ctx, sourcesWait)
+	defer cancel()
+	sources, err := x.Sources(asking, api.ImageName{Image: p.ref.String()})
+	p.sources = sources
+	p.failures = nil
+	if err != nil {
+		p.failures = []string{"no control machine names sources: " + err.Error()}
+	}
+	if err != nil && (asking.Err() != nil || api.ExitCode(err) == api.ExitNoAnswer) {
+		p.unanswered = cmp.Or(p.unanswered, time.Now())
+	} else {
+		p.unanswered = time.Time{}
+	}
 }
 
 // distance is that of the nearest pull of an image's repository; 0: there is none. ended is closed
@@ -134,6 +151,12 @@ func (x *Exchange) passParcel(ctx context.Context, w http.ResponseWriter, in nei
 	p.asking.Lock()
 	defer p.asking.Unlock()
 	x.endTurn(p)
+	if in.Others && !p.unanswered.IsZero() && time.Since(p.unanswered) < sourcesMax { // this is the pull's last resort
+		backoff.Sleep(ctx, sourcesWait/3)
+		x.askForSources(ctx, p)
+		http.Error(w, "asking a control machine where it is", http.StatusAccepted)
+		return
+	}
 	if in.Others {
 		p.sources.Machines, p.sources.Others = append(p.sources.Machines, p.sources.Others...), nil
 	}
