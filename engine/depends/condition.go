@@ -15,10 +15,19 @@ const (
 	healthy
 )
 
+// exitsMany is after how many restarts a dependency that exits again counts as unhealthy.
+const exitsMany = 2
+
 // judge says whether one copy of a dependency is worth waiting for, and why it is unhealthy.
 func (c condition) judge(a *registry.Assignment, o *registry.Observed, job bool) (waits bool, failure string) {
+	isDown := o.Active == "failed" || o.Active == "inactive" || o.State() == registry.InstanceRestarting
 	switch {
 	case o.Generation < a.Generation:
+		return true, ""
+	case c == healthy && !job && isDown: // systemd passes through "failed" and "inactive" before each restart
+		if o.Restarts >= exitsMany {
+			return true, "it keeps exiting"
+		}
 		return true, ""
 	case o.Active == "failed", o.Active == "inactive" && o.Reason == "": // it has ended for good
 		return false, ""
