@@ -57,10 +57,16 @@ func (f File) options() unit.Options {
 	return o
 }
 
-// staysUp reports whether the unit never exits normally by itself.
+// staysUp reports whether the unit is meant to run for good, so that it has been stopped if it is inactive.
+// A sidekick runs as long as the unit that it belongs to.
 func (f File) staysUp() bool {
 	restart, _ := f.parsed.Last("Service", "Restart")
-	return restart.Text == "always" || restart.Text == "unless-stopped"
+	restarts := restart.Text == "always" || restart.Text == "unless-stopped"
+	isSidekick := slices.ContainsFunc(f.parsed.Dependencies(f.Name), func(d unit.Dependency) bool {
+		return d.Kind == "BindsTo" || d.Kind == "PartOf"
+	})
+	listens := f.Name.Type() == "socket" || f.Name.Type() == "path"
+	return restarts || listens || isSidekick && !f.parsed.IsJob()
 }
 
 // WithInstances adds the instances that the templates among the files ask for.
