@@ -34,6 +34,11 @@ func (rs *Controller) ConditionOf(u *state.Unit) steps.Condition {
 		if judged, why := rs.ofCopy(u, id, launched); judged > c.State {
 			c.State, c.Why, c.Machine = judged, why, id
 		}
+		if judged, why := rs.installOn(u, id); judged > c.Install {
+			c.Install = judged
+			c.Why = why
+			c.Machine = id
+		}
 	}
 	switch {
 	case rolling.PhaseOf(u.Record) == rolling.Back && rs.rollouts.Stalled(u.Name) != "":
@@ -53,6 +58,29 @@ func (rs *Controller) ConditionOf(u *state.Unit) steps.Condition {
 		c.State = steps.Done
 	}
 	return c
+}
+
+// installOn returns how far a machine is with a unit that is not launched. A release waits neither for a
+// silent machine, nor for the end of a job's run.
+func (rs *Controller) installOn(u *state.Unit, id registry.MachineID) (steps.State, string) {
+	m := rs.Machines.ByID[id]
+	a := u.Assigned.At(id)
+	o := u.Observed.At(id)
+	isOnlyLoaded := u.Record.GetTarget() != registry.Target_LAUNCHED && a.Target == registry.Target_LOADED
+	if !isOnlyLoaded || m == nil || m.Known.State != placement.Ready {
+		return steps.Stranded, ""
+	}
+	switch cause := o.Cause(); {
+	case !rs.Machines.IsCurrent(id, o):
+		return steps.Busy, ""
+	case cause.Kind == registry.KindRun:
+		return steps.Stranded, ""
+	case o.Generation < a.Generation:
+		return steps.Busy, ""
+	case cause.Kind == registry.KindFailure:
+		return steps.Failing, cause.Text
+	}
+	return steps.Stranded, ""
 }
 
 func hasStarted(a *registry.Assignment, o *registry.Observed) bool {

@@ -70,6 +70,7 @@ type releaseState struct {
 	seen        time.Time            // when this engine first decided on it
 	hasUpdated  bool                 // a running service, so that the fronts are watched
 	lastRetries map[unit.Name]uint32 // see retriesOf
+	crashLoops  map[unit.Name]crashLoop
 }
 
 var errRestored = errors.New("the cluster was restored or recovered while it was under way; apply the directory again")
@@ -101,6 +102,7 @@ func (rs *Controller) apply(set string, e registry.Event) {
 			}
 		}
 		r.lastRetries = map[unit.Name]uint32{}
+		r.crashLoops = map[unit.Name]crashLoop{}
 		rs.findFronts(r, content)
 		rs.underWay[set] = r
 	}
@@ -239,7 +241,7 @@ func (rs *Controller) read(m *steps.Member, now time.Time) {
 	if m.State == steps.Well && m.Restarts != was.Restarts {
 		same = false // it is another run
 	}
-	if m.State == steps.Busy && m.AwaitsListener != was.AwaitsListener {
+	if m.State == steps.Busy && m.AwaitsListener != was.AwaitsListener || m.Install != was.Install {
 		same = false // it is another part of its start
 	}
 	if m.Since = was.Since; !same || m.State != was.State || m.Machine != was.Machine || was.Since.IsZero() {

@@ -209,11 +209,22 @@ func (p *pass) judge(s *Step, m *Member) progress {
 	case rolling.PhaseOf(u) == rolling.Forward, !m.Told, m.Want == nil && m.State == Busy:
 		return working
 	case u.Target != registry.Target_LAUNCHED:
-		return passed
+		return p.judgeInstall(s, m)
 	case !u.Release.Watched:
 		return p.watchSettled(s, m)
 	}
 	return p.judgeStart(s, m)
+}
+
+// judgeInstall is for a unit that another one starts. Its next start must find the new version.
+func (p *pass) judgeInstall(s *Step, m *Member) progress {
+	switch {
+	case m.Want == nil, m.Install < Busy:
+		return passed
+	case m.Install == Failing && p.over(m.Since, rolling.FailingTimeout):
+		return p.fail(s, m, m.Why)
+	}
+	return working
 }
 
 // judgeStart is for a unit that was started without a rollout. Where the release replaces anything,

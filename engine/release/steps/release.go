@@ -57,6 +57,9 @@ type Condition struct {
 	FailsOver bool
 	// NeverFinishes says that its record never tells of its end: it is global, or no job.
 	NeverFinishes bool
+	// Install is how far the machines are with a unit that they only load, for another unit to start: Busy,
+	// Failing, or else less. Why and Machine go with Failing.
+	Install State
 	Evidence
 	Pace
 	Stopping

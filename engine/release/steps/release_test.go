@@ -134,6 +134,10 @@ func (r *Release) hear(s *Step, m *Member, word string) {
 		m.Stopped = true
 	case "overlap":
 		m.Overlap = true
+	case "installing":
+		m.Install = Busy
+	case "uninstallable":
+		m.Install = Failing
 	case "untold":
 		m.Told = false
 	case "late":
@@ -166,6 +170,8 @@ func TestNext(t *testing.T) {
 		{"a step waits for a rollout", "forward", "a v1>v2 take; b v1>v2 after:0", "wait"},
 		{"until that has settled", "forward", "a v1>v2 take settled; b v1>v2 after:0", "take b"},
 		{"machines have to be told of a change without a restart", "forward", "a v1>v1+ take untold", "wait"},
+		{"a service that another unit starts must be installed", "forward", "a v1>v2 take halted installing", "wait"},
+		{"or the release has failed", "forward", "a v1>v2 take halted uninstallable", "back: a: it ended"},
 		{"a new unit that is well lets the next step begin", "forward", "a >v1 take 1s; b v1>v2 after:0", "take b for 9s"},
 		{"but has to settle before anything is removed", "forward", "a >v1 take 1s; b v1>", "wait for 9s"},
 		{"unless nothing is replaced", "first", "a >v1 take 1s", "removing"},
