@@ -159,6 +159,9 @@ type managed struct {
 	pod        podState
 	grace      grace
 	exit       *exitCheck // nil: its last end was not looked at
+	task       *task      // its steps that are under way; nil: there are none
+	relations  *relations // in state.File; nil: not read yet
+	notedRun   time.Time  // the start of the last run for which stranded units were looked for
 }
 
 // New returns an Agent over what an earlier one left in RunDir.
@@ -209,6 +212,7 @@ func New(c Config) (*Agent, error) {
 	a.executor = &executor{
 		Config: &a.Config, ledger: l, fencing: a.presence.fence, staleness: &a.presence.staleness,
 		hooks: a.hooks, schedules: schedules, withdrawFirst: a.withdrawFirst, showProgress: hookAgent{a}.ShowProgress,
+		awaitInstalled: relatives{a}.await,
 	}
 	a.timers = &timers{Config: &a.Config, ledger: l, fencing: a.presence.fence, schedules: schedules, units: a.units, byService: map[unit.Name]unit.Name{}}
 	a.rebooter = &rebooter{Config: &a.Config, orders: make(chan bool, 1), withdrawAll: a.withdrawAll}

@@ -56,6 +56,9 @@ func (a *Agent) restartDependents() {
 	maps.Copy(a.dirty, a.restartPending)
 	for _, u := range slices.Sorted(maps.Keys(a.dirty)) { // in order: what is marked below is looked at in a later round
 		m := a.units[u]
+		if m != nil {
+			relatives{a}.noteNewRun(u, m)
+		}
 		e, _ := a.ledger.get(u)
 		if len(e.Dependents) == 0 || m == nil || m.working || !m.known || !m.started(e) {
 			delete(a.restartPending, u)
@@ -78,8 +81,11 @@ func (a *Agent) restartDependents() {
 // started says that a unit is to run and its start is done. One that failed is
 // waited for: it may be given a text that works, or come up by itself.
 func (m *managed) started(e entry) bool {
-	if m.want == nil || m.want.Target != registry.Target_LAUNCHED || Fresh(*m.want, Observed{File: m.hash, Done: e.Done, Outlived: e.Outlived}) {
+	if m.want == nil || Fresh(*m.want, Observed{File: m.hash, Done: e.Done, Outlived: e.Outlived}) {
 		return false
+	}
+	if !m.want.launches() { // another unit may have started it
+		return m.want.Target == registry.Target_LOADED && m.state.Active == "active"
 	}
 	ended := m.state.Active == "" || m.state.Active == "inactive"
 	return m.state.Active == "active" || ended && e.Reason == ""
@@ -115,7 +121,12 @@ func (a *Agent) noteStatus(u unit.Name, m *managed, s Status) {
 	if s.up() && !running(m.state.Active) {
 		m.ran = s.Since // not now: the report may be from before it was stopped
 	}
-	if e, _ := a.ledger.get(u); s.Active == "active" && len(e.Dependents) > 0 {
+	if s.Active != "active" {
+		return
+	}
+	e, _ := a.ledger.get(u)
+	isNewRun := !m.working && !s.runBegan().Equal(m.notedRun)
+	if len(e.Dependents) > 0 || isNewRun && len(relatives{a}.strandedBy(u, s.runBegan())) > 0 {
 		a.dirty[u] = true
 	}
 }

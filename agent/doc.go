@@ -14,6 +14,10 @@
 // refuse the unit ([Unfit]), as it refuses one whose name it uses itself, and what
 // runs here goes on. The engine looks for a machine with another systemd.
 //
+// Units that start each other are planned one by one, too. A start waits until the units that it needs are
+// installed. A service that another unit has started gets new versions and secrets, and one that systemd has
+// stopped with a crashed unit is started again with that unit's next run.
+//
 // A unit that gets calls through a [hook.Router] is stopped in two steps: the agent reports
 // it as withdrawn and waits briefly for its callers, and only then stops it.
 //

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -31,6 +32,8 @@ type executor struct {
 	withdrawFirst func(context.Context, *withdrawal, *Request)
 	// showProgress reports what a unit's steps wait for.
 	showProgress func(context.Context, unit.Name, registry.Reason)
+	// awaitInstalled returns when the units that a task's unit starts with are installed.
+	awaitInstalled func(context.Context, *task) error
 }
 
 // task is one unit's plan, and what came of it.
@@ -42,16 +45,28 @@ type task struct {
 	worked     bool            // a stop found that its run had ended well
 	withdrawal withdrawal
 	endHold    func() // lets the jobs of a HoldRuns start again; nil: there was none
+
+	relations *relations  // in the unit's file after the steps
+	installed atomic.Bool // the steps that install the unit are done; see [installs]
 }
+
+func (t *task) starts() bool { return indexOf(t.steps, Start, Restart) >= 0 }
 
 // carryOut runs one unit's steps in order. Units go side by side, so that a
 // broken one blocks no other; the next pass plans again what is left undone.
 func (x *executor) carryOut(ctx context.Context, t *task, barrier *barrier) error {
 	written := sync.OnceFunc(barrier.written)
 	defer written()
+	firstChange := indexOf(t.steps, Stop, StopService, Start, Restart)
 	for i, s := range t.steps {
+		t.installed.Store(!slices.ContainsFunc(t.steps[i:], installs))
 		if indexOf(t.steps[i:], Write) < 0 { // not at a hook's step before: others would start with what is to be replaced
 			written()
+		}
+		if i == firstChange && t.starts() && !s.Awaits { // before a stop, so that the old version serves meanwhile
+			if err := x.awaitInstalled(ctx, t); err != nil {
+				return err
+			}
 		}
 		if s.Verb == Start || s.Verb == Restart {
 			if t.failure.Text != "" {
@@ -124,10 +139,16 @@ func (x *executor) do(ctx context.Context, t *task, s Action) error {
 		}
 	case Reopen:
 		return x.reopen(ctx, s)
+	case StopService:
+		return x.stopService(ctx, t, s)
 	case RunHook:
 		return x.hooks.Do(ctx, s.Hook, t.unit)
 	case Done:
 		_ = x.hooks.Notify(ctx, hook.Done, t.unit) // which can't fail
+		if s.Desired.Target != registry.Target_LAUNCHED && !t.starts() {
+			e.Dependents = nil // an operator's stop stops them for good
+			e.Cut = false
+		}
 		return x.done(e, s.Desired, t.failure)
 	case Gone:
 		t.worked = t.worked || x.hasRunUnanswered(ctx, e, s.Desired)
@@ -194,10 +215,10 @@ func (x *executor) stop(ctx context.Context, t *task, s Action, e entry) error {
 	if s.AskResult {
 		r.Ended = func() { t.worked = true }
 	}
-	switch s.Desired.Target {
-	case registry.Target_LAUNCHED:
+	switch {
+	case s.Desired.Target == registry.Target_LAUNCHED, t.starts():
 		r.Dependents = func(units []unit.Name) error { return x.ledger.addDependents(s.Unit, units) }
-	case registry.Target_GONE: // the timers that move must know which of their runs are cut short
+	case s.Desired.Target == registry.Target_GONE: // the timers that move must know which of their runs are cut short
 		if len(x.schedules.TimersOf(s.Unit)) > 0 {
 			r.Interrupts = func(yes bool) { x.interrupt(yes, s.Unit) }
 		}
@@ -266,6 +287,7 @@ func (x *executor) begun(e entry, d Desired) {
 	e.File, e.Begun, e.Secrets, e.Again, e.Cut = d.File, d.Generation, d.Secrets, "", false
 	e.Killed = false
 	e.Asked = nil
+	e.OnlyLoaded = d.Target == registry.Target_LOADED
 	if err := x.ledger.put(e); err != nil {
 		x.Log.Warn("start not saved for a restart of clusterd", "unit", e.Unit, "error", err)
 	}
@@ -288,9 +310,8 @@ func (x *executor) done(e entry, d Desired, reason registry.Reason) error {
 	}
 	e.Again = ""
 	e.Killed = false
-	if d.Target != registry.Target_LAUNCHED {
-		e.Dependents = nil // an operator's stop stops them for good
-	}
+	e.DoneAt = time.Now()
+	e.OnlyLoaded = d.Target == registry.Target_LOADED
 	return x.ledger.put(e)
 }
 

@@ -47,6 +47,10 @@ type entry struct {
 	Asked *askedStart `json:"asked,omitempty"`
 	// Pooled is as in Desired. The registry forgets a unit's volumes when the unit is to leave.
 	Pooled string `json:"pooled,omitempty"`
+	// DoneAt is when its steps last ended; zero: not known.
+	DoneAt time.Time `json:"doneAt,omitzero"`
+	// OnlyLoaded says that the last generation that was begun or carried out did not launch it.
+	OnlyLoaded bool `json:"onlyLoaded,omitempty"`
 }
 
 // dependent is a unit that was stopped along with another one.

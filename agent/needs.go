@@ -60,7 +60,7 @@ func (a *Agent) plan(ctx context.Context, u unit.Name, m *managed) *task {
 	if len(steps) == 0 {
 		return nil
 	}
-	return &task{unit: target, steps: steps}
+	return &task{unit: target, steps: steps, relations: relationsIn(u, target.File)}
 }
 
 var errFetching = errors.New("its file is being fetched")
@@ -78,7 +78,9 @@ func (a *Agent) needs(ctx context.Context, u unit.Name, m *managed, has Observed
 		permit.Binding = bound
 	}
 	n := Needs{Hooks: hooks.Steps, Fenced: permit, Service: a.timers.serviceToStop(u, m)}
-	n.Runs = runFinder{a}.endangeredBy(u, draft, n.Service)
+	n.SocketService = relatives{a}.serviceOfSocket(u, target.File)
+	n.IsJob = target.File != nil && target.File.IsJob()
+	n.Runs = runFinder{a}.endangeredBy(u, draft, n)
 	if Fresh(*m.want, has) {
 		n.Schedule = a.timers.planStart(u, *m.want, target.File)
 	}
@@ -121,6 +123,7 @@ func (m *managed) recorded(e entry, ours, canFence bool) Observed {
 		Loaded: m.state.Loaded(), Active: m.state.Active,
 		Done: e.Done, Outlived: e.Outlived, Restarted: e.Restarted, Begun: e.Begun, Again: e.Again, Secrets: e.Secrets,
 		Restart: m.restart, Killed: e.Killed, AwaitsRestart: m.state.Sub == "auto-restart",
+		WasLoaded: e.OnlyLoaded, Cut: e.Cut,
 	}
 	if e.Asked != nil && !e.Asked.Restart {
 		o.Asked = e.Asked.Generation
@@ -141,7 +144,12 @@ func (a *Agent) observed(u unit.Name, m *managed) Observed {
 	e, ours := a.ledger.get(u)
 	o := m.recorded(e, ours, a.Fence != nil)
 	o.Wakes = wakers{a}.wakes(u)
-	o.Socket = wakers{a}.launchedSocket(u)
+	isOrdered := m.want != nil && (Fresh(*m.want, o) || m.want.Target == registry.Target_GONE)
+	if isOrdered && m.state.File != nil {
+		o.Starters, o.Socket = relatives{a}.startersOf(u)
+		o.Pulled = o.Pulled || len(e.Dependents) > 0
+		o.Job = m.want.Target == registry.Target_LOADED && runFinder{a}.isJob(u)
+	}
 	if m.want == nil || m.want.File != o.File {
 		return o
 	}

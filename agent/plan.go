@@ -36,6 +36,10 @@ type Needs struct {
 	Service unit.Name
 	// Runs are the jobs whose runs the unit's steps could end; see [Desired.SparesRun].
 	Runs []unit.Name
+	// SocketService is the service that a socket unit passes its sockets to; empty for other units.
+	SocketService unit.Name
+	// IsJob says that the wanted file is a job's.
+	IsJob bool
 }
 
 // Desired is what the cluster wants of one unit here.
@@ -124,8 +128,16 @@ type Observed struct {
 	StopsFirst bool
 	// Wakes says that a request of the ingress can start it at any moment, through its socket.
 	Wakes bool
-	// Socket is that socket unit, even if it has failed; empty unless it is launched.
+	// Socket is the socket or path unit that starts it, even if that has failed; empty unless it is launched.
 	Socket unit.Name
+	// Starters is only known while a generation has yet to be carried out, and so is Job.
+	Starters
+	// Job says that a run of it is to go on to its end.
+	Job bool
+	// WasLoaded says that the last generation that was begun or carried out only asked to load it.
+	WasLoaded bool
+	// Cut says that a step has ended its run, and that it was not started since.
+	Cut bool
 	// OtherImages says that its file doesn't have the digests that its images are to have.
 	OtherImages bool
 	// Done and Restarted are the last generations that were carried out, Begun
@@ -180,8 +192,10 @@ const (
 	Start       Verb = "start"        // and wait for the result
 	Restart     Verb = "restart"      // and wait for the result
 	Reload      Verb = "reload"       // and wait for the result; a unit that can't is restarted
-	Reopen      Verb = "reopen"       // a socket, if the failures of its service have closed it
+	Reopen      Verb = "reopen"       // a socket or path, if the failures of its service have closed it
+	StopService Verb = "stop-service" // of a socket that is about to start, if it runs
 	Remove      Verb = "remove"       // unit file and drop-in
+	Unload      Verb = "unload"       // have the service manager forget a removed file that others still refer to
 	Done        Verb = "done"         // the generation is carried out
 	Gone        Verb = "gone"         // nothing of the unit is left
 )
@@ -274,6 +288,7 @@ func Fresh(want Desired, has Observed) bool {
 func planUnit(name unit.Name, want Desired, has Observed, needs Needs) []Action {
 	p := planner{name: name, want: want, has: has, needs: needs}
 	p.plan()
+	p.freeSockets()
 	p.prepare()
 	p.spareRuns()
 	return p.steps
@@ -427,6 +442,12 @@ func (p *planner) gone() {
 			p.add(ResetFailed, reason)
 		}
 		p.add(Remove, reason)
+		if p.has.AtAnyTime {
+			const why = "its socket or path unit must not start it again"
+			p.add(Unload, why)
+			p.add(Stop, why)
+			p.add(ResetFailed, why)
+		}
 		// A timer that moves stops its own service, once it can't start it any more: only
 		// then is it known whether the run is to be repeated, and the two never overlap.
 		if p.needs.Service != "" {
@@ -436,30 +457,32 @@ func (p *planner) gone() {
 	p.add(Gone, reason).Worked = p.has.Worked
 }
 
-func (p *planner) loaded() {
-	const reason = "it should be loaded, not running"
-	switch {
-	case p.has.File == "":
-		p.rewrite("it is new here")
-	case p.has.File != p.want.File:
-		p.rewrite("its file changed")
-	case p.has.OtherImages && !p.onlySecrets(): // a timer starts it as it is written
-		p.rewrite("its image changed")
-	case p.has.toStop() && !p.onlySecrets(): // its timer may have started it
-		p.add(Stop, reason)
-	}
-	p.add(Check, "the loaded unit must match its file")
-	if p.has.File != "" && p.has.File != p.want.File {
-		p.stopWoken()
-		p.reopenSocket()
+// stopWoken follows the change of a service that a request or an event can start between two steps.
+func (p *planner) stopWoken() {
+	if p.has.Wakes || p.has.AtAnyTime {
+		p.add(Stop, "its old version may have been started meanwhile")
 	}
 }
 
-// stopWoken follows the rewrite of a service that may have been asleep, and so was not withdrawn.
-func (p *planner) stopWoken() {
-	if p.has.Wakes {
-		p.add(Stop, "a request may have started its old file meanwhile")
+// freeSockets stops the service of a socket unit that is to start. systemd refuses that start while the service
+// runs, which also holds on to the old sockets.
+func (p *planner) freeSockets() {
+	at := indexOf(p.steps, Start, Restart)
+	if p.needs.SocketService == "" || at < 0 || p.steps[at].Awaits {
+		return
 	}
+	if restart := p.steps[at]; restart.Verb == Restart { // a request must not wake the service in between
+		p.steps[at].Verb = Start
+		p.insert(at, Stop, restart.Reason).Cuts = p.cuts()
+		at++
+	}
+	p.insert(at, StopService, "its socket is opened anew").Unit = p.needs.SocketService
+}
+
+// hasNewSecrets says that the unit was given other secrets than it is to have.
+func (p *planner) hasNewSecrets() bool {
+	isKnown := p.has.Ours && max(p.has.Done, p.has.Begun) > 0
+	return isKnown && p.want.Secrets != p.has.Secrets && !p.has.SameOwnSecrets
 }
 
 // reopenSocket lets a rollback or a repair bring a socket-activated service back.
@@ -474,8 +497,7 @@ func (p *planner) launched() {
 	runsUnanswered := p.has.Asked == p.want.Generation && p.has.running()
 	begun := (p.has.Begun == p.want.Generation || runsUnanswered) && p.has.File == p.want.File
 	restart, why := p.want.Restart > max(p.has.Restarted, p.has.Begun), "a restart was requested"
-	newSecrets := p.want.Secrets != p.has.Secrets && !p.has.SameOwnSecrets
-	if known := p.has.Ours && max(p.has.Done, p.has.Begun) > 0; known && !restart && newSecrets {
+	if !restart && p.hasNewSecrets() {
 		restart, why = true, "its secrets changed"
 	}
 	if p.has.Killed {
@@ -488,7 +510,7 @@ func (p *planner) launched() {
 		p.rewrite("it is new here")
 	case p.has.File != p.want.File:
 		p.rewrite("its file changed")
-		if !p.has.toStop() {
+		if isWithdrawn := p.has.Wakes && p.has.toStop(); !isWithdrawn {
 			p.stopWoken()
 		}
 	case restart && p.onlySecrets() && p.has.Active == "active" && p.has.Reloads && !p.has.StaleDropIn:
@@ -506,6 +528,9 @@ func (p *planner) launched() {
 		return
 	case restart && p.has.running():
 		p.rewrite(why + ", and its drop-in is out of date")
+		if !p.has.Wakes {
+			p.stopWoken()
+		}
 	case p.has.Active == "activating":
 		p.add(Start, "it is starting; its result is awaited").Awaits = begun && p.has.Again == ""
 		return

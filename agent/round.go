@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"maps"
@@ -186,11 +187,9 @@ func (a *Agent) recheckTaken(ctx context.Context, u unit.Name, m *managed) {
 // failed notes why a unit's steps can't be done for now.
 func (m *managed) failed(err error) {
 	m.reason = registry.FailureReason(err.Error())
-	if errors.Is(err, hook.ErrDelayed) { // as during a move of its volumes, which is no failure
-		m.reason.Kind = registry.KindWait
-	}
 	delayed := errors.Is(err, fence.ErrNoLease) || errors.Is(err, hook.ErrDelayed)
-	if delayed { // it hasn't begun yet, and a new version isn't to blame
+	if delayed { // as after a boot, or during a move of its volumes: it hasn't begun yet, and has not failed
+		m.reason.Kind = registry.KindWait
 		m.delay = m.reason
 	} else {
 		m.tried = m.want.Generation
@@ -299,6 +298,9 @@ func (a *Agent) observe(ctx context.Context, names []unit.Name) {
 }
 
 func (m *managed) set(s State) {
+	if !bytes.Equal(s.File, m.state.File) {
+		m.relations = nil
+	}
 	m.state, m.known, m.hash, m.source = s, true, "", nil
 	if s.File != nil {
 		m.source = sourceOf(s.File)
@@ -313,7 +315,8 @@ func (a *Agent) begin(ctx context.Context, m *managed, t *task, barrier *barrier
 	m.working, m.cancel, m.planned = true, cancel, *m.want
 	e, _ := a.ledger.get(u)
 	m.doneBefore = e.Done
-	if indexOf(t.steps, Start, Restart) >= 0 {
+	m.task = t
+	if t.starts() {
 		m.exit = nil
 	}
 	if Fresh(*m.want, Observed{File: m.hash, Done: e.Done, Outlived: e.Outlived}) {
@@ -330,6 +333,7 @@ func (a *Agent) begin(ctx context.Context, m *managed, t *task, barrier *barrier
 		states, seen := a.Manager.Observe(ctx, append(dependents, u))
 		a.post(ctx, func() {
 			m.working = false
+			m.task = nil
 			if seen == nil {
 				m.set(states[u])
 				a.updateDependents(dependents, states)
@@ -362,7 +366,7 @@ func (a *Agent) finish(ctx context.Context, m *managed, t *task, err error) {
 		// It was cut short because something else is wanted now.
 	default:
 		a.Log.Warn("unit's steps not completed", "unit", u, "machine", a.ID, "error", err)
-		m.failed(err)
+		m.failed(relatives{a}.explainMissing(m, err))
 		delete(a.dirty, u)
 		a.publish(u, m)
 		if unfit := (*Unfit)(nil); !errors.As(err, &unfit) { // systemd's verdict won't change by itself

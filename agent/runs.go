@@ -58,9 +58,10 @@ func (p *planner) dropCuts() {
 type runFinder struct{ *Agent }
 
 // endangeredBy returns the jobs whose runs the steps of a unit's draft plan could end, sorted.
-// timerService is as in [Needs].
-func (a runFinder) endangeredBy(u unit.Name, draft []Action, timerService unit.Name) (jobs []unit.Name) {
+// Of the needs, it reads the services.
+func (a runFinder) endangeredBy(u unit.Name, draft []Action, n Needs) (jobs []unit.Name) {
 	m := a.units[u]
+	timerService := n.Service
 	if indexOf(draft, Stop, Restart, Write, Remove) < 0 {
 		return nil
 	}
@@ -88,7 +89,8 @@ func (a runFinder) endangeredBy(u unit.Name, draft []Action, timerService unit.N
 		if name == u || !other.state.atWork() || isLaunchedService {
 			continue
 		}
-		if a.stopsWith(name, u) && a.isJob(name) {
+		losesSockets := name == n.SocketService && indexOf(draft, Start, Restart) >= 0
+		if (losesSockets || a.stopsWith(name, u)) && a.isJob(name) {
 			jobs = append(jobs, name)
 		}
 	}

@@ -2,9 +2,9 @@ package agent
 
 import (
 	"context"
+	"strings"
 
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -35,26 +35,33 @@ func (a wakers) publishWoken(socket unit.Name) {
 	})
 }
 
-// launchedSocket returns the socket unit that is to listen for a routed service; empty: there is none.
-func (a wakers) launchedSocket(service unit.Name) unit.Name {
-	name := a.wakerOf(service)
-	socket := a.units[name]
-	if socket == nil || socket.want == nil || socket.want.Target != registry.Target_LAUNCHED {
-		return ""
-	}
-	return name
-}
-
-// reopen starts a socket that systemd has closed because its service kept failing. Requests can bring
+// reopen starts a socket or path that systemd has closed because its service kept failing. Requests can bring
 // that about at any moment, so the plan can't know.
 func (x *executor) reopen(ctx context.Context, s Action) error {
 	states, err := x.Manager.Observe(ctx, []unit.Name{s.Unit})
 	is := states[s.Unit]
-	hasHitLimit := is.Result == "service-start-limit-hit" || is.Result == "trigger-limit-hit"
+	hasHitLimit := strings.HasSuffix(is.Result, "-limit-hit")
 	if err != nil || is.Active != "failed" || !hasHitLimit {
 		return err
 	}
 	s.Verb = Start
 	x.Log.Info("step", "unit", s.Unit, "machine", x.ID, "step", s.String(), "reason", s.Reason)
 	return x.Manager.Do(ctx, Request{Action: s})
+}
+
+// stopService stops the service of the task's socket unit. If the service is launched, it starts again
+// after the socket, as a dependent does. Otherwise its next caller starts it.
+func (x *executor) stopService(ctx context.Context, t *task, s Action) error {
+	socket := t.unit.Name
+	states, err := x.Manager.Observe(ctx, []unit.Name{socket, s.Unit})
+	isPulledIn := running(states[socket].Active) // by the service itself, which then has the sockets
+	if err != nil || isPulledIn || !running(states[s.Unit].Active) {
+		return err
+	}
+	s.Verb = Stop
+	x.Log.Info("step", "unit", s.Unit, "machine", x.ID, "step", s.String(), "reason", s.Reason)
+	r := Request{Action: s}
+	r.Dependents = func(along []unit.Name) error { return x.ledger.addDependents(socket, append(along, s.Unit)) }
+	x.withdrawFirst(ctx, &t.withdrawal, &r)
+	return x.Manager.Do(ctx, r)
 }

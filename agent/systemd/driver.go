@@ -199,6 +199,8 @@ func (d *Driver) Do(ctx context.Context, s agent.Request) error {
 			return fmt.Errorf("reset %s: %w", s.Unit, err)
 		}
 		return nil
+	case agent.Unload:
+		return d.reload(ctx, b)
 	case agent.Verify:
 		return d.verify(ctx, s)
 	case agent.Check:
@@ -350,6 +352,9 @@ func (b *bus) lacksTriggered(ctx context.Context, u unit.Name) unit.Name {
 func (d *Driver) whyFailed(ctx context.Context, b *bus, u unit.Name, job string) string {
 	switch job {
 	case "dependency":
+		if first := b.failedRequirement(ctx, u); first != "" {
+			return fmt.Sprintf("it requires %s, which has failed: %s", first, d.whyFailed(ctx, b, first, "failed"))
+		}
 		return "a unit it requires could not be started; see systemctl list-dependencies " + string(u)
 	case "canceled":
 		return "another request took its place"
