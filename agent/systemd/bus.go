@@ -31,6 +31,7 @@ var errDisconnected = errors.New("systemd's D-Bus connection ended")
 type bus struct {
 	conn    *dbus.Conn
 	signals chan *dbus.Signal
+	queue   dbus.SignalHandler // feeds signals, in order
 
 	private   bool // straight to systemd: ends when that is replaced
 	reloading bool // systemd is re-reading its unit files; used by the signal loop only
@@ -38,6 +39,7 @@ type bus struct {
 
 	mu      sync.Mutex
 	calling int                               // job calls that have no answer yet
+	reloads int                               // how many systemd has ended
 	jobs    map[dbus.ObjectPath][]chan string // jobs that are waited for
 	early   map[dbus.ObjectPath]string        // results that came before the call's answer
 }
@@ -69,7 +71,8 @@ func dial(ctx context.Context) (*bus, error) {
 func connect() (*bus, error) {
 	_, err := os.Stat(privateSocket)
 	private := err == nil && os.Geteuid() == 0
-	handler := dbus.WithSignalHandler(dbus.NewSequentialSignalHandler())
+	queue := dbus.NewSequentialSignalHandler()
+	handler := dbus.WithSignalHandler(queue)
 	var conn *dbus.Conn
 	if private {
 		conn, err = dbus.Dial("unix:path="+privateSocket, handler)
@@ -80,6 +83,7 @@ func connect() (*bus, error) {
 		return nil, fmt.Errorf("connect to systemd: %w; is systemd this machine's process 1?", err)
 	}
 	b := &bus{conn: conn, private: private, signals: make(chan *dbus.Signal, 1024), jobs: map[dbus.ObjectPath][]chan string{}, early: map[dbus.ObjectPath]string{}}
+	b.queue = queue
 	conn.Signal(b.signals)
 	if err := b.authenticate(private); err != nil {
 		_ = conn.Close()
@@ -177,6 +181,7 @@ func (b *bus) enqueue(ctx context.Context, method, unit, mode string) (<-chan st
 func (b *bus) watchJob(call func() (dbus.ObjectPath, error)) (<-chan string, error) {
 	b.mu.Lock()
 	b.calling++
+	reloads := b.reloads
 	b.mu.Unlock()
 	path, err := call()
 	b.mu.Lock()
@@ -188,6 +193,9 @@ func (b *bus) watchJob(call func() (dbus.ObjectPath, error)) (<-chan string, err
 			done <- result
 		} else {
 			b.jobs[path] = append(b.jobs[path], done)
+			if b.reloads != reloads {
+				go b.cancelLostJobs(path)
+			}
 		}
 	}
 	if b.calling--; b.calling == 0 {
@@ -210,7 +218,7 @@ func (b *bus) jobRemoved(s *dbus.Signal) {
 		done <- result
 	}
 	delete(b.jobs, path)
-	if b.calling > 0 {
+	if b.calling > 0 && b.early[path] == "" {
 		b.early[path] = result
 	}
 }

@@ -279,6 +279,7 @@ func (d *Driver) signal(b *bus, s *dbus.Signal) {
 			b.reloading, _ = s.Body[0].(bool)
 		}
 		if !b.reloading {
+			b.noteReload()
 			hook.Signal(d.reloaded)
 		}
 	case managerIface + ".UnitNew":
