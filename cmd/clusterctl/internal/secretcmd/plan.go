@@ -3,6 +3,7 @@ package secretcmd
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
@@ -16,7 +17,16 @@ type setResult struct {
 }
 
 // restartsForSecret is false for a finished job, which doesn't run again for a secret.
-func restartsForSecret(u api.Unit) bool { return u.Target == api.TargetLaunched && !u.Finished }
+func restartsForSecret(u api.Unit) bool {
+	return u.Target == api.TargetLaunched && !u.Finished || isStartedByAnother(u)
+}
+
+// isStartedByAnother reports whether a service runs without being launched, as behind a socket. A oneshot job
+// is never active.
+func isStartedByAnother(u api.Unit) bool {
+	isActive := func(s api.UnitState) bool { return s.Assigned == api.TargetLoaded && s.Active == "active" }
+	return u.Target != api.TargetLaunched && slices.ContainsFunc(u.States, isActive)
+}
 
 func reportSecrets(p *cli.Program, set api.SecretsSet) {
 	p.Report.Set(setResult{Secrets: set.Secrets})

@@ -116,7 +116,9 @@ func secretSet(ctx context.Context, p *cli.Program, client *api.Client, set api.
 	reportSecrets(p, set)
 	var goals []deploy.Goal
 	for _, u := range set.Units {
-		if restartsForSecret(u) {
+		if isStartedByAnother(u) {
+			goals = append(goals, deploy.Goal{Verb: deploy.VerbLoad, Name: u.Name, Generation: u.Generation})
+		} else if restartsForSecret(u) {
 			goals = append(goals, deploy.Goal{Verb: deploy.VerbRestart, Name: u.Name, Generation: u.Generation})
 		}
 	}
