@@ -54,8 +54,9 @@ func (a relatives) strandedBy(u unit.Name, before time.Time) []unit.Name {
 			e, _ := a.ledger.get(name)
 			started := slices.MaxFunc([]time.Time{e.DoneAt, m.ran, m.state.MainStart}, time.Time.Compare)
 			followsCrash := i > 0 || slices.Contains(r.boundTo, u)
+			startedEarlier := !started.IsZero() && started.Before(before)
 			neverStarted := e.Reason != "" && m.ran.Before(e.Failed) && cmp.Or(m.state.Active, "inactive") == "inactive"
-			if neverStarted || followsCrash && !started.IsZero() && started.Before(before) {
+			if neverStarted || followsCrash && startedEarlier {
 				found = append(found, name)
 			}
 		}

@@ -50,7 +50,10 @@ func (a relatives) isInstalling(u unit.Name) bool {
 func (a relatives) awaitedBy(u unit.Name, own *relations) unit.Name {
 	for _, name := range slices.Concat(own.requires, own.wants, []unit.Name{own.activates}) {
 		isOnlyWanted := name != own.activates && !slices.Contains(own.requires, name)
-		if name != u && a.isInstalling(name) && !(isOnlyWanted && a.units[name].want.launches()) {
+		if name == u || !a.isInstalling(name) {
+			continue
+		}
+		if !isOnlyWanted || !a.units[name].want.launches() {
 			return name
 		}
 	}

@@ -42,6 +42,10 @@ func (a *Agent) plan(ctx context.Context, u unit.Name, m *managed) *task {
 	has := a.observed(u, m)
 	if want.Target == registry.Target_GONE {
 		has.Worked = a.noteWorked(u, m)
+		if has.OnEvent && (relatives{a}).awaitsItsTimer(u) {
+			a.retryLater(ctx, u, m)
+			return nil
+		}
 	}
 	// A plan without needs shows whether a file must be fetched and read at all.
 	draft := planUnit(u, want, has, Needs{})

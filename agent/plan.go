@@ -500,6 +500,10 @@ func (p *planner) launched() {
 	if !restart && p.hasNewSecrets() {
 		restart, why = true, "its secrets changed"
 	}
+	if p.has.Cut && p.has.AtAnyTime {
+		restart = true
+		why = "its old version may have been started during an interrupted change"
+	}
 	if p.has.Killed {
 		restart = true
 		why = "it was killed while it belonged to another machine"

@@ -41,12 +41,13 @@ func (p *planner) loaded() {
 
 // whyOutdated says why a loaded unit has to be written again; empty if it does not.
 func (p *planner) whyOutdated() string {
+	needsDropIn := p.cuts() && !p.has.Job || p.hasOtherSecretNames()
 	switch {
 	case p.has.File != p.want.File:
 		return "its file changed"
 	case p.has.OtherImages && !p.onlySecrets(): // a timer starts it as it is written
 		return "its image changed"
-	case p.hasNewSecrets() && p.has.StaleDropIn && (p.cuts() && !p.has.Job || p.hasOtherSecretNames()):
+	case p.hasNewSecrets() && p.has.StaleDropIn && needsDropIn:
 		return "its secrets changed, and its drop-in is out of date"
 	}
 	return ""
@@ -78,7 +79,8 @@ func (p *planner) renewSecrets() {
 	switch {
 	case p.has.Job:
 	case !p.hasNewSecrets():
-		if p.has.Cut && !p.cuts() {
+		if p.has.Cut {
+			p.stopWoken()
 			p.resume("its change was interrupted")
 		}
 	case !p.cuts():

@@ -48,6 +48,8 @@ func TestPlanForAServiceThatAnotherUnitStarts(t *testing.T) {
 		{"also after its last text has failed", "text", "failed pulled", "write check start"},
 		{"and if clusterd ended after the stop", "text", "inactive pulled cut", "write check start"},
 		{"or after the write", "", "inactive pulled cut", "check start"},
+		{"a path may have started the old text by then", "", "active path cut", "check stop start"},
+		{"also of a launched service", "launched", "active path cut", "restart"},
 		{"one that was stopped stays so", "text", "inactive pulled", "write check"},
 		{"nobody misses one without a starter", "text", "active", "stop write check"},
 		{"a path has had its event", "text", "active path", "stop write check stop start"},

@@ -3,6 +3,7 @@ package agent
 import (
 	"slices"
 
+	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -66,9 +67,8 @@ func (a relatives) startersOf(service unit.Name) (s Starters, trigger unit.Name)
 		runs := running(m.state.Active)
 		requires := slices.Contains(other.requires, service) || slices.Contains(own.requiredBy, name)
 		wants := slices.Contains(other.wants, service) || slices.Contains(own.wantedBy, name)
-		if runs && (requires || wants) || requires && m.want.launches() && !other.isJob {
-			s.Pulled = true
-		}
+		isToRun := m.want.launches() && !other.isJob
+		s.Pulled = s.Pulled || runs && wants || requires && (runs || isToRun)
 		if other.activates != service {
 			continue
 		}
@@ -82,6 +82,19 @@ func (a relatives) startersOf(service unit.Name) (s Starters, trigger unit.Name)
 		}
 	}
 	return s, trigger
+}
+
+// awaitsItsTimer reports whether a service is to leave together with a timer that has not stopped yet. A run that
+// became due in between would find the service's program and secrets gone, and count as a failed one.
+func (a relatives) awaitsItsTimer(service unit.Name) bool {
+	for name, m := range a.units {
+		isLeaving := m.want != nil && m.want.Target == registry.Target_GONE && !m.gone
+		mayElapse := name.Type() == "timer" && running(m.state.Active)
+		if isLeaving && mayElapse && a.of(name).activates == service {
+			return true
+		}
+	}
+	return false
 }
 
 // serviceOfSocket returns the cluster's service that a socket unit with this file passes its sockets to.

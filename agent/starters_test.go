@@ -147,3 +147,20 @@ func TestABoundUnitThatWasStoppedByHandStaysSo(t *testing.T) {
 		w.want("steps", w.manager.took(), "")
 	})
 }
+
+func TestAServiceLeavesAfterItsTimer(t *testing.T) {
+	withAgent(t, func(t *testing.T, w *world) {
+		w.assign(web, "job", registry.Target_LOADED, 1)
+		w.assign("web.timer", "t", registry.Target_LAUNCHED, 1)
+		w.settle()
+		w.manager.took()
+		w.manager.refuse("stop web.timer")
+		w.assign("web.timer", "t", registry.Target_GONE, 2)
+		w.assign(web, "job", registry.Target_GONE, 2)
+		w.settle()
+		w.want("while the timer runs", w.manager.took(), "")
+		w.manager.refuse("")
+		time.Sleep(time.Minute)
+		w.want("afterwards", w.observed(web), "gone generation 2")
+	})
+}

@@ -22,7 +22,8 @@ type crashLoop struct {
 // after returns the loop after a report. Only an exit ends the time: the last run may be the one that works.
 func (l crashLoop) after(id registry.MachineID, o *registry.Observed) crashLoop {
 	hasExited := o.State() == registry.InstanceRestarting
-	if l.retries > 0 || o.GetMainStartUnixUs() == 0 || !hasExited && o.GetRestarts() == 0 {
+	hasCrashed := hasExited || o.GetRestarts() > 0
+	if l.retries > 0 || o.GetMainStartUnixUs() == 0 || !hasCrashed {
 		return l
 	}
 	if l.machine != id {

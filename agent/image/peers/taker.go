@@ -95,8 +95,9 @@ func (x *Exchange) followPull(ctx context.Context, w http.ResponseWriter, _ neig
 		x.ended = make(chan struct{})
 	}()
 	x.askForSources(ctx, p)
-	sources := p.sources
-	_ = json.NewEncoder(w).Encode(neighbour.Help{Pull: id, Pushed: sources.Pushed, Neighbours: len(sources.Machines) > 0, Login: sources.Login})
+	help := neighbour.Help{Pull: id, Pushed: p.sources.Pushed, Login: p.sources.Login}
+	help.Neighbours = len(p.sources.Machines) > 0
+	_ = json.NewEncoder(w).Encode(help)
 	_ = http.NewResponseController(w).Flush() // if the pull is gone, ctx ends
 	<-ctx.Done()
 }
