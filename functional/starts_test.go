@@ -52,7 +52,7 @@ var startColumns = []startColumn{
 	{name: "reboot", fresh: true, all: (*startTable).reboot},
 	{name: "move", fresh: true, all: func(s *startTable) {
 		s.ctl("machine", "uncordon", "m1")
-		s.ctl("machine", "drain", "--timeout=3m", "m2")
+		s.ctl("machine", "drain", "m2")
 		s.machine = "m1"
 	}},
 	{name: "removal", all: func(s *startTable) { s.machine = "" }, each: (*startTable).remove},
@@ -157,7 +157,10 @@ func (s *startTable) renewSecret(r *startRow) {
 	if err := os.WriteFile(file, []byte(strconv.Itoa(r.is.secret)), 0o600); err != nil {
 		s.Error(err)
 	}
-	s.run(r, 0, "secret", "set", r.secret(), file)
+	got := s.run(r, 0, "secret", "set", r.secret(), file)
+	if runs := r.is.secret > 1 && r.starter != ".timer"; runs && !strings.Contains(got.stdout, r.service()) {
+		s.Errorf("%s: secret set does not name the running service: %v", r.name, got)
+	}
 }
 
 // breakStarter deploys a starter that exits, which the cluster rolls back.
@@ -248,7 +251,8 @@ func (s *startTable) awaitReports(fresh bool) {
 
 func (s *startTable) causeEvents(fresh bool) {
 	for _, r := range s.rows {
-		if r.event != "" && s.machine != "" && (fresh || !r.eventOnce) {
+		isDue := fresh || !r.eventOnce
+		if r.event != "" && s.machine != "" && isDue {
 			s.on(s.machine, "bash", "-c", r.event) // the reports show whether that has worked
 		}
 	}
@@ -325,5 +329,29 @@ func TestFailureNamesTheUnitThatFailedFirst(t *testing.T) {
 		{"", "clusterctl start middle.service", atOnce, 1, "it requires base.service"},
 		{"its repair starts them", "clusterctl lab shell m1 -- touch /run/repaired && clusterctl start base", atOnce, 0, ""},
 		{"", "clusterctl is-active middle && clusterctl is-active top", soon, 0, ""},
+	})
+}
+
+const exitingDatabaseFiles = `
+-- site/compose.yaml --
+x-base: &base {image: busybox, stop_signal: SIGKILL, restart: always, command: httpd -f}
+services:
+  db: {<<: *base}
+  web: {<<: *base, environment: [V=1]}
+-- functions --
+break_db() { sed -i "s/V=1/V=2/; s/db: {<<.*/db: {<<: *base, command: sh -c 'sleep 3; exit 1'}/" site/compose.yaml; }
+`
+
+// TestExitingDatabaseIsRolledBackInTime has a database that may be waiting for another service, and then one
+// that can't be. Each of its tries takes eight seconds.
+func TestExitingDatabaseIsRolledBackInTime(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "exiting", Machines: 1})
+	const apply = "clusterctl apply -y --timeout 5m site"
+	const order = "sed -i 's/environment/depends_on: [db], environment/' site/compose.yaml"
+	c.types(exitingDatabaseFiles, []typed{
+		{"", apply, atOnce, 0, ""},
+		{"its retries end after 90 s", "break_db; " + apply, atOnce, 9, `site-db.* after (\d|1[01]) restarts`},
+		{"it gets one if the other comes after it", order + "; " + apply, atOnce, 9, "site-db.* after 1 restart"},
 	})
 }
