@@ -64,11 +64,19 @@ func (p *planner) leavesRunning() bool {
 	return p.onlySecrets() || isNoStop && p.has.WasLoaded && p.has.Asked == 0
 }
 
+// isStop says that an operator has stopped the unit. A deployment with --interrupt doesn't spare runs
+// either, but brings a new file for a unit that was only loaded before, too.
+func (p *planner) isStop() bool {
+	isDeployment := p.has.WasLoaded && p.has.File != p.want.File
+	return !p.want.SparesRun && p.has.Begun != p.want.Generation && !isDeployment
+}
+
 // resume starts a loaded service whose starter still needs it, after the plan or its last version has ended it.
 func (p *planner) resume(why string) {
 	wasCut := p.cuts() || p.has.Cut
 	isMissed := p.has.Pulled && (wasCut || p.has.Active == "failed") || p.has.OnEvent && wasCut
-	if isMissed && !p.has.Job && !p.needs.IsJob {
+	isJob := p.has.Job || p.needs.IsJob
+	if isMissed && !isJob && !p.isStop() {
 		p.add(Start, why+", and another unit had started it")
 	}
 }

@@ -69,6 +69,9 @@ func TestPlanForAServiceThatAnotherUnitStarts(t *testing.T) {
 		{"a change for the cluster alone stops nothing", "", "active pulled", "check"},
 		{"unless it was launched so far", "", "active pulled launched", "stop check"},
 		{"an operator stops it", "stop", "active pulled", "stop check"},
+		{"also in the middle of its update", "stop text", "active pulled launched", "stop write check"},
+		{"or of a new secret", "stop secret", "active pulled launched stale", "stop write check"},
+		{"a deployment that interrupts is no stop", "stop text", "active pulled", "stop write check start"},
 		{"its starter must not keep it alive", "gone", "active path", "stop remove unload stop gone"},
 	} {
 		if got := planFor(web, c.change, c.state, Needs{}); got != c.want {
