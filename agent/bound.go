@@ -55,7 +55,9 @@ func (a relatives) strandedBy(u unit.Name, before time.Time) []unit.Name {
 			started := slices.MaxFunc([]time.Time{e.DoneAt, m.ran, m.state.MainStart}, time.Time.Compare)
 			followsCrash := i > 0 || slices.Contains(r.boundTo, u)
 			startedEarlier := !started.IsZero() && started.Before(before)
-			neverStarted := e.Reason != "" && m.ran.Before(e.Failed) && cmp.Or(m.state.Active, "inactive") == "inactive"
+			// Only this clusterd knows whether the unit has run since it failed.
+			hasFailedSince := e.Reason != "" && !e.Failed.Before(a.ledger.opened)
+			neverStarted := hasFailedSince && m.ran.Before(e.Failed) && cmp.Or(m.state.Active, "inactive") == "inactive"
 			if neverStarted || followsCrash && startedEarlier {
 				found = append(found, name)
 			}

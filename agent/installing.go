@@ -36,7 +36,9 @@ func (a relatives) isInstalling(u unit.Name) bool {
 	if m == nil || m.want == nil || m.reason.Kind == registry.KindFailure {
 		return false
 	}
-	if m.task != nil && m.task.installed.Load() {
+	// One that runs already waits before its own files are written, so waiting for it might never end.
+	isReplaced := m.task != nil && m.task.starts() && running(m.state.Active)
+	if isReplaced || m.task != nil && m.task.installed.Load() {
 		return false
 	}
 	e, ours := a.ledger.get(u)

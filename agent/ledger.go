@@ -65,7 +65,8 @@ type dependent struct {
 // it is written again. A start costs three lines; a file for each would make the
 // agent's share of it several times as long.
 type ledger struct {
-	dir string
+	dir    string
+	opened time.Time
 
 	mu      sync.Mutex
 	entries map[unit.Name]entry
@@ -93,6 +94,7 @@ func openLedger(dir string) (*ledger, error) {
 		return nil, fmt.Errorf("save the units' records: %w", err)
 	}
 	l := &ledger{dir: dir, entries: map[unit.Name]entry{}, worked: map[unit.Name]uint64{}}
+	l.opened = time.Now()
 	text, err := os.ReadFile(l.path())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read the units' records: %w", err)
@@ -102,6 +104,7 @@ func openLedger(dir string) (*ledger, error) {
 		if err := json.Unmarshal(text, &now); err != nil || now.Unit == "" {
 			continue
 		}
+		now.entry = fromPrevious(now.entry)
 		l.apply(now)
 	}
 	if err := l.renew(); err != nil {

@@ -164,3 +164,63 @@ func TestAServiceLeavesAfterItsTimer(t *testing.T) {
 		w.want("afterwards", w.observed(web), "gone generation 2")
 	})
 }
+
+func TestANewClusterdStartsNoUnitThatHasRunSinceItFailed(t *testing.T) {
+	withAgent(t, func(t *testing.T, w *world) {
+		w.assign(web, "v1", registry.Target_LAUNCHED, 1)
+		w.settle()
+		w.assign("side.service", "fail\n[Unit]\nRequires=web.service", registry.Target_LAUNCHED, 1)
+		w.settle()
+		for _, state := range [][2]string{{"active", "running"}, {"inactive", "dead"}} {
+			<-time.After(time.Minute)
+			w.manager.mu.Lock()
+			w.manager.set("side.service", state[0], state[1])
+			w.manager.mu.Unlock()
+			w.settle()
+		}
+		w.manager.took()
+		must(t, w.stop())
+		w.start()
+		w.want("steps", w.manager.took(), "")
+	})
+}
+
+func TestRunningUnitsThatRequireEachOtherAreReplaced(t *testing.T) {
+	withAgent(t, func(t *testing.T, w *world) {
+		assign := func(version string, generation uint64) {
+			w.assign(web, version+"\n[Unit]\nRequires=side.service", registry.Target_LAUNCHED, generation)
+			w.assign("side.service", version+"\n[Unit]\nRequires=web.service", registry.Target_LAUNCHED, generation)
+		}
+		assign("v1", 1)
+		w.settle()
+		<-time.After(time.Minute)
+		must(t, w.stop())
+		w.manager.took()
+		l, err := openLedger(ledgerDir(w.dir))
+		must(t, err)
+		must(t, l.reopen(web))
+		must(t, l.reopen("side.service"))
+		assign("v2", 2)
+		w.start()
+		<-time.After(time.Minute)
+		if did := w.manager.took(); !strings.Contains(did, "start web") || !strings.Contains(did, "start side") {
+			t.Errorf("want both started: %s", did)
+		}
+	})
+}
+
+func TestLedgerOfThePreviousReleaseHasNoInterruptedChange(t *testing.T) {
+	dir := t.TempDir()
+	l, err := openLedger(dir)
+	must(t, err)
+	must(t, l.put(entry{Unit: web, Done: 2, Cut: true}))
+	must(t, l.put(entry{Unit: "job.service", Begun: 2, Done: 1, Cut: true}))
+	l, err = openLedger(dir)
+	must(t, err)
+	if loaded, _ := l.get(web); loaded.Cut {
+		t.Error("the finished change of a loaded unit counts as interrupted")
+	}
+	if job, _ := l.get("job.service"); !job.Cut {
+		t.Error("a job's run that was cut counts as finished")
+	}
+}
