@@ -115,4 +115,25 @@ func TestFilesFromElsewhereRun(t *testing.T) {
 			t.Errorf("the volume belongs to %s, so its file has not made it", owner)
 		}
 	})
+
+	t.Run("data in a shell", func(t *testing.T) {
+		c := newCluster(t, c.lab).with("", "m1")
+		const name = "rows.service"
+		const counter = `[Service]
+ExecStart=/bin/sh -c 'docker run --rm --init -v rows:/data busybox \
+  sh -c "echo >>/data/runs; sync; wc -l /data/runs; exec sleep infinity"'
+[X-Cluster]
+Prefer=hostname=m2
+`
+		c.ctl("start", c.file(name, counter))
+		c.says("m2", name, "1 /data/runs")
+		c.cutPower("m2")
+		c.eventually("the unit waits for its data", failover, func() (string, bool) {
+			seen := c.try("explain", name).stdout
+			return seen, strings.Contains(seen, "is dead") && strings.Contains(seen, "its data (rows) is on m2")
+		})
+		c.powerOn("m2")
+		c.becomeActive(name)
+		c.says("m2", name, "2 /data/runs")
+	})
 }

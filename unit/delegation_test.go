@@ -67,8 +67,8 @@ func TestPlacementSeesAContainerInAShell(t *testing.T) {
 	if err != nil || needs.Memory.Amount != 1<<30 {
 		t.Errorf("it needs %v of memory, %v", needs.Memory, err)
 	}
-	if ports := fmt.Sprint(f.Ports("a.service")); ports != "[8080/tcp]" {
-		t.Errorf("it has the ports %s", ports)
+	if ports := fmt.Sprint(f.Ports("a.service")); ports != "[]" {
+		t.Errorf("its ports %s could take a running unit off its machine", ports)
 	}
 }
 

@@ -40,7 +40,7 @@ func (p Port) String() string {
 
 // Ports are the ports that the unit needs as far as its file says: those that
 // a socket unit listens on, and those that a container publishes, in an
-// ExecStart= that calls nsrun, docker or podman with -p or --publish. What only the
+// ExecStart= that is nsrun, docker or podman with -p or --publish. What only the
 // machine can tell, by a specifier or a variable, is left out.
 func (f *File) Ports(n Name) []Port {
 	var ports []Port
@@ -65,6 +65,10 @@ func (f *File) Ports(n Name) []Port {
 		}
 	case "service":
 		for _, r := range f.runs("ExecStart") {
+			// A script may never reach its run. Units that share a machine today would also be driven apart.
+			if r.isIndirect {
+				continue
+			}
 			for _, text := range r.values("publish") {
 				text, err := n.Expand(text)
 				if p, protocol, ok := parsePublish(text); err == nil && ok {

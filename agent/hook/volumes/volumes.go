@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/shell"
 )
 
 // Store is this machine's named volumes.
@@ -192,6 +193,9 @@ func runsNsrun(f *unit.File, isNsrun func(string) bool) bool {
 	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {
 		for _, v := range f.Values("Service", key) {
 			if _, verb, _ := hook.NsrunVerb(v.Text, isNsrun); verb != "" {
+				return true
+			}
+			if slices.ContainsFunc(shell.Calls(v.Text), func(c shell.Call) bool { return isNsrun(c.Program) }) {
 				return true
 			}
 		}

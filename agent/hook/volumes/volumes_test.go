@@ -304,3 +304,17 @@ func TestAStartCreatesNoExternalVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestVolumeOfAContainerInAShellIsClaimed(t *testing.T) {
+	f, err := unit.Parse("db.service", []byte("[Service]\nExecStart=/bin/sh -c 'docker run -v rows:/data db'\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for isNsrun, want := range map[bool]int{true: 1, false: 0} { // the real docker has its own volumes
+		h := newHook(mem.New(mem.Options{}))
+		h.env.IsNsrun = func(program string) bool { return isNsrun && program == "docker" }
+		if got := h.volumesOf(hook.Unit{Name: "db.service", File: f}); len(got) != want {
+			t.Errorf("docker is nsrun: %v; the unit has the volumes %v", isNsrun, got)
+		}
+	}
+}
