@@ -17,5 +17,6 @@ func (s *Server) Problems(ctx context.Context) (attention.Report, error) {
 		return attention.Report{}, registry.ErrNoAnswer
 	}
 	viewer := handler.Caller{ID: pki.Identity{Name: "the leader", Role: pki.Viewer}, Local: true}
-	return findings.Finder{Whole: c.env, Seen: c.env, Subjects: c.routes}.Find(ctx, viewer)
+	unqueued := new(handler.Request) // alerts wait for no other caller
+	return findings.Finder{Whole: c.env, Seen: c.env, Subjects: c.routes}.Find(ctx, viewer, unqueued)
 }

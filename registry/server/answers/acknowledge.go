@@ -20,6 +20,7 @@ const (
 func (h handlers) list(r *handler.Request, _ api.None) (*problems.Acknowledgements, error) {
 	all := problems.Read(h.Cached().View)
 	if r.Caller.IsDeployer() {
+		all.CarriedOver = nil // its keys would confirm a guess of a name in another set
 		for id, a := range all.ByID {
 			all.ByID[id] = problems.Acknowledgement{Bad: a.Bad}
 		}

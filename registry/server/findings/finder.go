@@ -21,23 +21,36 @@ type Finder struct {
 // Route answers [attention.Call].
 func (f Finder) Route() handler.Route {
 	return handler.JSON(attention.Call, func(r *handler.Request, _ api.None) (*attention.Report, error) {
-		report, err := f.Find(r.Context(), r.Caller)
+		report, err := f.Find(r.Context(), r.Caller, r)
 		return &report, err
 	})
 }
 
+// Turn bounds how many callers go through all units at once.
+type Turn interface {
+	AwaitListTurn() error
+	EndTurn()
+}
+
 // Find returns the problems that a caller may see.
-func (f Finder) Find(ctx context.Context, who handler.Caller) (attention.Report, error) {
+func (f Finder) Find(ctx context.Context, who handler.Caller, turn Turn) (attention.Report, error) {
 	whole, err := f.Whole.Recent(ctx)
 	if err != nil {
 		return attention.Report{}, err
 	}
 	ctx = handler.WithSnapshot(ctx, whole)
 	p, err := f.Seen.Recent(ctx)
+	if err == nil {
+		err = turn.AwaitListTurn()
+	}
 	if err != nil {
 		return attention.Report{}, err
 	}
-	cluster := attention.Cluster{Units: p.Units(nil), Stale: whole.Stale, Now: p.Now}
+	cluster := attention.Cluster{Stale: whole.Stale, Now: p.Now}
+	cluster.Units = func(yield func(api.Unit) bool) {
+		defer turn.EndTurn() // some subjects go on to wait for other machines
+		p.Units(nil)(yield)
+	}
 	if api.MachinesCall.Allow.Has(who.ID.Role) {
 		cluster.Machines = p.AllMachines(nil)
 	}
