@@ -372,6 +372,11 @@ func TestTCP_AFailedConfirmationDropsTheBytesAndTheClose(t *testing.T) {
 			r.untilAsked(1)
 			fail(r, a)
 			r.want(rest(caller), "<reset>")
+			r.until("a failure is counted", func() bool { // a new table resets the connection first
+				var text bytes.Buffer
+				r.p.writeMetrics(&text)
+				return strings.Contains(text.String(), "confirmation_failures_total{")
+			})
 			r.wantMetric(`confirmation_failures_total{reason="lost",route="tcp://:22"} 1`)
 		})
 	}

@@ -18,7 +18,7 @@ import (
 func BenchmarkScaleWeb(b *testing.B) {
 	machines, units := min(1000, machinesMax()), min(100_000, unitsMax())
 	client := newDirectory(b, machines, units).viewer()
-	sessions, code := web.NewLocal(client)
+	sessions, code := web.NewLocal(client, func() {})
 	token, err := sessions.Redeem(b.Context(), code)
 	check(b, err)
 	page := httptest.NewUnstartedServer(nil)

@@ -154,8 +154,8 @@ var mutants = []mutant{
 	{
 		what: "a changed unit goes on with its old text",
 		file: "agent/plan.go",
-		old:  "	case p.has.File != p.want.File:\n		p.rewrite(\"its file changed\")\n		if !p.has.toStop() {",
-		new:  "	case false:\n		if !p.has.toStop() {",
+		old:  "	case p.has.File != p.want.File:\n		p.rewrite(\"its file changed\")\n",
+		new:  "	case false:\n",
 		seed: 4,
 	},
 	{
