@@ -146,7 +146,7 @@ func TestProblemsBeginAndEnd(t *testing.T) {
 	c.must("m1", "sh", "-ec", repairServices)
 	c.adviceShows("sidekick is dead", "clusterctl journal sidekick", "sidekick.service")
 	c.adviceEnds("sidekick is dead", "clusterctl restart sidekick")
-	c.adviceShows("leaker keeps running out of memory", "clusterctl top leaker", "leaker")
+	c.adviceShows("leaker keeps running out of memory", "clusterctl status leaker", "OOM: ")
 	c.shell(dir, "sed -i s/32m/64m/ app/leaker.container")
 	c.in(dir, "apply", "--yes", "app")
 	c.eventually("the problems end with their causes", failover, c.isWell)

@@ -102,7 +102,7 @@ type UnitState struct {
 	// ReasonSubject is the image of a pull, the dependency, or the job whose run is waited for.
 	ReasonKind    registry.ReasonKind `json:"reasonKind,omitempty"`
 	ReasonSubject string              `json:"reasonSubject,omitempty"`
-	// WaitingSince is since when Reason has described a start under way.
+	// WaitingSince is since when a start is under way: by Reason, or because a service is still activating.
 	WaitingSince time.Time `json:"waitingSince,omitzero"`
 	// MainStarted is when its main process was last started.
 	MainStarted time.Time `json:"mainStarted,omitzero"`

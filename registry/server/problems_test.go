@@ -32,6 +32,30 @@ func (r *rig) problemsOf() string {
 	return shown
 }
 
+// launch puts a unit on machineA, with that machine's report.
+func (r *rig) launch(name unit.Name, file string, o *registry.Observed) {
+	hash := unit.HashOf([]byte(file))
+	r.write(registry.Op{Key: registry.FileKey(hash), Value: []byte(file)})
+	r.put(registry.UnitKey(name), &registry.Unit{File: string(hash), Target: registry.Target_LAUNCHED, Generation: 1})
+	order := &registry.Assignment{File: string(hash), Target: registry.Target_LAUNCHED, Generation: 1}
+	r.put(registry.AssignmentKey(machineA, name), order)
+	o.Incarnation = "boot-" + string(machineA)
+	r.put(registry.ObservedKey(machineA, name), o)
+}
+
+func TestOnlyAServiceIsStuckWhileItIsActivating(t *testing.T) {
+	for kind, want := range map[string]string{"notify": "unit-stuck warning web", "oneshot": ""} {
+		r := newRig(t)
+		r.alive(machineA)
+		since := r.server.Now().Add(-time.Hour).UnixMicro()
+		o := &registry.Observed{Active: "activating", Sub: "start-pre", SinceUnixUs: since}
+		r.launch("web.service", "[Service]\nExecStart=/bin/work\nType="+kind+"\n", o)
+		if got := r.problemsOf(); got != want {
+			t.Errorf("Type=%s: got %q, want %q", kind, got, want)
+		}
+	}
+}
+
 func TestOnlyAServiceThatShouldRunIsDead(t *testing.T) {
 	const plain = "[Service]\nExecStart=/bin/work\n"
 	const bound = "[Unit]\nBindsTo=other.service\n" + plain
@@ -55,20 +79,11 @@ func TestOnlyAServiceThatShouldRunIsDead(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			r := newRig(t)
 			r.alive(machineA)
-			place := func(name unit.Name, file string, o *registry.Observed) {
-				hash := unit.HashOf([]byte(file))
-				r.write(registry.Op{Key: registry.FileKey(hash), Value: []byte(file)})
-				r.put(registry.UnitKey(name), &registry.Unit{File: string(hash), Target: registry.Target_LAUNCHED, Generation: 1})
-				order := &registry.Assignment{File: string(hash), Target: registry.Target_LAUNCHED, Generation: 1}
-				r.put(registry.AssignmentKey(machineA, name), order)
-				o.Incarnation = "boot-" + string(machineA)
-				r.put(registry.ObservedKey(machineA, name), o)
-			}
 			since := r.server.Now().Add(-time.Minute).UnixMicro()
-			place("web.service", row.file, &registry.Observed{Active: "inactive", Generation: 1, DeadSinceUnixUs: since})
+			r.launch("web.service", row.file, &registry.Observed{Active: "inactive", Generation: 1, DeadSinceUnixUs: since})
 			if row.other != "" {
 				file := map[string]string{"service": plain, "socket": "[Socket]\nListenStream=8080\n"}[row.other.Type()]
-				place(row.other, file, &registry.Observed{Active: row.state, Generation: uint64(min(len(row.state), 1))})
+				r.launch(row.other, file, &registry.Observed{Active: row.state, Generation: uint64(min(len(row.state), 1))})
 			}
 			if got := r.problemsOf(); got != row.want {
 				t.Errorf("got %q, want %q", got, row.want)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -51,6 +52,10 @@ func (p *Snapshot) describe(name unit.Name, rec registry.Record, states []api.Un
 	u.Description, u.Global, u.Overlay, u.Broken = about.description, about.Global, about.Overlay, about.broken
 	u.BackedUp = about.backedUp
 	for i := range states { // an assignment is marked as global for either reason
+		isInStart := states[i].Active == "activating" && !strings.HasPrefix(states[i].Sub, "auto-restart")
+		if about.staysRunning && isInStart && states[i].WaitingSince.IsZero() { // a job works in that state
+			states[i].WaitingSince = states[i].Since
+		}
 		states[i].Follows = states[i].Follows && !u.Global
 		states[i].Ready = about.reportsReady && states[i].Active == "active" && states[i].Hash == u.Hash
 		if about.StartsFirst || u.Rollout != nil {

@@ -51,7 +51,7 @@ func troubleOf(name string, s api.UnitState, now time.Time) trouble {
 		return trouble{code: CodeUnitUnhealthy, why: deploy.ListenerOverdue}
 	case keepsRunningOutOfMemory(s, now):
 		return trouble{code: CodeOutOfMemory, why: fmt.Sprintf("the kernel has killed %d of its processes", s.OOMKills),
-			next: "raise its memory limit, or find the leak: clusterctl top " + name}
+			next: "raise its memory limit, or find the leak; see clusterctl status " + name}
 	case startsSlowly(s, now):
 		return trouble{code: CodeUnitStarting, progress: registry.Reason{Text: whyNotReady(s)}}
 	case mayCrashAgain(s, now):
@@ -92,6 +92,11 @@ func whyNotReady(s api.UnitState) string {
 		return "its health check has not passed yet"
 	case s.NotListening && !s.ListenerOverdue:
 		return deploy.NotListening
+	case isActivating(s):
+		return "systemd is still in its phase " + s.Sub
 	}
 	return ""
 }
+
+// isActivating is true for a service, not a job, whose start has not ended, as in a long ExecStartPre=.
+func isActivating(s api.UnitState) bool { return s.Active == "activating" && !s.WaitingSince.IsZero() }

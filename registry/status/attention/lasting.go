@@ -25,7 +25,7 @@ func startsSlowly(s api.UnitState, now time.Time) bool {
 	if s.NotListening {
 		return s.Restarts > 0 || now.Sub(s.Since) > quickListenMax
 	}
-	return s.Health == "starting" && now.Sub(s.Since) > quickStartMax
+	return (s.Health == "starting" || isActivating(s)) && now.Sub(s.Since) > quickStartMax
 }
 
 // IsStuck reports whether it says that a unit's start takes too long.

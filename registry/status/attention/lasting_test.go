@@ -23,6 +23,7 @@ func TestTimeBeginsAndEndsProblems(t *testing.T) {
 	killed := func(pause time.Duration) api.UnitState {
 		return api.UnitState{Active: "active", OOMKills: 5, LastOOM: then, OOMPause: pause}
 	}
+	activating := api.UnitState{Active: "activating", Sub: "start-pre", Since: then, WaitingSince: then}
 	dead := api.UnitState{Active: "inactive", DeadSince: then}
 	for _, row := range []struct {
 		name  string
@@ -45,6 +46,10 @@ func TestTimeBeginsAndEndsProblems(t *testing.T) {
 		{"repeated kills", killed(time.Second), time.Minute, problem},
 		{"have ended", killed(time.Second), 3 * time.Minute, well},
 		{"a slow leak needs more evidence", killed(10 * time.Minute), 20 * time.Minute, problem},
+		{"systemd starts a service", activating, 10 * time.Second, well},
+		{"slowly", activating, 20 * time.Second, busy},
+		{"or never", activating, 6 * time.Minute, problem},
+		{"a job is at work", api.UnitState{Active: "activating", Since: then}, time.Hour, well},
 		{"a service has just ended", dead, time.Second, well},
 		{"and stays dead", dead, 5 * time.Second, problem},
 	} {

@@ -80,7 +80,10 @@ func worstOfUnit(u api.Unit, troubles map[Code]spread, now time.Time) Problem {
 	case u.Pending != nil:
 		return ofPending(p, u)
 	case troubles[CodeUnitFailed].exists():
-		return troubles[CodeUnitFailed].describe(p, "failed")
+		p = troubles[CodeUnitFailed].describe(p, "failed")
+		if u.Activates != "" { // a socket or path gives up on a service that keeps failing
+			p.Cause = unitSubject(u.Activates)
+		}
 	case u.Failure != "":
 		p.Code = CodeUnitFailed
 		p.Bad = true
