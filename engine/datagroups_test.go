@@ -70,6 +70,7 @@ func (w *groupWorld) ask(name string, change func(*registry.Dataset)) {
 func (w *groupWorld) report(id string, d *registry.Dataset) *registry.DatasetCopy {
 	r := &registry.DatasetCopy{Term: d.Term, HolderTerm: d.Term, Holder: d.Holder, Volumes: d.Volumes, Missing: d.Erased, Inherited: state.SortedKeys(d.Sources)}
 	if d.Removed || slices.Contains(d.Dropped, id) {
+		r.HolderTerm = nil
 		return r
 	}
 	r.Complete, r.Newest, r.BehindMs = true, "1.1.1.00000001", 1

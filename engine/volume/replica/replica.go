@@ -186,9 +186,12 @@ func (k *decider) forgetRemoved() {
 	k.d.Dropped = slices.DeleteFunc(k.d.Dropped, func(id string) bool { return removed(id) || k.emptied(id) })
 }
 
+// emptied says that a machine has nothing left, and has stopped being a standby. An empty report that
+// names a holder is not enough: the first snapshot may have arrived since, and no order would remove it.
 func (k *decider) emptied(id string) bool {
 	r := k.current(id)
-	return r != nil && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
+	hasNothing := r != nil && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
+	return hasNothing && r.HolderTerm == nil
 }
 
 // keepsOnlySnapshots says that a machine stays among the dropped ones only for its history or its

@@ -46,6 +46,18 @@ func TestRetirementEnds(t *testing.T) {
 	}
 }
 
+func TestDroppedStandbyIsKnownUntilItHasDeletedItsCopy(t *testing.T) {
+	s := newRetiringSite(t)
+	term := s.Dataset.Term
+	s.Reports["b"] = &registry.DatasetCopy{Term: term, HolderTerm: term, Holder: "a"} // its first snapshot arrives
+	s.after(time.Hour, "a [c]")
+	s.wantRetiring("[b]")
+	s.Reports["b"] = &registry.DatasetCopy{Term: term}
+	if s.after(0, "a [c]"); len(s.Dataset.Dropped) > 0 {
+		t.Errorf("it is not forgotten: %v", s.Dataset)
+	}
+}
+
 func TestReportOfAnEarlierRetirementEndsNoLaterOne(t *testing.T) {
 	s := newRetiringSite(t)
 	s.Reports["a"].Overtaken = []string{"b"}
