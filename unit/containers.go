@@ -333,29 +333,27 @@ func (f *File) Images(n Name) (images []string) {
 			} else if _, args := startsContainer(v.Text); len(args) > 0 {
 				rest = flagsOf(args, func(*docker.Flag, docker.Given) {})
 			}
-			if len(rest) == 0 {
-				continue
-			}
-			if image, err := n.Expand(rest[0]); err == nil && !strings.HasSuffix(image, ".image") {
-				if _, err := docker.ParseImage(image); err == nil {
-					images = append(images, image)
-				}
+			if image := knownImage(n, rest); image != "" {
+				images = append(images, image)
 			}
 		}
 	}
 	return images
 }
 
-// MainImage is the image that ExecStart= runs; empty if it is not among [File.Images].
-func (f *File) MainImage(n Name) string {
-	v, _ := f.Last("Service", "ExecStart")
-	_, args := startsContainer(v.Text)
-	if rest := flagsOf(args, func(*docker.Flag, docker.Given) {}); len(rest) > 0 {
-		if image, err := n.Expand(rest[0]); err == nil && slices.Contains(f.Images(n), image) {
-			return image
-		}
+// knownImage returns the first word as an image; empty if there is none, or only a machine knows it.
+func knownImage(n Name, words []string) string {
+	if len(words) == 0 {
+		return ""
 	}
-	return ""
+	image, err := n.Expand(words[0])
+	if err != nil || strings.HasSuffix(image, ".image") {
+		return ""
+	}
+	if _, err := docker.ParseImage(image); err != nil {
+		return ""
+	}
+	return image
 }
 
 // Networks are the networks that the service's commands create, or put containers on, with

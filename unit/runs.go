@@ -100,3 +100,30 @@ func (f *File) IndirectRunFlags(flag string) (values []string) {
 	}
 	return values
 }
+
+// mainRun returns the last run of ExecStart=. A script has mostly prepared for that one with the others.
+// It is the zero value if there is none.
+func (f *File) mainRun() containerRun {
+	v, _ := f.Last("Service", "ExecStart")
+	runs := runsIn(v.Text)
+	if len(runs) == 0 {
+		return containerRun{}
+	}
+	return runs[len(runs)-1]
+}
+
+// IsScripted says whether ExecStart= starts a container through a shell or a wrapper.
+func (f *File) IsScripted() bool { return f.mainRun().isIndirect }
+
+// MainImage is the image that ExecStart= runs; empty if only a machine knows it.
+func (f *File) MainImage(n Name) string {
+	return knownImage(n, flagsOf(f.mainRun().Args, func(*docker.Flag, docker.Given) {}))
+}
+
+// MainRunFlags is [File.RunFlags]. If a shell or a wrapper starts the main container, it has that one's flags.
+func (f *File) MainRunFlags(flag string) []string {
+	if r := f.mainRun(); r.isIndirect {
+		return r.values(flag)
+	}
+	return f.RunFlags(flag)
+}

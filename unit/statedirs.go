@@ -92,6 +92,15 @@ func (f *File) asksStateVolumes(n Name) bool {
 	return len(f.stateDirectories(n)) > 0 && len(f.commandVolumes(n, directMounts)) == 0 && !f.requiresVolume()
 }
 
+// UnprotectedVolumes are the volumes of the containers in a shell that [File.Volumes] leaves out for the
+// unit's StateDirectory=. Specifiers are still in them.
+func (f *File) UnprotectedVolumes(n Name) []string {
+	if !f.asksStateVolumes(n) {
+		return nil
+	}
+	return f.commandVolumes(n, allMounts)
+}
+
 // OwnStateVolumes are those of [File.Volumes] that stand for StateDirectory=.
 func (f *File) OwnStateVolumes(n Name) []string {
 	if !f.asksStateVolumes(n) {

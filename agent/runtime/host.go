@@ -77,7 +77,11 @@ func HandedOver() bool {
 }
 
 // IsAloneInUnit reports whether systemd started this process, and not beside its unit's main process.
-func IsAloneInUnit() bool { return mainOfUnit() && os.Getenv("MAINPID") == "" }
+func IsAloneInUnit() bool { return mainOfUnit() && !IsBesideMain() }
+
+// IsBesideMain reports whether this process comes from a command such as ExecReload=, which runs while its
+// unit has a main process.
+func IsBesideMain() bool { return os.Getenv("MAINPID") != "" }
 
 // mainOfUnit reports whether systemd started this process, of a unit.
 func mainOfUnit() bool { return os.Getenv("SYSTEMD_EXEC_PID") == strconv.Itoa(os.Getpid()) }

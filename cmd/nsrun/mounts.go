@@ -11,12 +11,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/starttimeout"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	docker "github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
 // mounts reads --volume, --tmpfs, --mount and --device.
@@ -31,7 +29,9 @@ func (o *runOptions) mounts(dir *runtime.Dir) error {
 	if err := o.addCDIDevices(); err != nil {
 		return err
 	}
-	o.imageVolumes(dir)
+	if err := o.imageVolumes(dir); err != nil {
+		return err
+	}
 	for i, v := range s.Volumes {
 		if v.Source != "" {
 			continue
@@ -166,39 +166,4 @@ func (o *runOptions) addVolume(v docker.Volume) error {
 		Slave: v.Slave, Exists: v.Exists, Fill: (v.Source == "" || v.Copy) && !v.NoCopy, Own: v.Own,
 	})
 	return nil
-}
-
-// imageVolumes adds what the image wants to have outside the container's layer,
-// where no flag puts something. Without root nobody could fill them from the image,
-// whose content they would hide.
-func (o *runOptions) imageVolumes(dir *runtime.Dir) {
-	if len(o.volumesOfImage) == 0 || !runtime.Root() {
-		return
-	}
-	unit := ownUnit()
-	isKept := runtime.IsAloneInUnit() && store.KeepsImageVolumes(store.UnitDir, unit, o.spec.Labels)
-	for _, target := range image.VolumePaths(o.volumesOfImage) {
-		if !o.covers(target) {
-			o.spec.Volumes = append(o.spec.Volumes, runtime.Volume{Target: target, OfImage: true, Fill: true})
-		}
-		// An anonymous --mount is kept too: replicas of a compose service have one where their plan did
-		// not know the image. Only --volume=PATH asks for a new volume at each start.
-		isAnonymous := func(v runtime.Volume) bool { return v.Target == target && v.Name+v.Source == "" }
-		asksForNew := slices.ContainsFunc(o.volumes, func(arg string) bool { return filepath.Clean(arg) == target })
-		if i := slices.IndexFunc(o.spec.Volumes, isAnonymous); i >= 0 && isKept && !asksForNew {
-			o.spec.Volumes[i].Name = implicit.Series(o.continuity.VolumeSeries).Name(unit, target)
-			o.renew(dir, o.spec.Volumes[i])
-		}
-	}
-}
-
-// renew lets a new image replace the files of an implicit volume, unless it has data.
-func (o *runOptions) renew(dir *runtime.Dir, v runtime.Volume) {
-	if o.explain || !v.Fill {
-		return
-	}
-	if err := dir.RenewImplicit(v.Name, o.spec.Layers); err != nil {
-		fmt.Fprintf(os.Stderr, "nsrun: warning: the VOLUME %q keeps the files of an earlier image: %v; "+
-			"to discard them, stop the unit, and run: clusterctl volume rm %s\n", v.Target, err, v.Name)
-	}
 }

@@ -25,6 +25,8 @@ type Settings struct {
 	HostName string // the default host name
 	// VolumeSeries is part of the names of its implicit volumes.
 	VolumeSeries int
+	// IsScripted says that ExecStart= starts containers through a shell or a wrapper.
+	IsScripted bool
 
 	// Version identifies the container whose writable layer is kept; empty: none is kept.
 	Version string
@@ -40,6 +42,7 @@ type Settings struct {
 func (s *Settings) fields(c *kvfile.Codec) {
 	kvfile.Text(c, "hostname", &s.HostName)
 	kvfile.Int(c, "volumeseries", &s.VolumeSeries)
+	kvfile.Flag(c, "scripted", &s.IsScripted)
 	kvfile.Text(c, "version", &s.Version)
 	kvfile.Text(c, "container", &s.Container)
 	kvfile.Int(c, "promptrestarts", &s.PromptRestarts)

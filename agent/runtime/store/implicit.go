@@ -14,11 +14,16 @@ import (
 // UnitDir is where clusterd writes the files of its units.
 const UnitDir = "/run/systemd/system"
 
-// KeepsImageVolumes says whether a unit's container gets implicit volumes; see package implicit.
-// That needs a unit of the cluster that starts nsrun itself, as clusterd's drop-in shows. A stand-in
-// and a one-off container are temporary, and must not write to the data of the unit beside them.
+// IsTemporary says that a container is a stand-in or a one-off. It gets no implicit volume, since it
+// must not write to the data of the unit beside it; see package implicit.
+func IsTemporary(unit string, labels []string) bool {
+	return strings.HasPrefix(unit, "cluster-standin-") || slices.Contains(labels, oneoff.Annotation)
+}
+
+// KeepsImageVolumes says whether a container that systemd has started gets implicit volumes. That needs
+// a unit of the cluster that starts nsrun itself, as clusterd's drop-in shows.
 func KeepsImageVolumes(unitDir, unit string, labels []string) bool {
-	if unit == "" || strings.HasPrefix(unit, "cluster-standin-") || slices.Contains(labels, oneoff.Annotation) {
+	if unit == "" || IsTemporary(unit, labels) {
 		return false
 	}
 	dropIn, _ := os.ReadFile(filepath.Join(unitDir, unit+".d", "50-clusterd.conf")) // other units have none

@@ -48,7 +48,7 @@ type LocalData struct {
 // ofImage are the implicit volumes for its image's VOLUME paths, whether or not the unit mounts something else there.
 func (u Protected) LocalData(text func() []byte, ofImage []imagemount.Mount) (found []LocalData) {
 	directories := u.lostInFailover()
-	if len(directories)+len(ofImage) == 0 {
+	if len(directories)+len(ofImage)+len(u.unprotected) == 0 {
 		return nil
 	}
 	usage := imagemount.UsageOf(u.Name, text())
@@ -61,6 +61,10 @@ func (u Protected) LocalData(text func() []byte, ofImage []imagemount.Mount) (fo
 			what := fmt.Sprintf("has data in its image's VOLUME %s, %s", phrase.ShellWord(m.Path), fate)
 			found = append(found, LocalData{m.Path, what, u.fixForImage(usage, m)})
 		}
+	}
+	for _, volume := range u.unprotected {
+		const fix = "keep all its data in named volumes, or all in its StateDirectory="
+		found = append(found, LocalData{volume, "has data in the volume " + volume + " of a container in a shell, " + fate, fix})
 	}
 	for _, d := range directories {
 		found = append(found, LocalData{d.path, "writes to " + d.path + ", " + fate, u.fixForDirectory(usage, d)})

@@ -26,6 +26,7 @@ type Unit struct {
 	memory          unit.Resource
 	directories     []directory
 	possible        []string // see unit.File.PossibleVolumes
+	unprotected     []string // see unit.File.UnprotectedVolumes
 	derivesHostName bool
 	service         string // its name in a compose file
 }
@@ -57,6 +58,7 @@ func UnitOf(name unit.Name, rendered *unit.File) *Unit {
 	u.Bypass = rendered.Bypass(name, &member.Options)
 	u.service = composed.Read(name, rendered).Name
 	u.possible = rendered.PossibleVolumes(name)
+	u.unprotected = rendered.UnprotectedVolumes(name)
 	u.ports = rendered.Ports(name)
 	if routed := routeports.Of(rendered, name, &member.Options); routed.IsExclusive {
 		u.ports = append(u.ports, routed.Ports...)

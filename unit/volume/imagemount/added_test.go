@@ -13,6 +13,7 @@ import (
 
 func TestWhatCoversAVolume(t *testing.T) {
 	const head = "[Container]\nImage=db:1\n"
+	const shell = "[Service]\nExecStart=sh -c '"
 	for text, want := range map[string]string{
 		head:                                                 "db:1 [/data] [/data]",
 		head + "Volume=/data":                                "db:1 [/data] []",
@@ -26,6 +27,10 @@ func TestWhatCoversAVolume(t *testing.T) {
 		head + "Tmpfs=/data:size=1m":                         "db:1 [] []",
 		"[Service]\nExecStart=docker run -v /srv:/data db:1": "db:1 [] []",
 		"[Service]\nExecStart=docker pull db:1":              " [/data] [/data]",
+
+		shell + "docker pull db:1; docker run db:1'":              "db:1 [/data] [/data]",
+		shell + "docker run --tmpfs /data db:1'":                  "db:1 [] []",
+		shell + "docker run -v a:/data check:1; docker run db:1'": "db:1 [/data] [/data]",
 	} {
 		u := UsageOf("db@.service", []byte(text+"\n"))
 		paths := []string{"/data"}
@@ -40,6 +45,7 @@ var textsWithAContainer = []string{
 	"[Container]\r\nImage=db:1\r\n[X-Cluster]\r\nCopies=2",
 	"[Service]\nExecStartPre=docker run other\nExecStart=/usr/bin/docker run --rm db:1 run\n[X-Cluster]\nCopies=2\n",
 	"[Service]\nExecStart=nsrun run\\\n  db:1\n[X-Cluster]\nBackup=daily",
+	"[Service]\nExecStart=sh -c 'docker pull db:1; docker run db:1'\n[X-Cluster]\nCopies=2\n",
 	string(bundle.Append([]byte("[Container]\nImage=db:1\n"), []bundle.File{{Path: "conf", Mode: 0o755}})),
 }
 
