@@ -2,6 +2,7 @@ package rolling
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/clusterd/clusterd/registry"
 )
@@ -45,6 +46,8 @@ func judgeWatched(a *registry.Assignment, o *registry.Observed, ends bool) (Stat
 		return Failed, o.WatchReason
 	case state == registry.InstanceRestarting, o.Restarts > 0:
 		return Failed, ended(o)
+	case keepsRunningOutOfMemory(o):
+		return Failed, "it keeps running out of memory, and the kernel kills its processes"
 	case state == registry.InstanceFrozen:
 		return Failing, "it is frozen"
 	case state == registry.InstanceDeaf:
@@ -57,6 +60,13 @@ func judgeWatched(a *registry.Assignment, o *registry.Observed, ends bool) (Stat
 		return Finished, ""
 	}
 	return Failing, ended(o)
+}
+
+// keepsRunningOutOfMemory says that the last two kills were both in the present run. The machine counts them
+// since the unit's file was written, and a new secret must not be blamed for those before it.
+func keepsRunningOutOfMemory(o *registry.Observed) bool {
+	previousKill := time.UnixMicro(o.LastOomUnixUs).Add(-time.Duration(o.OomPauseMs) * time.Millisecond)
+	return o.OomPauseMs > 0 && o.MainStartUnixUs > 0 && previousKill.After(time.UnixMicro(o.MainStartUnixUs))
 }
 
 func unhealthy(o *registry.Observed) string {

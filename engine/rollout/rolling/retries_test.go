@@ -19,6 +19,9 @@ func TestJudgeRetrying(t *testing.T) {
 		{"its last retry runs", &registry.Observed{Active: "active", Restarts: 2}, Well, Failed},
 		{"one too many", &registry.Observed{Active: "active", Restarts: 3}, Failed, Failed},
 		{"a retry is unhealthy", &registry.Observed{Active: "active", Restarts: 1, Health: "unhealthy"}, Failed, Failed},
+		{"a worker is killed for memory", killedAt(12), Well, Well},
+		{"and again", killedAt(12, 14), Failing, Failed},
+		{"once of two times in this run", killedAt(8, 14), Well, Well},
 		{"the previous version's restarts", &registry.Observed{Active: "active", Restarts: 9, File: "old"}, Changing, Changing},
 	} {
 		for retries, want := range map[uint32]State{2: c.with, 0: c.without} {
@@ -26,5 +29,13 @@ func TestJudgeRetrying(t *testing.T) {
 				t.Errorf("%s, with %d retries: %v (%s), want %v", c.name, retries, got, why, want)
 			}
 		}
+	}
+}
+
+// killedAt reports a run that began in second 10, and kills for memory in these seconds.
+func killedAt(seconds ...int64) *registry.Observed {
+	last := seconds[len(seconds)-1]
+	return &registry.Observed{
+		Active: "active", MainStartUnixUs: 10e6, LastOomUnixUs: last * 1e6, OomPauseMs: (last - seconds[0]) * 1000,
 	}
 }
