@@ -123,12 +123,25 @@ func NewListMachines(p *cli.Program) *cobra.Command {
 		slices.SortFunc(machines, func(a, b api.Machine) int { return cmp.Compare(a.ID, b.ID) })
 		shown := *flags
 		if output.IsTerminal(p.Stdout) && !cmd.Flags().Changed("fields") { // scripts expect STATE, which may be long, in the fourth column
-			shown.Fields = []string{"machine", "ip", "metadata", "role", "state"}
+			shown.Fields = []string{namingColumn(machines, flags.Full), "ip", "metadata", "role", "state"}
 		}
 		defer noteExpired(p, machines...)
 		return cli.PrintList(p, &shown, machineColumns, machines, machines, list.Stale)
 	}
 	return cmd
+}
+
+// namingColumn is the column by which people know the machines from messages, unless only IDs tell them apart.
+func namingColumn(machines []api.Machine, full bool) string {
+	taken := map[string]bool{"": true}
+	for _, m := range machines {
+		name := strings.ToLower(m.Hostname)
+		if full || taken[name] {
+			return "machine"
+		}
+		taken[name] = true
+	}
+	return "hostname"
 }
 
 // MachineNames lists the names of the machines for which ok holds, sorted.
