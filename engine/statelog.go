@@ -181,10 +181,8 @@ func endOf(o *registry.Observed) string {
 		return "out of memory"
 	case o.OutOfMemory:
 		return o.Result + " (out of memory)"
-	case o.Result == "exit-code" && o.ExitStatus != 0:
-		return fmt.Sprintf("exit status %d", o.ExitStatus)
 	case o.Result == "" || o.Result == "success":
 		return "it had ended"
 	}
-	return o.Result
+	return registry.Ending(o.Result, o.ExitStatus)
 }

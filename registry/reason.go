@@ -1,5 +1,7 @@
 package registry
 
+import "fmt"
+
 // ReasonKind tells programs what the reason in a unit's report means. Empty: there is no reason.
 type ReasonKind string
 
@@ -74,3 +76,17 @@ const (
 	// ChangeMove is the message of the event for an operator's move of a unit.
 	ChangeMove = "move asked for"
 )
+
+// Ending words systemd's result of a run, with the exit status or the signal if that is known.
+func Ending(result string, status int32) string {
+	switch {
+	case status == 0:
+	case result == "exit-code":
+		return fmt.Sprintf("exit status %d", status)
+	case result == "signal":
+		return fmt.Sprintf("signal %d", status)
+	case result == "core-dump":
+		return fmt.Sprintf("signal %d, with a core dump", status)
+	}
+	return result
+}

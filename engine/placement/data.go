@@ -325,7 +325,7 @@ func (c *Cluster) explainData(said []Refusal) (text string, ok bool) {
 		text += "; to move the unit: deploy it with HostPath=" + said[i].Volume + ", then stop it, copy that directory " +
 			"to another machine, and run clusterctl move UNIT MACHINE; if the files are disposable, set Data=fresh"
 	case drained:
-		text += "; to move the data: clusterctl volume move " + said[i].Volume + " MACHINE"
+		text += "; to move the data: clusterctl volume move " + said[i].Volume + " MACHINE --stop"
 	}
 	return text, true
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/receiver"
 	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/bundle"
 )
 
 // OfSet returns the problems of a set's sites, units and volumes.
@@ -145,6 +146,9 @@ func OfImages(ctx context.Context, client *api.Client) (all []Problem) {
 		t.Code = CodeImage
 		if t.Bad = i.Reachable() == 0; t.Bad {
 			t.Next = "bring a keeper back, or push the image again"
+		}
+		if name, isProgram := strings.CutPrefix(i.Name, bundle.ProgramRegistry+"/"); isProgram {
+			t.About = "program " + name
 		}
 		for _, keeper := range i.Machines {
 			if keeper.Problem != "" && (keeper.Has || t.Cause == "") {

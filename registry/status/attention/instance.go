@@ -75,12 +75,10 @@ func endedWith(s api.UnitState) string {
 	switch {
 	case s.OutOfMemory:
 		return "out of memory"
-	case s.Result == "exit-code" && s.ExitStatus != 0:
-		return fmt.Sprintf("exit status %d", s.ExitStatus)
 	case s.Result == "success":
 		return ""
 	}
-	return s.Result
+	return registry.Ending(s.Result, s.ExitStatus)
 }
 
 // whyNotReady says what a new run still lacks; empty: nothing, as far as is known.
