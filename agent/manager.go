@@ -106,6 +106,8 @@ type Status struct {
 	OOMKills    uint32
 	LastOOM     time.Time
 	OutOfMemory bool
+	// PreviousResult is the Result of the last run after which it was restarted; empty: not known.
+	PreviousResult string
 	// OutputBlocked says that its container waits, because its output can't be written.
 	OutputBlocked bool
 }

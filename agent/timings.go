@@ -3,6 +3,7 @@ package agent
 import (
 	"time"
 
+	"github.com/clusterd/clusterd/agent/runtime/continuity"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -15,6 +16,7 @@ type timings struct {
 	runStart     time.Time // of the last run that was seen
 	hasEnded     bool      // the end of that run was seen, too
 	previousRun  time.Duration
+	repeats      bool // as in registry.Observed
 	deadSince    time.Time
 	deadIn       uint64 // the generation of deadSince
 	kills        memoryKills
@@ -26,6 +28,7 @@ func (t *timings) resume(o *registry.Observed) {
 	t.runStart = fromMicros(o.MainStartUnixUs)
 	t.hasEnded = o.Sub == "auto-restart"
 	t.previousRun = time.Duration(o.PreviousRunMs) * time.Millisecond
+	t.repeats = o.Repeats
 	t.deadSince = fromMicros(o.DeadSinceUnixUs)
 	t.deadIn = o.Generation
 	t.kills = memoryKills{o.OomKills, fromMicros(o.LastOomUnixUs), time.Duration(o.OomPauseMs) * time.Millisecond}
@@ -92,6 +95,7 @@ func (t *timings) annotate(o *registry.Observed, s Status, now time.Time) {
 	if s.Restarts > 0 && t.previousRun > 0 {
 		o.PreviousRunMs = max(t.previousRun.Milliseconds(), 1)
 	}
+	o.Repeats = t.repeats && (s.Restarts > 0 || s.Sub == "auto-restart")
 }
 
 func (t *timings) noteRun(s Status) {
@@ -100,16 +104,22 @@ func (t *timings) noteRun(s Status) {
 	}
 	if !s.MainStart.Equal(t.runStart) {
 		if !t.hasEnded && !t.runStart.IsZero() { // the pause was too short to be seen
-			t.previousRun = s.MainStart.Sub(t.runStart)
+			t.noteEnd(s.MainStart, s.PreviousResult)
 		}
 		t.runStart = s.MainStart
 		t.hasEnded = false
 	}
 	// systemd announces a new process before the new state, which may thus be the previous run's.
 	if s.Sub == "auto-restart" && !t.hasEnded && s.Since.After(t.runStart) {
-		t.previousRun = s.Since.Sub(t.runStart)
+		t.noteEnd(s.Since, s.PreviousResult)
 		t.hasEnded = true
 	}
+}
+
+// noteEnd tells a crash from the end of a worker that exits on purpose, to be started afresh.
+func (t *timings) noteEnd(at time.Time, result string) {
+	t.previousRun = at.Sub(t.runStart)
+	t.repeats = result == "success" && t.previousRun >= continuity.SteadyRun
 }
 
 // resumeTimings gives units the measurements in their last reports.

@@ -33,6 +33,32 @@ func TestTimingsOfRuns(t *testing.T) {
 	}
 }
 
+func TestOnlyALastingRunThatSucceedsIsRepeated(t *testing.T) {
+	var measured timings
+	for _, step := range []struct {
+		sub, previousResult string
+		start, since        int64
+		want                bool
+	}{
+		{"running", "", 100, 100, false},
+		{"running", "success", 145, 145, true},
+		{"auto-restart", "success", 145, 190, true},
+		{"running", "success", 200, 200, true},
+		{"auto-restart", "exit-code", 200, 245, false},
+		{"running", "exit-code", 250, 250, false},
+		{"auto-restart", "success", 250, 251, false},
+		{"running", "success", 311, 311, false},
+	} {
+		o := &registry.Observed{}
+		s := Status{Sub: step.sub, Restarts: 1, PreviousResult: step.previousResult}
+		s.MainStart = time.Unix(step.start, 0)
+		s.Since = time.Unix(step.since, 0)
+		if measured.annotate(o, s, s.Since); o.Repeats != step.want {
+			t.Errorf("%+v: got %v", step, o.Repeats)
+		}
+	}
+}
+
 func TestDelayedStartIsAWaitWithABeginning(t *testing.T) {
 	m := &managed{want: &Desired{}}
 	delayed := fmt.Errorf("start: %w: its volume moves", hook.ErrDelayed)

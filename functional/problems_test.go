@@ -165,3 +165,117 @@ func TestProblemsBeginAndEnd(t *testing.T) {
 		return now, now == "running" && c.identity("m1", "nsrun-output.service") != reader
 	})
 }
+
+const pinnedFiles = `
+-- app/crasher.service --
+[Service]
+ExecStart=/bin/sh -c 'sleep 2; until test -e /var/crash; do sleep 0.5; done; kill -SEGV $$$$'
+Restart=always
+RestartSec=1
+[X-Cluster]
+MachineMetadata=hostname=m3
+UpdateSettle=1
+`
+
+// TestProblemOutlastsFaultsOfTheCluster has a crash loop on m3, which no other fault may hide.
+func TestProblemOutlastsFaultsOfTheCluster(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, servers(lab.Options{Name: "lasting", Machines: 3}))
+	c.in(c.unpack(pinnedFiles), "apply", "--yes", "app")
+	c = c.with("", "m2")
+	c.must("m3", "sh", "-c", "touch /var/crash; sync")
+	const loop = "unit-crash-loop crasher.service"
+	c.namesAll(0, loop)
+	isNeverWell := func(while string) {
+		c.steadily("all is not well "+while, 20*time.Second, func() {}, func() (string, bool) {
+			status, err := c.listedStatus() // a status that fails claims nothing
+			return fmt.Sprint(status.Verdict, err), status.Verdict != "all is well"
+		})
+	}
+	isOnlyProblem := func() (string, bool) {
+		found, _ := c.codes()
+		return fmt.Sprint(found), slices.Equal(found, []string{loop})
+	}
+
+	c.cutPower("m1")
+	isNeverWell("without the first control machine")
+	c.namesAll(0, loop)
+	c.powerOn("m1")
+	c.eventually("the machine's own problem ends", failover, isOnlyProblem)
+
+	c.check(c.lab.Partition("m3"))
+	isNeverWell("while its machine is cut off")
+	c.check(c.lab.Heal())
+	isNeverWell("when its machine is back")
+	c.eventually("the partition leaves no other problem", failover, isOnlyProblem)
+
+	c.cutPower("m3")
+	c.powerOn("m3")
+	c.eventually("it is named again after a power cut", failover, isOnlyProblem)
+	c.eventually("with the signal", soon, func() (string, bool) {
+		seen := c.try("status").stdout
+		return seen, strings.Contains(seen, "signal 11")
+	})
+	c.must("m3", "rm", "/var/crash")
+	c.eventually("it ends with its cause", failover, c.isWell)
+}
+
+const hungryFiles = `
+-- app/worker.container --
+[Container]
+Image=busybox
+Exec=sh -c "while sleep 1; do tail /dev/null; done"
+Memory=32m
+StopSignal=KILL
+[Service]
+MemorySwapMax=0
+`
+
+// TestVersionThatRunsOutOfMemoryIsNotGood has a main process that outlives the kills of its workers.
+func TestVersionThatRunsOutOfMemoryIsNotGood(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "hungry", Machines: 1})
+	c.needsController("memory")
+	c.types(hungryFiles, []typed{
+		{"", "clusterctl apply -y app", atOnce, 0, "is good"},
+		{"", "sed -i s/null/zero/ app/*; clusterctl apply -y app", atOnce, 9, "keeps running out of memory"},
+		{"", "clusterctl status", soon, 0, "rolled back"},
+	})
+}
+
+const renewingFiles = `
+-- app/plain.service --
+[Service]
+ExecStart=/bin/sleep 12
+Restart=always
+[X-Cluster]
+UpdateSettle=1
+-- app/pausing.container --
+[Container]
+Image=busybox
+Exec=sleep 12
+[Service]
+Restart=always
+RestartSec=5
+[X-Cluster]
+UpdateSettle=1
+`
+
+// TestWorkersThatRenewThemselvesAreWell has programs that exit on purpose, for systemd to start them again.
+func TestWorkersThatRenewThemselvesAreWell(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "renewing", Machines: 1})
+	dir := c.unpack(renewingFiles)
+	c.in(dir, "apply", "--yes", "app")
+	c.eventually("all is well", soon, c.isWell)
+	c.steadily("through their restarts", 40*time.Second, func() {}, c.isWell)
+	for _, name := range []string{"plain.service", "pausing.service"} {
+		if restarts := c.show("m1", name, "NRestarts")["NRestarts"]; restarts == "0" || restarts == "1" {
+			t.Errorf("%s has restarted only %s times", name, restarts)
+		}
+	}
+	c.in(dir, "apply", "--yes", "app")
+	c.must("m1", "systemctl", "restart", "clusterd")
+	c.eventually("the machine is back", soon, c.isWell)
+	c.steadily("after a restart of clusterd", 20*time.Second, func() {}, c.isWell)
+}

@@ -3025,6 +3025,7 @@ type Observed struct {
 	DeadSinceUnixUs    int64                  `protobuf:"varint,820,opt,name=dead_since_unix_us,json=deadSinceUnixUs,proto3" json:"dead_since_unix_us,omitempty"`                                  // since when it is inactive although it was launched; 0: it is not
 	OomPauseMs         int64                  `protobuf:"varint,821,opt,name=oom_pause_ms,json=oomPauseMs,proto3" json:"oom_pause_ms,omitempty"`                                                   // the longest pause between its latest kills for memory; 0: the last kill was a single one
 	OutputBlocked      bool                   `protobuf:"varint,822,opt,name=output_blocked,json=outputBlocked,proto3" json:"output_blocked,omitempty"`                                            // its container waits, because its output can't be written
+	Repeats            bool                   `protobuf:"varint,823,opt,name=repeats,proto3" json:"repeats,omitempty"`                                                                             // its previous run lasted, and ended with success, so the restart is no crash
 	Exited             bool                   `protobuf:"varint,150,opt,name=exited,proto3" json:"exited,omitempty"`                                                                               // it is a compose service that has finished, by exiting with code 0 unasked
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -3399,6 +3400,13 @@ func (x *Observed) GetOomPauseMs() int64 {
 func (x *Observed) GetOutputBlocked() bool {
 	if x != nil {
 		return x.OutputBlocked
+	}
+	return false
+}
+
+func (x *Observed) GetRepeats() bool {
+	if x != nil {
+		return x.Repeats
 	}
 	return false
 }
@@ -5242,7 +5250,7 @@ const file_registry_record_proto_rawDesc = "" +
 	"\afailure\x18\x03 \x01(\tR\afailure\x12\x1f\n" +
 	"\vstopping_on\x18\x04 \x01(\tR\n" +
 	"stoppingOn\x12\x1e\n" +
-	"\vstop_max_ms\x18\x05 \x01(\x03R\tstopMaxMs\"\xe0\x0e\n" +
+	"\vstop_max_ms\x18\x05 \x01(\x03R\tstopMaxMs\"\xfb\x0e\n" +
 	"\bObserved\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04load\x18\x02 \x01(\tR\x04load\x12\x16\n" +
@@ -5299,7 +5307,8 @@ const file_registry_record_proto_rawDesc = "" +
 	"\x12dead_since_unix_us\x18\xb4\x06 \x01(\x03R\x0fdeadSinceUnixUs\x12!\n" +
 	"\foom_pause_ms\x18\xb5\x06 \x01(\x03R\n" +
 	"oomPauseMs\x12&\n" +
-	"\x0eoutput_blocked\x18\xb6\x06 \x01(\bR\routputBlocked\x12\x17\n" +
+	"\x0eoutput_blocked\x18\xb6\x06 \x01(\bR\routputBlocked\x12\x19\n" +
+	"\arepeats\x18\xb7\x06 \x01(\bR\arepeats\x12\x17\n" +
 	"\x06exited\x18\x96\x01 \x01(\bR\x06exited\x1a9\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

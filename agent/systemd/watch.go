@@ -344,6 +344,9 @@ func (d *Driver) update(u unit.Name, change func(*agent.Status)) {
 	if change(&t.status); t.status.Sub != before {
 		t.countKills(u)
 	}
+	if t.status.Sub == "auto-restart" { // the pause may be too short to be reported
+		t.status.PreviousResult = t.status.Result
+	}
 	t.signals++
 	d.markChanged(u)
 }

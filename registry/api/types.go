@@ -108,6 +108,8 @@ type UnitState struct {
 	MainStarted time.Time `json:"mainStarted,omitzero"`
 	// PreviousRun is how long the run before its last restart lasted, at most; 0: not known.
 	PreviousRun time.Duration `json:"previousRunNanoseconds,omitempty"`
+	// Repeats says that its previous run lasted, and ended with success. Its restart is no crash.
+	Repeats bool `json:"repeats,omitempty"`
 	// OnGrant says that its machine has no lease, but that the standbys of a volume there still hear
 	// that machine. The state is the last one reported.
 	OnGrant bool `json:"onGrant,omitempty"`

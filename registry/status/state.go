@@ -91,6 +91,7 @@ func readObserved(s *api.UnitState, rec registry.Record, info *Machine) *registr
 	s.WaitingSince = fromMicros(o.GetWaitingSinceUnixUs())
 	s.MainStarted = fromMicros(o.GetMainStartUnixUs())
 	s.PreviousRun = time.Duration(o.GetPreviousRunMs()) * time.Millisecond
+	s.Repeats = o.GetRepeats()
 	s.Done, s.Health, s.HealthReason = o.GetGeneration(), o.GetHealth(), o.GetHealthReason()
 	s.Watch = watchWords[o.GetWatch()]
 	s.WatchReason = o.GetWatchReason()

@@ -14,8 +14,10 @@ import (
 const (
 	delayFirst = 100 * time.Millisecond
 	delayMax   = time.Minute
-	steadyRun  = 10 * time.Second
 )
+
+// SteadyRun is how long a run lasts before its end is no failure to start.
+const SteadyRun = 10 * time.Second
 
 // pollInterval is how soon a pause notices that it is canceled.
 const pollInterval = 100 * time.Millisecond
@@ -50,7 +52,7 @@ func (c *Crashes) fields(codec *kvfile.Codec) {
 func (c Crashes) After(s Settings, exit Exit, ran time.Duration) Crashes {
 	stoppedInPause := c.PausedPID != 0
 	succeeded := exit.Result == "success" && !s.CountsSuccess
-	if stoppedInPause || succeeded || ran >= steadyRun {
+	if stoppedInPause || succeeded || ran >= SteadyRun {
 		return Crashes{}
 	}
 	return Crashes{Count: c.Count + 1, Last: exit}

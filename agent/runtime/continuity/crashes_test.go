@@ -23,7 +23,7 @@ func TestDelayDoublesUpToAMinute(t *testing.T) {
 		t.Errorf("with the clock set back, the pause is %s", got)
 	}
 	for why, next := range map[string]Crashes{
-		"a steady run":        c.After(s, exit, steadyRun),
+		"a steady run":        c.After(s, exit, SteadyRun),
 		"a success":           c.After(s, Exit{Result: "success"}, 0),
 		"a stop in the pause": Crashes{Count: 9, PausedPID: 1}.After(s, exit, 0),
 	} {

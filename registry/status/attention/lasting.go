@@ -67,6 +67,9 @@ const (
 // isInCrashLoop is true from a unit's second restart on, and while systemd waits to restart it. A crash
 // after a long run counts as a first one.
 func isInCrashLoop(s api.UnitState, now time.Time) bool {
+	if s.Repeats {
+		return false
+	}
 	if s.Sub == "auto-restart" || s.Sub == "auto-restart-queued" {
 		return true
 	}
@@ -79,7 +82,7 @@ func isInCrashLoop(s api.UnitState, now time.Time) bool {
 
 // mayCrashAgain is true after a first restart, until the second one would have shown a quick loop.
 func mayCrashAgain(s api.UnitState, now time.Time) bool {
-	return s.Restarts > 0 && isUp(s) && now.Sub(s.Since) < loopRecoveryMin
+	return s.Restarts > 0 && !s.Repeats && isUp(s) && now.Sub(s.Since) < loopRecoveryMin
 }
 
 // isUp is false for a unit that was stopped or has finished, whatever happened to it before.

@@ -20,6 +20,9 @@ func TestTimeBeginsAndEndsProblems(t *testing.T) {
 	restarted := func(times uint32, after time.Duration) api.UnitState {
 		return api.UnitState{Active: "active", Restarts: times, Since: then, PreviousRun: after}
 	}
+	renewed := func(active, sub string) api.UnitState {
+		return api.UnitState{Active: active, Sub: sub, Restarts: 9, Since: then, PreviousRun: time.Minute, Repeats: true}
+	}
 	killed := func(pause time.Duration) api.UnitState {
 		return api.UnitState{Active: "active", OOMKills: 5, LastOOM: then, OOMPause: pause}
 	}
@@ -42,6 +45,8 @@ func TestTimeBeginsAndEndsProblems(t *testing.T) {
 		{"or not", restarted(1, time.Second), 25 * time.Second, well},
 		{"a second one does", restarted(2, time.Second), time.Second, problem},
 		{"a crash a week is no loop", restarted(9, 7*24*time.Hour), 25 * time.Second, well},
+		{"nor is a worker that renews itself", renewed("active", "running"), time.Second, well},
+		{"and pauses between its runs", renewed("activating", "auto-restart"), time.Second, well},
 		{"a single kill for memory", killed(0), time.Second, well},
 		{"repeated kills", killed(time.Second), time.Minute, problem},
 		{"have ended", killed(time.Second), 3 * time.Minute, well},

@@ -89,7 +89,8 @@ func (a *application) watchSuspects(now time.Time) ([]deploy.Goal, await.Watches
 }
 
 func hasCrashed(c api.UnitState, now time.Time) bool {
-	return strings.HasPrefix(c.Sub, "auto-restart") || c.Restarts > 0 && now.Sub(c.Since) < crashRecent
+	isRestarted := strings.HasPrefix(c.Sub, "auto-restart") || c.Restarts > 0 && now.Sub(c.Since) < crashRecent
+	return isRestarted && !c.Repeats
 }
 
 // untilNextCrash is how long a copy has yet to run before it has clearly outlasted its previous run.
