@@ -25,7 +25,8 @@ const (
 	failuresMin     = 5
 
 	// The alarm ends after quietMin without a bad interval, if failuresMissed would have been expected in that
-	// time at the earlier rate. With fewer requests, it ends after rateWindow.
+	// time at the earlier rate, or if a series of failures has turned into one of successes. With fewer
+	// requests, it ends after rateWindow.
 	quietMin       = 20 * time.Second
 	failuresMissed = 20
 
@@ -61,7 +62,12 @@ type rate struct {
 	failure     ingress.Failure
 	// unbrokenSince is the time of the first failure since the last success; zero if there is none.
 	unbrokenSince time.Time
-	// repaired is when a total outage has ended. Only a later failure lets the earlier ones count again.
+	// streak counts the latest failures with no success between them.
+	streak int
+	// successes counts those since the last failure.
+	successes int
+	// repaired is when a total outage has ended. Only a failure among the next few requests lets the
+	// earlier ones count again.
 	repaired time.Time
 
 	credible alarm
@@ -90,6 +96,10 @@ func (r *rate) addSuccess() {
 		r.unbrokenSince = time.Time{}
 		r.current().served++
 	}
+	r.successes++
+	if r.successes >= failuresMin && !r.repaired.Before(r.lastFailure) {
+		r.intervals = nil
+	}
 }
 
 func (r *rate) addFailure(v Visit, b blame) {
@@ -101,7 +111,10 @@ func (r *rate) addFailure(v Visit, b blame) {
 	r.failure = v.Failure
 	if r.unbrokenSince.IsZero() {
 		r.unbrokenSince = r.lastFailure
+		r.streak = 0
 	}
+	r.streak++
+	r.successes = 0
 	i := r.current()
 	i.lastFailure = r.lastFailure
 	if i.firstFailure.IsZero() {
@@ -229,7 +242,8 @@ func (r *rate) judge(a alarm, failures func(interval) int) alarm {
 	for _, s := range samples[:newest] {
 		servedSince += s.served
 	}
-	if isQuiet && float64(servedSince)*a.share >= failuresMissed {
+	hasTurned := min(r.streak, servedSince) >= failuresMin
+	if isQuiet && (hasTurned || float64(servedSince)*a.share >= failuresMissed) {
 		return alarm{}
 	}
 	return a

@@ -147,6 +147,30 @@ func TestHighRateIsNamedOnceAndEnds(t *testing.T) {
 	}
 }
 
+func TestShortOutageAfterAStrayErrorEndsSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const fault = 14 * time.Second
+		const strayError = 15 // half a minute before the fault
+		writer := flow{every: 2 * time.Second, method: "POST", path: "/order", isUnique: true, fails: 1}
+		got := replay(t, []flow{writer}, fault, func(n int, share float64) bool { return n == strayError || share > 0 })
+		if len(got) != 2 || got[1].at > fault+quietMin {
+			t.Errorf("%+v", got)
+		}
+	})
+}
+
+func TestErrorAfterARepairedOutageRaisesNoAlarm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const fault = 80 * time.Second
+		const laterError = 60 + 80 + 15
+		reader := flow{every: time.Second, method: "GET", path: "/list", fails: 1}
+		got := replay(t, []flow{reader}, fault, func(n int, share float64) bool { return n == laterError || share > 0 })
+		if len(got) == 0 || got[len(got)-1].at > fault+time.Second {
+			t.Errorf("%+v", got)
+		}
+	})
+}
+
 func TestRandomFailuresDoNotFlicker(t *testing.T) {
 	for seed := range uint64(20) {
 		synctest.Test(t, func(t *testing.T) {
