@@ -16,6 +16,8 @@ type containerRun struct {
 	setting    Value
 	// isIndirect says that it is not the setting's first program: a shell or a wrapper starts it.
 	isIndirect bool
+	// hasOpenFlags says that a variable stood among its flags. It may have any mount, or even the image.
+	hasOpenFlags bool
 }
 
 // runtime is docker, nsrun or podman.
@@ -44,7 +46,7 @@ func runsIn(command string) (all []containerRun) {
 	for _, call := range shell.Calls(command) {
 		if args, isRun := runArguments(withoutOptions(call.Args)); isRun {
 			call.Args = withoutFlagVariables(args)
-			all = append(all, containerRun{Call: call, isIndirect: true})
+			all = append(all, containerRun{Call: call, isIndirect: true, hasOpenFlags: len(call.Args) < len(args)})
 		}
 	}
 	return all
@@ -117,7 +119,11 @@ func (f *File) IsScripted() bool { return f.mainRun().isIndirect }
 
 // MainImage is the image that ExecStart= runs; empty if only a machine knows it.
 func (f *File) MainImage(n Name) string {
-	return knownImage(n, flagsOf(f.mainRun().Args, func(*docker.Flag, docker.Given) {}))
+	r := f.mainRun()
+	if r.hasOpenFlags {
+		return ""
+	}
+	return knownImage(n, flagsOf(r.Args, func(*docker.Flag, docker.Given) {}))
 }
 
 // MainRunFlags is [File.RunFlags]. If a shell or a wrapper starts the main container, it has that one's flags.

@@ -32,38 +32,42 @@ func (o *runOptions) imageVolumes(dir *runtime.Dir) error {
 		isAnonymous := func(v runtime.Volume) bool { return v.Target == target && v.Name+v.Source == "" }
 		asksForNew := slices.ContainsFunc(o.volumes, func(arg string) bool { return filepath.Clean(arg) == target })
 		i := slices.IndexFunc(o.spec.Volumes, isAnonymous)
-		if i < 0 || asksForNew || !(isDirect || isOfScript) {
-			continue
-		}
-		name := implicit.Series(o.continuity.VolumeSeries).Name(unit, target)
-		if isOfScript && !o.explain {
-			isFree, err := reserveImplicit(dir, unit, name)
-			if err != nil {
-				return fmt.Errorf("the volume for the image's VOLUME %s: %w", target, err)
-			}
-			if !isFree {
-				const format = "another container of %s has the volume for the VOLUME %s, so this one starts empty; " +
-					"to keep its data, add --volume NAME:%[2]s"
-				o.notes = append(o.notes, fmt.Sprintf(format, unit, target))
-				continue
+		isKept := i >= 0 && !asksForNew && (isDirect || isOfScript)
+		isNamed := slices.ContainsFunc(o.spec.Volumes, func(v runtime.Volume) bool { // as for Copies=
+			return implicit.IsOf(v.Name, unit) && v.Target == target && !v.ReadOnly
+		})
+		if isImplicit := isKept || isNamed; isImplicit && isOfScript && !o.explain {
+			if err := reserveImplicit(dir, unit, target); err != nil {
+				return fmt.Errorf("the image's VOLUME %s: %w", target, err)
 			}
 		}
-		o.spec.Volumes[i].Name = name
-		o.renew(dir, o.spec.Volumes[i])
+		if isKept {
+			o.spec.Volumes[i].Name = implicit.Series(o.continuity.VolumeSeries).Name(unit, target)
+			o.renew(dir, o.spec.Volumes[i])
+		}
 	}
 	return nil
 }
 
 // reserveImplicit keeps the containers that a script runs side by side from writing to one volume. The
 // reservation covers the time until a container is listed; the listing covers a detached one.
-func reserveImplicit(dir *runtime.Dir, unit, volume string) (isFree bool, err error) {
-	if isFree, err = continuity.System.Reserve(unit, volume); !isFree {
-		return false, err
+func reserveImplicit(dir *runtime.Dir, unit, target string) error {
+	isFree, err := continuity.System.Reserve(unit, implicit.Name(unit, target))
+	if err != nil {
+		return err
 	}
 	own, err := dir.OfUnit(unit)
-	return !slices.ContainsFunc(own.Containers, func(c *runtime.Container) bool {
-		return c.Live != nil && slices.ContainsFunc(c.Volumes, func(v runtime.Volume) bool { return v.Name == volume })
-	}), err
+	isInUse := slices.ContainsFunc(own.Containers, func(c *runtime.Container) bool {
+		return c.Live != nil && slices.ContainsFunc(c.Volumes, func(v runtime.Volume) bool {
+			return v.Target == target && implicit.IsOf(v.Name, unit)
+		})
+	})
+	if !isFree || isInUse {
+		const format = "another container of %s keeps its data there; give each its own with --volume NAME:%s, " +
+			"or start them empty with --volume %[2]s"
+		return fmt.Errorf(format, unit, target)
+	}
+	return err
 }
 
 // renew lets a new image replace the files of an implicit volume, unless it has data.

@@ -29,6 +29,7 @@ func TestWhatCoversAVolume(t *testing.T) {
 		"[Service]\nExecStart=docker pull db:1":              " [/data] [/data]",
 
 		shell + "docker pull db:1; docker run db:1'":              "db:1 [/data] [/data]",
+		shell + "docker run $OPTS db:1'":                          " [/data] [/data]",
 		shell + "docker run --tmpfs /data db:1'":                  "db:1 [] []",
 		shell + "docker run -v a:/data check:1; docker run db:1'": "db:1 [/data] [/data]",
 	} {
