@@ -14,6 +14,7 @@ import (
 type timings struct {
 	waitingSince time.Time
 	runStart     time.Time // of the last run that was seen
+	runRestarts  uint32    // systemd's count when that run began
 	hasEnded     bool      // the end of that run was seen, too
 	previousRun  time.Duration
 	repeats      bool // as in registry.Observed
@@ -26,6 +27,7 @@ type timings struct {
 // was repaired would begin again.
 func (t *timings) resume(o *registry.Observed) {
 	t.runStart = fromMicros(o.MainStartUnixUs)
+	t.runRestarts = o.Restarts
 	t.hasEnded = o.Sub == "auto-restart"
 	t.previousRun = time.Duration(o.PreviousRunMs) * time.Millisecond
 	t.repeats = o.Repeats
@@ -99,14 +101,20 @@ func (t *timings) annotate(o *registry.Observed, s Status, now time.Time) {
 }
 
 func (t *timings) noteRun(s Status) {
+	if s.PreviousResult != "" && s.PreviousResult != "success" { // a start can fail before it has a main process
+		t.repeats = false
+	}
+	t.runRestarts = min(t.runRestarts, s.Restarts) // a reload resets the count
 	if s.MainStart.IsZero() {
 		return
 	}
 	if !s.MainStart.Equal(t.runStart) {
-		if !t.hasEnded && !t.runStart.IsZero() { // the pause was too short to be seen
+		isNextRun := s.Restarts != t.runRestarts              // or else nsrun has made its container the main process
+		if isNextRun && !t.hasEnded && !t.runStart.IsZero() { // the pause was too short to be seen
 			t.noteEnd(s.MainStart, s.PreviousResult)
 		}
 		t.runStart = s.MainStart
+		t.runRestarts = s.Restarts
 		t.hasEnded = false
 	}
 	// systemd announces a new process before the new state, which may thus be the previous run's.

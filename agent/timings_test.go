@@ -16,16 +16,19 @@ func TestTimingsOfRuns(t *testing.T) {
 	var measured timings
 	for _, step := range []struct {
 		sub                  string
+		restarts             uint32
 		start, since, wantMs int64
 	}{
-		{"running", 100, 100, 0},
-		{"running", 103, 103, 3000},
-		{"auto-restart", 103, 105, 2000},
-		{"auto-restart", 165, 105, 2000},
-		{"running", 165, 165, 2000},
+		{"running", 1, 100, 100, 0},
+		{"running", 2, 103, 103, 3000},
+		{"auto-restart", 2, 103, 105, 2000},
+		{"auto-restart", 3, 165, 105, 2000},
+		{"start", 3, 165, 165, 2000},
+		{"running", 3, 166, 166, 2000},
 	} {
 		o := &registry.Observed{}
-		s := Status{Sub: step.sub, Restarts: 1, MainStart: time.Unix(step.start, 0), Since: time.Unix(step.since, 0)}
+		s := Status{Sub: step.sub, Restarts: step.restarts, MainStart: time.Unix(step.start, 0)}
+		s.Since = time.Unix(step.since, 0)
 		measured.annotate(o, s, s.Since)
 		if o.PreviousRunMs != step.wantMs {
 			t.Errorf("%+v: got %d ms", step, o.PreviousRunMs)
@@ -37,20 +40,23 @@ func TestOnlyALastingRunThatSucceedsIsRepeated(t *testing.T) {
 	var measured timings
 	for _, step := range []struct {
 		sub, previousResult string
+		restarts            uint32
 		start, since        int64
 		want                bool
 	}{
-		{"running", "", 100, 100, false},
-		{"running", "success", 145, 145, true},
-		{"auto-restart", "success", 145, 190, true},
-		{"running", "success", 200, 200, true},
-		{"auto-restart", "exit-code", 200, 245, false},
-		{"running", "exit-code", 250, 250, false},
-		{"auto-restart", "success", 250, 251, false},
-		{"running", "success", 311, 311, false},
+		{"running", "", 0, 100, 100, false},
+		{"running", "success", 1, 145, 145, true},
+		{"auto-restart", "success", 1, 145, 190, true},
+		{"running", "success", 2, 200, 200, true},
+		{"auto-restart", "exit-code", 2, 200, 245, false},
+		{"running", "exit-code", 3, 250, 250, false},
+		{"auto-restart", "success", 3, 250, 251, false},
+		{"running", "success", 4, 311, 311, false},
+		{"auto-restart", "success", 4, 311, 400, true},
+		{"auto-restart", "exit-code", 5, 311, 405, false}, // ExecStartPre= has failed
 	} {
 		o := &registry.Observed{}
-		s := Status{Sub: step.sub, Restarts: 1, PreviousResult: step.previousResult}
+		s := Status{Sub: step.sub, Restarts: step.restarts, PreviousResult: step.previousResult}
 		s.MainStart = time.Unix(step.start, 0)
 		s.Since = time.Unix(step.since, 0)
 		if measured.annotate(o, s, s.Since); o.Repeats != step.want {

@@ -279,3 +279,28 @@ func TestWorkersThatRenewThemselvesAreWell(t *testing.T) {
 	c.eventually("the machine is back", soon, c.isWell)
 	c.steadily("after a restart of clusterd", 20*time.Second, func() {}, c.isWell)
 }
+
+const reloadingFiles = `
+-- app/web.service --
+[Service]
+LoadCredential=token
+ExecStart=/bin/sh -c 'trap "grep -q bad $$CREDENTIALS_DIRECTORY/token && exit 1" HUP; \
+  while :; do sleep 1000 & wait; done'
+ExecReload=/bin/kill -HUP $MAINPID
+Restart=always
+[X-Cluster]
+UpdateSettle=3
+`
+
+// TestReloadIsNotBlamedForEarlierCrashes has a unit that keeps its run, and so its past, at a new secret.
+func TestReloadIsNotBlamedForEarlierCrashes(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "reloading", Machines: 1})
+	c.types(reloadingFiles, []typed{
+		{"", "echo one | clusterctl secret set token && clusterctl apply -y app", atOnce, 0, ""},
+		{"", "clusterctl kill --signal KILL web", atOnce, 0, ""},
+		{"", "clusterctl show -p NRestarts --value web && clusterctl is-active web", soon, 0, "\\b1\n"},
+		{"a good secret stays", "echo two | clusterctl secret set token", atOnce, 0, ""},
+		{"one that ends the program does not", "echo bad | clusterctl secret set token", atOnce, 9, "taken back"},
+	})
+}

@@ -195,10 +195,7 @@ func (d *Driver) Do(ctx context.Context, s agent.Request) error {
 	case agent.Reload:
 		return d.reloadUnit(ctx, b, s)
 	case agent.ResetFailed:
-		if err := b.call(ctx, "ResetFailedUnit", string(s.Unit)).Err; err != nil && !isNoSuchUnit(err) {
-			return fmt.Errorf("reset %s: %w", s.Unit, err)
-		}
-		return nil
+		return b.resetFailed(ctx, s.Unit)
 	case agent.Unload:
 		return d.reload(ctx, b)
 	case agent.Verify:
@@ -308,8 +305,19 @@ func (d *Driver) touchUnitDir(u unit.Name) bool {
 	return os.Chtimes(d.unitDir, now, now) == nil
 }
 
+// resetFailed also sets the unit's count of restarts to zero.
+func (b *bus) resetFailed(ctx context.Context, u unit.Name) error {
+	if err := b.call(ctx, "ResetFailedUnit", string(u)).Err; err != nil && !isNoSuchUnit(err) {
+		return fmt.Errorf("reset %s: %w", u, err)
+	}
+	return nil
+}
+
 // reloadUnit restarts a unit that can't reload.
 func (d *Driver) reloadUnit(ctx context.Context, b *bus, s agent.Request) error {
+	if err := b.resetFailed(ctx, s.Unit); err != nil { // or the new secret is blamed for earlier restarts
+		return err
+	}
 	switch result, err := d.job(ctx, b, "ReloadUnit", agent.Request{Action: agent.Action{Unit: s.Unit}}); {
 	case err != nil && !answered(err):
 		return fmt.Errorf("reload %s: %w", s.Unit, err)

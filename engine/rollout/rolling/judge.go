@@ -62,11 +62,11 @@ func judgeWatched(a *registry.Assignment, o *registry.Observed, ends bool) (Stat
 	return Failing, ended(o)
 }
 
-// keepsRunningOutOfMemory says that the last two kills were both in the present run. The machine counts them
-// since the unit's file was written, and a new secret must not be blamed for those before it.
+// keepsRunningOutOfMemory says that the last two kills have both come after the unit's start or reload. The
+// machine counts them since the unit's file was written, and a new secret must not be blamed for earlier ones.
 func keepsRunningOutOfMemory(o *registry.Observed) bool {
 	previousKill := time.UnixMicro(o.LastOomUnixUs).Add(-time.Duration(o.OomPauseMs) * time.Millisecond)
-	return o.OomPauseMs > 0 && o.MainStartUnixUs > 0 && previousKill.After(time.UnixMicro(o.MainStartUnixUs))
+	return o.OomPauseMs > 0 && o.SinceUnixUs > 0 && previousKill.After(time.UnixMicro(o.SinceUnixUs))
 }
 
 func unhealthy(o *registry.Observed) string {

@@ -32,10 +32,10 @@ func TestJudgeRetrying(t *testing.T) {
 	}
 }
 
-// killedAt reports a run that began in second 10, and kills for memory in these seconds.
+// killedAt reports a run that began or was reloaded in second 10, and kills for memory in these seconds.
 func killedAt(seconds ...int64) *registry.Observed {
 	last := seconds[len(seconds)-1]
 	return &registry.Observed{
-		Active: "active", MainStartUnixUs: 10e6, LastOomUnixUs: last * 1e6, OomPauseMs: (last - seconds[0]) * 1000,
+		Active: "active", SinceUnixUs: 10e6, LastOomUnixUs: last * 1e6, OomPauseMs: (last - seconds[0]) * 1000,
 	}
 }
