@@ -141,6 +141,7 @@ type managed struct {
 	reason     registry.Reason
 	delay      registry.Reason // the last reason that was only a wait for the cluster
 	timings    timings
+	saved      *timings // what the file of its timings has; nil before that was read
 	tried      uint64
 	doneBefore uint64 // the generation that was done when its worker began
 	gone       bool
@@ -268,11 +269,10 @@ func (a *Agent) Run(ctx context.Context) error {
 			stop(err)
 			return
 		}
-		past, thisBoot := a.reporter.readEarlier(ctx)
+		past := a.reporter.readPreviousBoot(ctx)
 		awaitChecks(ctx, a.ChecksListed)
 		admit := sync.OnceFunc(func() {
 			a.restorePreviousBoot(past)
-			resumeTimings(a.units, thisBoot)
 			a.verified = true
 			a.updateFrozen(ctx)
 		})

@@ -18,25 +18,22 @@ func (r unitRun) isOf(want Desired) bool {
 	return r.generation == want.Generation && r.file == want.File
 }
 
-// readEarlier reads what this machine told the cluster of its units before it was rebooted, and what an earlier
-// clusterd did in this boot: the ledger knows nothing of that. The engine may not have seen it yet.
-func (r *reporter) readEarlier(ctx context.Context) (past, thisBoot map[unit.Name]*registry.Observed) {
+// readPreviousBoot reads what this machine told the cluster of its units before it was rebooted:
+// its ledger knows nothing of that. The engine may not have seen it yet.
+func (r *reporter) readPreviousBoot(ctx context.Context) map[unit.Name]*registry.Observed {
 	if !retry(ctx, func() bool { return r.read(ctx) == nil }) {
-		return nil, nil
+		return nil
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	past = map[unit.Name]*registry.Observed{}
-	thisBoot = map[unit.Name]*registry.Observed{}
+	past := map[unit.Name]*registry.Observed{}
 	for u, value := range r.written {
 		o, err := registry.Decode[registry.Observed](registry.Record{Key: registry.ObservedKey(r.machine, u), Value: value})
 		if err == nil && o.Incarnation != r.incarnation {
 			past[u] = o
-		} else if err == nil {
-			thisBoot[u] = o
 		}
 	}
-	return past, thisBoot
+	return past
 }
 
 // restorePreviousBoot keeps from before the boot, of the units that are still assigned here, which had

@@ -168,6 +168,7 @@ func (a *Agent) dropIfUnused(u unit.Name, m *managed) bool {
 	delete(a.units, u)
 	a.Manager.Forget(u)
 	a.timers.forget(u)
+	timingFiles{a}.forget(u)
 	a.reporter.set(u, nil, false)
 	return true
 }
@@ -241,8 +242,7 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 	}
 	if o := report(u, v, a.Incarnation); o != nil {
 		o.Exited = exitFinder{a}.hasExited(u, m)
-		m.timings.annotate(o, v.status, time.Now())
-		m.timings.noteDeath(o, m.want, time.Now())
+		timingFiles{a}.measure(u, m, o, v.status)
 		hook.Each(a.hooks, func(h hook.Annotator) { h.Annotate(u, o) })
 		// A start is waited for until its end; what happens on the way to it can
 		// wait; otherwise the end would wait for its own turn.

@@ -62,7 +62,7 @@ func forgetBoot(runDir, unitDir string, hookFiles []string) error {
 	}
 	err = errors.Join(l.rebooted(), fence.Clear(FenceDir(runDir), unitDir))
 	err = errors.Join(err, os.RemoveAll(leasePath(runDir)), os.RemoveAll(timersDir(runDir)))
-	for _, name := range append([]string{"cluster"}, hookFiles...) {
+	for _, name := range append([]string{"cluster", timingsDir}, hookFiles...) {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(runDir, name)))
 	}
 	return errors.Join(err, l.file.Close())

@@ -5,7 +5,6 @@ import (
 
 	"github.com/clusterd/clusterd/agent/runtime/continuity"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/unit"
 )
 
 // timings measures what systemd does not keep: how long a unit's start has waited, how long its previous
@@ -45,6 +44,9 @@ func fromMicros(us int64) time.Time {
 
 // noteDeath adds to the report of a launched unit since when it is inactive. Whether it may be is for status to say.
 func (t *timings) noteDeath(o *registry.Observed, want *Desired, now time.Time) {
+	if want == nil { // the registry has yet to say, as after a restore
+		return
+	}
 	switch isDead := want.launches() && o.Generation == want.Generation && o.Active == "inactive"; {
 	case !isDead:
 		t.deadSince = time.Time{}
@@ -128,13 +130,4 @@ func (t *timings) noteRun(s Status) {
 func (t *timings) noteEnd(at time.Time, result string) {
 	t.previousRun = at.Sub(t.runStart)
 	t.repeats = result == "success" && t.previousRun >= continuity.SteadyRun
-}
-
-// resumeTimings gives units the measurements in their last reports.
-func resumeTimings(units map[unit.Name]*managed, reports map[unit.Name]*registry.Observed) {
-	for name, o := range reports {
-		if m := units[name]; m != nil {
-			m.timings.resume(o)
-		}
-	}
 }

@@ -304,3 +304,45 @@ func TestReloadIsNotBlamedForEarlierCrashes(t *testing.T) {
 		{"one that ends the program does not", "echo bad | clusterctl secret set token", atOnce, 9, "taken back"},
 	})
 }
+
+const restoredFiles = `
+-- app/ended.service --
+[Service]
+ExecStart=/bin/sleep infinity
+[X-Cluster]
+MachineMetadata=hostname=m2
+UpdateSettle=1
+-- app/worker.service --
+[Service]
+ExecStart=/bin/sh -c 'test -e /run/twice && exec sleep infinity; mv /run/once /run/twice || touch /run/once; sleep 11'
+Restart=always
+[X-Cluster]
+MachineMetadata=hostname=m2
+UpdateSettle=1
+`
+
+// TestProblemsOutlastARestore has a dead unit and a renewed worker on a machine that runs on.
+func TestProblemsOutlastARestore(t *testing.T) {
+	takeTurn(t)
+	c := ownCluster(t, lab.Options{Name: "problemsback", Machines: 2}).with("", "m1")
+	newCluster(t, c.lab).in(c.unpack(restoredFiles), "apply", "--yes", "app")
+	c.must("m2", "systemctl", "kill", "ended")
+	c.eventually("the worker has been renewed twice", failover, func() (string, bool) {
+		restarts := c.show("m2", "worker.service", "NRestarts")["NRestarts"]
+		return restarts, restarts == "2"
+	})
+	const dead = "unit-dead ended.service"
+	c.namesAll(0, dead)
+	c.must("m1", "sh", "-ec", `cd /root; echo correct horse >phrase
+		clusterctl backup --passphrase-file phrase saved
+		systemctl stop clusterd; rm -rf /var/lib/clusterd
+		clusterd restore --yes --passphrase-file phrase saved; systemctl start clusterd`)
+	c.eventually("m2 reports to the restored store", 2*time.Minute, func() (string, bool) {
+		seen := c.ctl("list-units", "--no-legend", "--fields=active")
+		return seen, strings.Join(strings.Fields(seen), " ") == "inactive active"
+	})
+	c.steadily("the dead unit is the only problem", 10*time.Second, func() {}, func() (string, bool) {
+		found, _ := c.codes()
+		return fmt.Sprint(found), slices.Equal(found, []string{dead})
+	})
+}
