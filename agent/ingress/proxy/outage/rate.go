@@ -50,6 +50,7 @@ type interval struct {
 	firstFailure, lastFailure time.Time
 	served                    int
 	certain                   int
+	hasSeries                 bool                 // failuresMin requests in a row have failed
 	ofCustomers               map[netip.Prefix]int // failures that are not certain, by client
 	ofHabits                  int                  // those of ofCustomers that have isOfHabit
 }
@@ -117,6 +118,7 @@ func (r *rate) addFailure(v Visit, b blame) {
 	r.successes = 0
 	i := r.current()
 	i.lastFailure = r.lastFailure
+	i.hasSeries = i.hasSeries || r.streak >= failuresMin
 	if i.firstFailure.IsZero() {
 		i.firstFailure = r.lastFailure
 	}
@@ -242,7 +244,8 @@ func (r *rate) judge(a alarm, failures func(interval) int) alarm {
 	for _, s := range samples[:newest] {
 		servedSince += s.served
 	}
-	hasTurned := min(r.streak, servedSince) >= failuresMin
+	hadSeries := slices.ContainsFunc(r.intervals, func(i interval) bool { return i.hasSeries })
+	hasTurned := hadSeries && servedSince >= failuresMin
 	if isQuiet && (hasTurned || float64(servedSince)*a.share >= failuresMissed) {
 		return alarm{}
 	}

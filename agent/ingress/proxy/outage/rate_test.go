@@ -147,16 +147,18 @@ func TestHighRateIsNamedOnceAndEnds(t *testing.T) {
 	}
 }
 
-func TestShortOutageAfterAStrayErrorEndsSoon(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const fault = 14 * time.Second
-		const strayError = 15 // half a minute before the fault
-		writer := flow{every: 2 * time.Second, method: "POST", path: "/order", isUnique: true, fails: 1}
-		got := replay(t, []flow{writer}, fault, func(n int, share float64) bool { return n == strayError || share > 0 })
-		if len(got) != 2 || got[1].at > fault+quietMin {
-			t.Errorf("%+v", got)
-		}
-	})
+func TestShortOutageAndAStrayErrorEndSoon(t *testing.T) {
+	const fault = 14 * time.Second
+	for _, stray := range []time.Duration{-30 * time.Second, fault + 30*time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			writer := flow{every: 2 * time.Second, method: "POST", path: "/order", isUnique: true, fails: 1}
+			isStray := func(n int) bool { return time.Duration(n)*writer.every == time.Minute+stray }
+			got := replay(t, []flow{writer}, fault, func(n int, share float64) bool { return isStray(n) || share > 0 })
+			if len(got) != 2 || got[1].at > max(fault, stray)+quietMin {
+				t.Errorf("a stray error at %v: %+v", stray, got)
+			}
+		})
+	}
 }
 
 func TestErrorAfterARepairedOutageRaisesNoAlarm(t *testing.T) {
