@@ -58,3 +58,12 @@ func (m *managed) watchOf(o *registry.Observed) time.Duration {
 	}
 	return m.want.Watch
 }
+
+// awaitsWatch says that a routed run is to be watched, but that the steps of its start have not ended. It
+// may listen already, and would get visitors before its first probes.
+func (m *managed) awaitsWatch(o *registry.Observed, e entry) bool {
+	if m.want == nil || m.want.Watch == 0 || o.Backend == nil {
+		return false
+	}
+	return e.Begun == m.want.Generation && o.Generation != m.want.Generation
+}

@@ -250,6 +250,7 @@ func (a *Agent) publish(u unit.Name, m *managed) {
 		runEnded, rerouted := a.timers.report(u, m, o), a.reportRoute(u, m, o)
 		rerouted = podsOf(a).report(u, m, o) || rerouted
 		hook.Each(a.hooks, func(h hook.Watcher) { h.Watch(u, m.watchOf(o), o) })
+		o.Untried = o.Untried || m.awaitsWatch(o, e)
 		if m.pod.isPolled && a.podsDue == nil {
 			a.podsDue = time.After(podPollEvery)
 		}

@@ -22,6 +22,15 @@ type fakeRouter struct {
 	followed chan struct{}
 	health   atomic.Pointer[Health]
 	fakeReboot
+
+	endOfStart time.Duration // how long its part after a start takes
+}
+
+func (r *fakeRouter) Notify(_ context.Context, e hook.Event, _ hook.Unit) error {
+	if e == hook.Done {
+		time.Sleep(r.endOfStart)
+	}
+	return nil
 }
 
 func (r *fakeRouter) Route(u unit.Name) (hook.Route, bool) {
@@ -105,6 +114,26 @@ func TestAUnitIsWithdrawnBeforeItStops(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestWatchedRunIsUntriedFromItsFirstReport(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		const front unit.Name = "shop-front.service"
+		w.router = &fakeRouter{endOfStart: 3 * time.Second}
+		w.router.health.Store(&Health{})
+		w.start()
+		defer func() { _ = w.stop() }()
+		w.put(registry.AssignmentKey(me, front), &registry.Assignment{
+			File: string(w.file("v2")), Target: registry.Target_LAUNCHED, Generation: 1, WatchMs: 10_000,
+		})
+		time.Sleep(2 * time.Second)
+		o, _, err := readRecord[registry.Observed](t.Context(), w.store, registry.ObservedKey(me, front))
+		must(t, err)
+		if isEarly := o.GetActive() == "active" && o.Generation == 0; !isEarly || !o.Untried {
+			t.Errorf("before its start has ended, the report is %v", o)
+		}
+		time.Sleep(w.router.endOfStart)
+	})
 }
 
 func TestOnlyUnitsThatGetCallsWaitAndNotForLong(t *testing.T) {
