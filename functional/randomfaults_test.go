@@ -62,6 +62,28 @@ type randomFaults struct {
 	book   faults.Book
 	begun  time.Time
 	saying sync.Mutex
+
+	cutting sync.Mutex
+	deaf    []string // the machines that don't hear a mute one
+}
+
+// deafen makes some machines miss what the others send; with none, it ends that.
+func (r *randomFaults) deafen(machines ...string) error {
+	r.cutting.Lock()
+	defer r.cutting.Unlock()
+	r.deaf = machines
+	return r.lab.PartitionOneWay(machines...)
+}
+
+// heal ends a machine's own fault, but not its part in that of a mute machine. The rest of the
+// deafened machines would then be cut off, which the round does not intend.
+func (r *randomFaults) heal(machine string) error {
+	r.cutting.Lock()
+	defer r.cutting.Unlock()
+	if err := r.lab.Heal(machine); err != nil || r.deaf == nil {
+		return err
+	}
+	return r.lab.PartitionOneWay(r.deaf...)
 }
 
 // say writes a line of the transcript.
@@ -129,7 +151,8 @@ func (r *randomFaults) play(round faults.Round) {
 // fail lets a machine fail for as long as the fault lasts.
 func (r *randomFaults) fail(f faults.Fault) error {
 	l, m := r.lab, f.Machine
-	begin, end := func() error { return nil }, func() error { return l.Heal(m) }
+	begin := func() error { return nil }
+	end := func() error { return r.heal(m) }
 	switch f.Kind {
 	case faults.Power:
 		begin, end = func() error { return l.Kill(m) }, func() error { return l.Start(r.Context(), m) }
@@ -139,7 +162,8 @@ func (r *randomFaults) fail(f faults.Fault) error {
 		begin, end = func() error { return l.PartitionOneWay(m) }, func() error { return l.Partition() }
 	case faults.Mute:
 		others := slices.DeleteFunc(slices.Clone(r.names), func(o string) bool { return o == m })
-		begin, end = func() error { return l.PartitionOneWay(others...) }, func() error { return l.Partition() }
+		begin = func() error { return r.deafen(others...) }
+		end = func() error { return r.deafen() }
 	case faults.Pause:
 		begin = func() error { return l.Pause(m) }
 	case faults.Full:

@@ -1,6 +1,7 @@
 package implicit
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -26,7 +27,7 @@ func FuzzNameLeadsBackToItsUnit(f *testing.F) {
 		f.Add(stem+"__1", "/"+stem, uint32(12))
 	}
 	f.Fuzz(func(t *testing.T, stem, path string, series uint32) {
-		want := stem + ".service"
+		want := cmp.Or(stem, "a") + ".service" // no unit has an empty name
 		name := Series(series).Name(want, path)
 		if !IsOf(name, want) || IsOf(name, "x"+want) || SeriesOf(name) != Series(series) {
 			t.Errorf("%q is not of %q in the series %d alone", name, want, series)
