@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // clusterCheck compares the registry's cluster record with the one this

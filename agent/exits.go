@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/composed"
+	"github.com/clusterd/clusterd/unit/app/composed"
 )
 
 // exitCheck is what is known about the end of a launched service that has stopped without a failure.

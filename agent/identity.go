@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // ErrDuplicate says that another boot holds this machine's identity, and goes on holding it:

@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/oneoff"
+	"github.com/clusterd/clusterd/unit/container/oneoff"
 )
 
 // nsrun can't import this package, so it has its own copy of the names that it looks for.

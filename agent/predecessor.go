@@ -6,9 +6,9 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/network/nat"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // predecessor is the boot that last had this machine's identity, at another address, and did not

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // unanswered is a store whose writes take effect, and whose answers to them are lost.

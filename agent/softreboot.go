@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/clusterd/clusterd/agent/fence"
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // softBoot is what RunDir has of the starts of user space. systemctl soft-reboot stops all

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // twoPorts is a cluster whose ingress machine is m1. Its sites run on m2, each with a public port

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // Leadership is held from the moment Campaign returns it until Done. Every

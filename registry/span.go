@@ -4,8 +4,8 @@ import (
 	"context"
 	"iter"
 
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/packedmap"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // unpackedMax is how many changes are gathered before they are packed: packing them

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/composed/terms"
+	"github.com/clusterd/clusterd/unit/app/composed/terms"
 	"github.com/clusterd/clusterd/unit/publish"
 	docker "github.com/clusterd/clusterd/unit/run"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/suggest"
-	"github.com/clusterd/clusterd/unit/textcheck"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
+	"github.com/clusterd/clusterd/unit/lib/textcheck"
 )
 
 // Problem is one thing that Check finds.

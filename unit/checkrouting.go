@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/clusterd/clusterd/unit/updateorder"
+	"github.com/clusterd/clusterd/unit/option/updateorder"
 )
 
 // CheckRouting returns what keeps Route=, Address=, HealthCheck= and UpdateOrder= from working with

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 	docker "github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // set checks a list of words, each of which must be one that systemd knows.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/unit/envfile"
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/container/envfile"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 	docker "github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // value checks one assignment by the kind that keys.txt gives its key.

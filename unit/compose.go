@@ -2,7 +2,7 @@ package unit
 
 import "strings"
 
-// ComposeSection marks a unit as a service of a compose file; see package unit/composed. It does not
+// ComposeSection marks a unit as a service of a compose file; see package unit/app/composed. It does not
 // affect the running program, so a change in it restarts nothing.
 const ComposeSection = "X-Compose"
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 	docker "github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // What a unit's commands say of containers, where they run nsrun, docker or podman.

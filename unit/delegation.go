@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 	docker "github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // A container stays in its unit's cgroup, so a flag such as --memory is enforced by a setting of the

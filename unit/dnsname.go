@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/unit/app/scope"
 	docker "github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/scope"
 )
 
 // Called is the name by which others find a service: that of its file, of its template

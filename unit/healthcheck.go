@@ -1,7 +1,7 @@
 package unit
 
 import (
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
 	"github.com/clusterd/clusterd/unit/option"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/clusterd/clusterd/unit/textcheck"
+	"github.com/clusterd/clusterd/unit/lib/textcheck"
 )
 
 // Name is a unit's full name, such as web@1.service. Make one with ParseName.

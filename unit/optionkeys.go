@@ -5,12 +5,12 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/clusterd/clusterd/unit/appliedas"
+	"github.com/clusterd/clusterd/unit/app/appliedas"
 	"github.com/clusterd/clusterd/unit/ingress/route"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 	"github.com/clusterd/clusterd/unit/network/floating"
 	"github.com/clusterd/clusterd/unit/option"
-	"github.com/clusterd/clusterd/unit/suggest"
-	"github.com/clusterd/clusterd/unit/updateorder"
+	"github.com/clusterd/clusterd/unit/option/updateorder"
 )
 
 // optionKeys is the table of the keys of [X-Cluster], in the order in which messages and the

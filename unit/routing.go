@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/unit/ingress/route"
 	"github.com/clusterd/clusterd/unit/network/floating"
-	"github.com/clusterd/clusterd/unit/updateorder"
+	"github.com/clusterd/clusterd/unit/option/updateorder"
 )
 
 // Routing is what a unit asks of the ingress.

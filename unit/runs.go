@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	docker "github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/shell"
+	"github.com/clusterd/clusterd/unit/run/shell"
 )
 
 // containerRun is one docker run of a service.

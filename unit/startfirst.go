@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/updateorder"
+	"github.com/clusterd/clusterd/unit/option/updateorder"
 )
 
 // standInPrefix begins the name of a stand-in.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
 // SplitCommand takes the value of an ExecStart= or a similar setting apart, as systemd

@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/overlay/probe"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/network/overlay"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // overlays probes the tunnel to each living machine that shares a network with this one.

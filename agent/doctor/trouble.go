@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/service"
-	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // troubleFile is the same with any RunDir=, because doctor doesn't read clusterd's settings.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // VolumesService is the unit that granted units are bound to. Its process is a [Freezer].

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/fences"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // TimersService keeps timers from starting anything while the machine is cut off. It must

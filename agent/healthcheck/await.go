@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
 )
 
 // NotifyStatus makes systemd show the health of a unit's container in systemctl status.

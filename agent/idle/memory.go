@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/codepages"
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

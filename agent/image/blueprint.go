@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 // blueprintPath is where the content of a configuration is kept as lines, for

@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // ErrInUse says that a container still needs an image.

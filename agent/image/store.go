@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 // Dir is where root's store is.

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 const (

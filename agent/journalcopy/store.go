@@ -19,8 +19,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // DiskUser is something that takes room on a disk.

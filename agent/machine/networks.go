@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	ours "github.com/clusterd/clusterd/agent/network/own"
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

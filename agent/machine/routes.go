@@ -14,9 +14,9 @@ import (
 	"github.com/clusterd/clusterd/agent/kernelwatch"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/dump"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress/inside"
 	"github.com/clusterd/clusterd/registry/network/routed"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // Routes returns the routes for the machine's record. It reads all tables, since a VPN may have its own.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/image"
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 	"github.com/clusterd/clusterd/unit/run"
 )
 

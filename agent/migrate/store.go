@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 func (f Files) dockerEnvFile() string { return filepath.Join(f.store.Base(), store.DockerEnvFile) }

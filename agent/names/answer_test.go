@@ -13,7 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // stranger is the address that the machine's own name server gives.

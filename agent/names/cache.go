@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/shortnames"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // Source tells where names lead, and then reports changes; see api.Client.

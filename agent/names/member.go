@@ -10,7 +10,7 @@ import (
 
 	views "github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/scope"
+	"github.com/clusterd/clusterd/unit/app/scope"
 )
 
 // membership has the overlay networks of a caller, in the order in which they are searched.

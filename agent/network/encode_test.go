@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 func TestRecordsComeBack(t *testing.T) {

@@ -1,6 +1,6 @@
 package network
 
-import "github.com/clusterd/clusterd/agent/kvfile"
+import "github.com/clusterd/clusterd/unit/lib/kvfile"
 
 // flagForPrevious writes "viagateway". Without it, 0.5 would hide the callers' addresses from the
 // members of the container's overlay networks.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // bundles has the OCI bundle of each container with hooks. It is not in nsrun's own directories,

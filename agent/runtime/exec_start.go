@@ -13,12 +13,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/runtime/apparmor"
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
 	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 	"github.com/clusterd/clusterd/agent/runtime/seccomp"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 // Target is a running container, held on to: its process's id can't come to

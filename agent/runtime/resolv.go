@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/network"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 // resolvOf is the resolv.conf of a container.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
-	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // hostDirs are the directories in which a machine has units of its own. See

@@ -24,7 +24,7 @@ import (
 	"github.com/clusterd/clusterd/agent/filetree"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // stagingPrefix begins the name of a directory, next to a volume, in which an archive is unpacked.

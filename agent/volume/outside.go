@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
 	"github.com/clusterd/clusterd/agent/migrate"
 	"github.com/clusterd/clusterd/agent/program"
@@ -20,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	calls "github.com/clusterd/clusterd/registry/calls/carry"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/unit/lib/exitcause"
 )
 
 // Outside is a Store for a daemon that may not write where volumes are: what changes them

@@ -15,8 +15,8 @@ import (
 	"github.com/clusterd/clusterd/agent/filetree"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/atomicfile"
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // Fetch writes what Send makes of a volume on another machine. It is told which files are

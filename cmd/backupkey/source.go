@@ -12,7 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/registry/backup"
-	"github.com/clusterd/clusterd/registry/smallfile"
+	"github.com/clusterd/clusterd/unit/lib/smallfile"
 )
 
 // Source is the flags --key and --passphrase-file.

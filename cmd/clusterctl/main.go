@@ -15,8 +15,8 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
-	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/unit/lib/escape"
 )
 
 func main() { os.Exit(Run(os.Args[1:], os.Stdout, os.Stderr)) }

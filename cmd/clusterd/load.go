@@ -10,8 +10,8 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
-	"github.com/clusterd/clusterd/registry/smallfile"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/smallfile"
 )
 
 // sourced is a Config with, for each key, where its value came from.

@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/systemd/relay"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
@@ -25,6 +24,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/unit/lib/exitcause"
 )
 
 // usageError is a wrong flag, argument or configuration: exit 2, nothing done.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 	"github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 const flagsBegin = `# nsrun run flag reference

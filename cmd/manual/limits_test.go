@@ -82,7 +82,7 @@ var limitSources = map[string][]string{
 	"imports of a site of Caddy":                            {"cmd/clusterctl-compose/ingress/routes.importsMax"},
 
 	"a compose file, an env file": {"cmd/clusterctl-compose/model.fileMax"},
-	"a project's name":            {"unit/scope.NameMax"},
+	"a project's name":            {"unit/app/scope.NameMax"},
 	"replicas of a service":       {"cmd/clusterctl-compose/convert.replicasMax"},
 
 	"`Copies=`":                                       {"unit.copiesMax"},
@@ -100,7 +100,7 @@ var limitSources = map[string][]string{
 
 	"instances in one `apply`":                                 {"registry/api/deploy.InstancesMax"},
 	"all secrets of a unit":                                    {"registry/secret.TotalMax"},
-	"one environment variable":                                 {"unit/envfile.VariableMax"},
+	"one environment variable":                                 {"unit/container/envfile.VariableMax"},
 	"units added or removed in a simulation":                   {"registry/api.ChangesMax"},
 	"units added or removed in a viewer's simulation":          {"registry/server/snapshots.viewerUnitsMax"},
 	"units of a pattern that `status` shows in detail":         {"cmd/clusterctl/internal/inspect.detailedMax"},
@@ -109,7 +109,7 @@ var limitSources = map[string][]string{
 	"units on standard input":                                  {"cmd/clusterctl/internal/unitfile.streamUnitsMax"},
 	"hosts and addresses in one `grant`":                       {"registry/calls/grant.NamesMax"},
 	"volumes and secrets in one `grant`":                       {"registry/calls/grant.NamesMax"},
-	"the name after `--as`":                                    {"unit/scope.NameMax"},
+	"the name after `--as`":                                    {"unit/app/scope.NameMax"},
 	"a set's name":                                             {"registry/api.SetNameMax"},
 	"the git remote and path that a set records as its origin": {"registry/api.SetOriginSizeMax"},
 	"`--job-timeout`":                                          {"registry/api.JobTimeoutDaysMax"},
@@ -144,7 +144,7 @@ var limitSources = map[string][]string{
 	"the time for a client to read the next 64 KiB of a list or a large response": {"registry/server/handler.stallSeconds"},
 	"memory for a simulation's new units":                                         {"engine/advice.demandsBytesMax"},
 
-	"a configuration, certificate, key or passphrase file": {"registry/smallfile.SizeMax"},
+	"a configuration, certificate, key or passphrase file": {"unit/lib/smallfile.SizeMax"},
 
 	"a container name that is derived from the unit's name": {"unit/container.nameMax"},
 	"a container's host name":                               {"agent/runtime.hostnameMax", "unit/container.bytesMax"},
@@ -153,7 +153,7 @@ var limitSources = map[string][]string{
 	"groups of a container's user":                          {"agent/runtime.groupsMax"},
 	"a seccomp profile":                                     {"agent/runtime.profileMax"},
 	"instructions of a compiled seccomp profile":            {"agent/runtime/seccomp.instructionsMax"},
-	"output kept of a health check":                         {"unit/health.OutputBytesMax"},
+	"output kept of a health check":                         {"unit/container/health.OutputBytesMax"},
 	"clients of a forwarded UDP port":                       {"agent/network/proxy.callersMax"},
 
 	"an image's repository name":           {"unit/run.repositoryBytesMax"},

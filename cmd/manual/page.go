@@ -8,7 +8,7 @@ import (
 
 	"github.com/cpuguy83/go-md2man/v2/md2man"
 
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 // Pages are the manual, a file for each topic, as it is read on the web, too.

@@ -6,7 +6,7 @@ import (
 	"text/tabwriter"
 	"unicode/utf8"
 
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 // width is that of the narrowest usual terminal.

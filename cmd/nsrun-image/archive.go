@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
 	"github.com/clusterd/clusterd/agent/image/progress"
-	"github.com/clusterd/clusterd/cmd/escape"
+	"github.com/clusterd/clusterd/unit/lib/escape"
 )
 
 // load brings in the images of an archive.

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/report"
-	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/cmd/release"
+	"github.com/clusterd/clusterd/unit/lib/escape"
+	"github.com/clusterd/clusterd/unit/lib/exitcause"
 )
 
 // Exit codes, docker's where docker has one. Package exitcause has the code of a failure.

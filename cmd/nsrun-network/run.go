@@ -22,8 +22,8 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/cmd/release"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 	"github.com/clusterd/clusterd/unit/publish"
-	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 const help = `nsrun-network connects containers to a bridge of this machine. nsrun calls it.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/unit/envfile"
+	"github.com/clusterd/clusterd/unit/container/envfile"
 )
 
 func (o *runOptions) ulimit(v string) error {

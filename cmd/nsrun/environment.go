@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/unit/envfile"
+	"github.com/clusterd/clusterd/unit/container/envfile"
 	docker "github.com/clusterd/clusterd/unit/run"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/unit/oneoff"
+	"github.com/clusterd/clusterd/unit/container/oneoff"
 )
 
 // execOptions is what the flags of exec say.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 	docker "github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // flag is one option of a verb. Exactly one of set, text and why is given. For run,

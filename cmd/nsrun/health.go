@@ -17,7 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/healthcheck/orders"
 	"github.com/clusterd/clusterd/agent/healthcheck/prober"
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
 	docker "github.com/clusterd/clusterd/unit/run"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/starttimeout"
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/cmd/escape"
+	"github.com/clusterd/clusterd/unit/lib/escape"
 )
 
 // image returns the image to run, with the signatures that the machine's policy requires.

@@ -17,8 +17,8 @@ import (
 	"github.com/clusterd/clusterd/agent/migrate"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/cmd/escape"
-	"github.com/clusterd/clusterd/unit/textcheck"
+	"github.com/clusterd/clusterd/unit/lib/escape"
+	"github.com/clusterd/clusterd/unit/lib/textcheck"
 )
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }

@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/cmd/escape"
+	"github.com/clusterd/clusterd/unit/lib/escape"
 	"github.com/clusterd/clusterd/unit/publish"
 )
 

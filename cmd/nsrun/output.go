@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/output"
 	"github.com/clusterd/clusterd/agent/service"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 // outputProgram reads what a machine's containers print.

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/output"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 func TestOnlyTheFirstContainerSetsTheReaderUp(t *testing.T) {

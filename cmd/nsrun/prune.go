@@ -16,7 +16,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/cmd/escape"
+	"github.com/clusterd/clusterd/unit/lib/escape"
 )
 
 // pruneOptions is what the flags of the prune verbs say.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/clusterd/clusterd/unit/composed/prestop"
+	"github.com/clusterd/clusterd/unit/app/composed/prestop"
 )
 
 // logStopHook logs the failure of a command that systemd runs to stop a container. Only such

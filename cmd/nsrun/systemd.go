@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/unit/scope"
+	"github.com/clusterd/clusterd/unit/app/scope"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 // fromSystemd takes over what systemd tells us about ourselves, and passes on

@@ -17,7 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/cmd/escape"
+	"github.com/clusterd/clusterd/unit/lib/escape"
 )
 
 // each does something to every container named. The first error doesn't hold up

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 
-	"github.com/clusterd/clusterd/registry/smallfile"
+	"github.com/clusterd/clusterd/unit/lib/smallfile"
 )
 
 // Hidden writes the question to w and reads a line from the terminal on standard input,

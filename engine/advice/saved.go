@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/registry"

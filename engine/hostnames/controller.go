@@ -5,7 +5,7 @@ import (
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/hostname"
+	"github.com/clusterd/clusterd/unit/container/hostname"
 )
 
 // Controller carries kept host names from reports to assignments.

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/receiver/delivery"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

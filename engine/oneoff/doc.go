@@ -1,3 +1,3 @@
 // Package oneoff destroys a one-off unit when its container has ended, its client's lease has
-// ended, or it has lost its machine. See unit/oneoff for how such a unit runs.
+// ended, or it has lost its machine. See unit/container/oneoff for how such a unit runs.
 package oneoff

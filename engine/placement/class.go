@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/executable"
-	"github.com/clusterd/clusterd/unit/routeports"
+	"github.com/clusterd/clusterd/unit/ingress/routeports"
 )
 
 // class is shared by units that ask for the same things. A million instances of

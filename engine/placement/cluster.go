@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/executable"
-	"github.com/clusterd/clusterd/unit/routeports"
+	"github.com/clusterd/clusterd/unit/ingress/routeports"
 )
 
 // Unit is what placement knows of a unit.

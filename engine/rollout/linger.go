@@ -6,7 +6,7 @@ import (
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/updateorder"
+	"github.com/clusterd/clusterd/unit/option/updateorder"
 )
 
 // A unit that starts first moves in two steps. Its old assignment is only marked as lingering, so

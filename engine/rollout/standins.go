@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/standin"
+	"github.com/clusterd/clusterd/unit/app/surge"
 )
 
 // StandIns keeps a copy serving while a unit that starts first is restarted on its machine; see
@@ -282,7 +282,7 @@ func (ss *standIns) HoldBack(u *state.Unit, id registry.MachineID, want *registr
 		return holds
 	}
 	name, m := u.Name.StandIn(), ss.Machines.Entry(id)
-	src, err := standin.Derive(u.Name, ss.Records.Text(unit.Hash(want.File)))
+	src, err := surge.Derive(u.Name, ss.Records.Text(unit.Hash(want.File)))
 	needs := ss.Cluster.Unit(u.Name).Needs
 	why := ""
 	switch shortage := ss.shortage(id, needs); {

@@ -15,10 +15,10 @@ import (
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/visits"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/evidence"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // uncheckedSite in a text says that its program has a route, and no health check. The other words say how it responds.

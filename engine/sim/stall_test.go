@@ -9,8 +9,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/volume/replica/hostsim"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // TestHungDisksLoseNothing is TestConfirmedWritesSurvive with disks that hang for a while.

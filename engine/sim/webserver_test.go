@@ -9,9 +9,9 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/trial"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // webServer in a text says that its program has a route, and a health check with docker's default settings.

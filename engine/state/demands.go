@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/executable"
-	"github.com/clusterd/clusterd/unit/routeports"
+	"github.com/clusterd/clusterd/unit/ingress/routeports"
 )
 
 // Demands is what a unit's file asks of machines.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/app/composed"
 	"github.com/clusterd/clusterd/unit/bundle"
-	"github.com/clusterd/clusterd/unit/composed"
 )
 
 // Files counts the references to unit files, collects the unused ones, and answers

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/silence"
+	"github.com/clusterd/clusterd/unit/lib/silence"
 )
 
 // Call declares one call of the API, with a request body of type In and an answer of type

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/silence"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/silence"
 )
 
 // Client calls the API of a cluster. It is safe for concurrent use. Its errors

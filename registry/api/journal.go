@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/silence"
+	"github.com/clusterd/clusterd/unit/lib/silence"
 )
 
 // JournalRequest asks for entries of journals. Empty fields don't filter. The terms

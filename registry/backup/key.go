@@ -15,7 +15,7 @@ import (
 	"filippo.io/age/armor"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/clusterd/clusterd/registry/textfile"
+	"github.com/clusterd/clusterd/unit/lib/textfile"
 )
 
 var errWrongPassphrase = errors.New("the passphrase doesn't match the key")

@@ -23,8 +23,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // Bounds of what one machine may use.

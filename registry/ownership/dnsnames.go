@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/app/scope"
 	"github.com/clusterd/clusterd/unit/confine"
-	"github.com/clusterd/clusterd/unit/scope"
 )
 
 // foreignNames returns the DNS names of a unit that could be those of an external host or another set.

@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/expiry"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // Foresee returns what a rotation would leave to people if it began now.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/envfile"
+	"github.com/clusterd/clusterd/unit/container/envfile"
 )
 
 // SizeMax is how many bytes a secret may have.

@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
-	"github.com/clusterd/clusterd/unit/envfile"
+	"github.com/clusterd/clusterd/unit/container/envfile"
 )
 
 func (r *rig) setSecretOf(name string, size int) error {

@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/composed"
+	"github.com/clusterd/clusterd/unit/app/composed"
 )
 
 // step is a ReleaseStep whose place in the order is not known yet.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/routeports"
+	"github.com/clusterd/clusterd/unit/ingress/routeports"
 )
 
 // claims are the things that two running units can't both have.

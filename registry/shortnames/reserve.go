@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/scope"
+	"github.com/clusterd/clusterd/unit/app/scope"
 )
 
 // NamesMax is how many names a set's record keeps.

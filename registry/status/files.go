@@ -11,8 +11,8 @@ import (
 	"github.com/clusterd/clusterd/registry/volume/datacheck"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/app/composed"
 	"github.com/clusterd/clusterd/unit/bundle"
-	"github.com/clusterd/clusterd/unit/composed"
 	"github.com/clusterd/clusterd/unit/container"
 )
 

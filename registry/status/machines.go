@@ -10,9 +10,9 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/provider"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // How long machines are waited for unless the cluster's configuration says otherwise.

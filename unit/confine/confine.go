@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/app/scope"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/ingress/route"
-	"github.com/clusterd/clusterd/unit/lazy"
-	"github.com/clusterd/clusterd/unit/scope"
-	"github.com/clusterd/clusterd/unit/textcheck"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
+	"github.com/clusterd/clusterd/unit/lib/textcheck"
 )
 
 // Result is what Check found.

@@ -9,8 +9,8 @@ import (
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/envfile"
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/container/envfile"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 	"github.com/clusterd/clusterd/unit/publish"
 	"github.com/clusterd/clusterd/unit/run"
 )

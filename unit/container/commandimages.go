@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/shell"
+	"github.com/clusterd/clusterd/unit/run/shell"
 )
 
 // A command such as docker run names its image by a tag, but machines know a pushed image only by

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 	"github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // Convert makes a unit with a [Container] section from a docker or podman run

@@ -1,7 +1,7 @@
 package container
 
 import (
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 	"maps"
 	"slices"
 	"strings"

@@ -3,7 +3,7 @@ package container
 import (
 	"bytes"
 
-	"github.com/clusterd/clusterd/unit/shell"
+	"github.com/clusterd/clusterd/unit/run/shell"
 )
 
 // locatedValue returns the value of a setting, with its continuation lines joined.

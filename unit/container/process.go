@@ -2,7 +2,7 @@ package container
 
 import (
 	"fmt"
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
 	"strconv"
 	"strings"
 

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
 // quote writes a word of a command line so that systemd reads it back as it is.

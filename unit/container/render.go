@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/textcheck"
 	"github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/textcheck"
 )
 
 // Section is the section of a container, the first of those that Render stands for;

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 	"github.com/clusterd/clusterd/unit/publish"
-	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // Judge says why nsrun does not do what a flag asks for; nil if it does, or leaves

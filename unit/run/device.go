@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
 // gpusMax bounds the count in --gpus.

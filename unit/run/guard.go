@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
 // controlPaths are the sockets, and the directories that hold them, by which a

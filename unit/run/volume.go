@@ -5,7 +5,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
 // Volume is what the container gets to see of the machine's files. It has a Source

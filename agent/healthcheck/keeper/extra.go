@@ -6,8 +6,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/healthcheck"
 	"github.com/clusterd/clusterd/agent/healthcheck/extra"
-	"github.com/clusterd/clusterd/registry/backoff"
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // serveExtra runs the extra checks that clusterd asks for, until ctx ends.

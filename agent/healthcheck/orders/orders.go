@@ -9,9 +9,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
-	"github.com/clusterd/clusterd/registry/atomicfile"
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 // Dir holds the orders and results of a machine.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/healthcheck"
 	"github.com/clusterd/clusterd/agent/thread"
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
 )
 
 // runCommand returns the exit code and the output of the probe's command.

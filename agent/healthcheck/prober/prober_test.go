@@ -15,7 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/healthcheck/orders"
 	"github.com/clusterd/clusterd/functional/needs"
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
 )
 
 func TestReadStatus(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
 )
 
 // TestUnits follows from before there is a directory, as on a machine without containers.

@@ -17,7 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 

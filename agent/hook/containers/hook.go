@@ -15,9 +15,9 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/runtime/continuity"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/hostname"
+	"github.com/clusterd/clusterd/unit/container/hostname"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // Config is what the hook needs of its machine. All fields are required.

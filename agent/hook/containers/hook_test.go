@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/oneoff"
+	"github.com/clusterd/clusterd/unit/container/oneoff"
 )
 
 const composeService = "[X-Compose]\nService=mq\n[Container]\nImage=mq\nSecret=key,type=env,target=KEY\nSecret=cert\n"

@@ -11,10 +11,10 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/continuity"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/app/composed"
 	"github.com/clusterd/clusterd/unit/bundle"
-	"github.com/clusterd/clusterd/unit/composed"
-	"github.com/clusterd/clusterd/unit/hostname"
-	"github.com/clusterd/clusterd/unit/oneoff"
+	"github.com/clusterd/clusterd/unit/container/hostname"
+	"github.com/clusterd/clusterd/unit/container/oneoff"
 )
 
 // settingsOf returns a service's settings, with its derived host name. A stand-in and the copy of

@@ -15,9 +15,9 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/probe"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/atomicfile"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // StateFile, in the agent's run directory, lists the paths that are awaited. The cluster

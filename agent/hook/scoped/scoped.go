@@ -15,8 +15,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/network"
-	"github.com/clusterd/clusterd/registry/atomicfile"
-	"github.com/clusterd/clusterd/unit/scope"
+	"github.com/clusterd/clusterd/unit/app/scope"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // Hook gives units the names of their set. Make it with New.

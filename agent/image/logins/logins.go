@@ -13,7 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // configFile is docker's file of logins: what is not ours in it stays as it is.

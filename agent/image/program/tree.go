@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/image"
-	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit/bundle"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/unpack"
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/room"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

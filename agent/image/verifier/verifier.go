@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/pull"
+	"github.com/clusterd/clusterd/unit/lib/exitcause"
 	"github.com/clusterd/clusterd/unit/run"
 )
 

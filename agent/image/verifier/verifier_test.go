@@ -32,11 +32,11 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/sigstore/sigstore/pkg/cryptoutils"
 
-	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
 	"github.com/clusterd/clusterd/agent/image/pull"
 	"github.com/clusterd/clusterd/agent/image/signature"
+	"github.com/clusterd/clusterd/unit/lib/exitcause"
 	"github.com/clusterd/clusterd/unit/run"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/backends/channel"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // Directory says whom the [Receiver] connects to which ports. It outlasts clusterd.

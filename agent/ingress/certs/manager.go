@@ -11,9 +11,9 @@ import (
 
 	"github.com/clusterd/clusterd/agent/ingress/dns01"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // Config is what a Manager needs.

@@ -12,8 +12,8 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // unlisted is the part of certmagic.Storage that orders don't use.

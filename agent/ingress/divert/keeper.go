@@ -15,8 +15,8 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/login"
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // Keeper is clusterd's part in the TCP routes of its machine. The zero value is ready, and is safe for

@@ -15,7 +15,7 @@ import (
 	"github.com/libdns/libdns"
 
 	"github.com/clusterd/clusterd/registry/ingress"
-	"github.com/clusterd/clusterd/registry/textfile"
+	"github.com/clusterd/clusterd/unit/lib/textfile"
 )
 
 const (

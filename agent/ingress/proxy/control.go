@@ -12,10 +12,10 @@ import (
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/clients"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/evidence"
 	"github.com/clusterd/clusterd/registry/ingress/traffic"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // Control answers the calls on the control socket. retiring returns the earlier processes that

@@ -16,8 +16,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/ingress/proxy/barrier"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/guard"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // unlogged takes ReverseProxy's messages, which the access log has, too.

@@ -18,9 +18,9 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/proxy/passwords"
 	"github.com/clusterd/clusterd/agent/ingress/proxy/ports"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // Config is what a [Proxy] needs. All fields are required.

@@ -11,9 +11,9 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/proxy/barrier"
 	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/traffic"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 func TestTrafficCountsServerErrors(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
-	"github.com/clusterd/clusterd/registry/silence"
+	"github.com/clusterd/clusterd/unit/lib/silence"
 )
 
 // silenceMax is how long a stream may be silent before another control machine is asked. It is

@@ -11,7 +11,7 @@ import (
 	"github.com/google/nftables/expr"
 
 	"github.com/clusterd/clusterd/agent/network"
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
 // Warning says what an operator has to allow so that packets of these bridges pass,

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 const xmlHeader = `<?xml version="1.0" encoding="utf-8"?>` + "\n"

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/network/own"
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/network/reach"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

@@ -3,8 +3,8 @@ package cgroup
 import (
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/agent/mounttable"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 // Layout says how a machine's cgroups are mounted.

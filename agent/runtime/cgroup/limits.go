@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 // Hierarchy is a tree of cgroup v1, with the group of it that a process is in.

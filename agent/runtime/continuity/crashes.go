@@ -6,8 +6,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 // The times are docker's: the delay doubles with each crash, until a run is steady.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 // ErrUnknown says that there is no container of that name.

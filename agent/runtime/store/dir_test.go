@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
 	"github.com/clusterd/clusterd/functional/golden"
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 func testDir(t *testing.T) *Dir {

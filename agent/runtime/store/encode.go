@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/kvfile"
-	"github.com/clusterd/clusterd/unit/health"
+	"github.com/clusterd/clusterd/unit/container/health"
+	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
 func (r *Record) encode() []byte { return kvfile.Encode(r.fields) }

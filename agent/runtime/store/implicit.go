@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/oneoff"
+	"github.com/clusterd/clusterd/unit/container/oneoff"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/systemd/relay"
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // stopMax is how long systemd may take to accept a stop; a daemon-reload blocks it for a while.

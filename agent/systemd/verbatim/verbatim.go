@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 // The first arguments by which clusterd knows an encoded command.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/mounttable"
-	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // Dirs are the state directories of a machine. The zero value has none.

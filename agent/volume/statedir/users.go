@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // usersDir has a file for each unit that writes below /var/lib. Each line is a path, or the name of the

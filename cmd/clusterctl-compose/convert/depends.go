@@ -9,7 +9,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/composed"
+	"github.com/clusterd/clusterd/unit/app/composed"
 )
 
 // retryTime is about how long a service may keep exiting in a release.

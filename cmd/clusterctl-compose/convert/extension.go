@@ -12,10 +12,10 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/app/scope"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 	unitoption "github.com/clusterd/clusterd/unit/option"
-	"github.com/clusterd/clusterd/unit/scope"
-	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 const extension = "x-cluster"

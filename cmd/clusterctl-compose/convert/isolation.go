@@ -12,8 +12,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 	"github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/suggest"
 )
 
 // isolation converts what the container may do, and what it shares.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/replaced"
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
 // way is what to do about a kind of program that wants control of its machine.

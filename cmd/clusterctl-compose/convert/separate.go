@@ -8,7 +8,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/scope"
+	"github.com/clusterd/clusterd/unit/app/scope"
 )
 
 // aliasesOn returns the service's names on a network. A separate copy shares an external network

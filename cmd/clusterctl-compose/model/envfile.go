@@ -14,8 +14,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/dotenv"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
-	"github.com/clusterd/clusterd/registry/textfile"
-	"github.com/clusterd/clusterd/unit/envfile"
+	"github.com/clusterd/clusterd/unit/container/envfile"
+	"github.com/clusterd/clusterd/unit/lib/textfile"
 )
 
 // decodedFormat is the name under which compose-go knows [readDotEnv].

@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
-	"github.com/clusterd/clusterd/registry/textfile"
+	"github.com/clusterd/clusterd/unit/lib/textfile"
 )
 
 // fileMax bounds the size of a compose file.

@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/unit/bundle"
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
 var errTooLarge = suggest.Fix(fmt.Sprintf("it is too large to travel as files: each may have %d KiB, and at most %d together %d MiB", bundle.SizeMax>>10, bundle.CountMax, bundle.TotalMax>>20),

@@ -16,8 +16,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/paths"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/volume/edits"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // Sent is a seed whose volume exists.

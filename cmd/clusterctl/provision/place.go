@@ -11,9 +11,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // place adds the seeds to the plan, each with the machine that the cluster would give its units.

@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/lib/textfile"
 )
 
 // Listing is what [List] finds.

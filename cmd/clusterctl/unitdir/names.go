@@ -8,10 +8,10 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
+	"github.com/clusterd/clusterd/unit/lib/textfile"
 )
 
 // IsUnitFile says whether a file's name is that of a unit, with its type, or of

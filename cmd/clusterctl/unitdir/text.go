@@ -16,9 +16,9 @@ import (
 	"syscall"
 	"unicode"
 
-	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/lib/textfile"
 )
 
 // Origin tells how a unit's text was put together. The zero Origin is that of a text from

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/overview"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const mediaEvents = "text/event-stream"

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/composed"
+	"github.com/clusterd/clusterd/unit/app/composed"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // Once a database has a new password, the clients with the old one fail. Replacing them one at a time would only

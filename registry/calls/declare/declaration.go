@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit/ingress/route"
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 // Limits of a cluster's declarations.

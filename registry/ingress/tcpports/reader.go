@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/ingress/route"
-	"github.com/clusterd/clusterd/unit/routeports"
+	"github.com/clusterd/clusterd/unit/ingress/routeports"
 )
 
 // Unit is the ports of one unit.

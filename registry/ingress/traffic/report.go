@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // Report is the answer of [Call].

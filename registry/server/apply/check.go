@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 // usable returns nil if a file that was accepted earlier works for the unit.

@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/journals"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // listTimeout is how long a keeper may take to list its copies.

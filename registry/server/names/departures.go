@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/shortnames"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/scope"
+	"github.com/clusterd/clusterd/unit/app/scope"
 )
 
 // departures keeps the names of a renamed set's destroyed units until the last of them is gone.

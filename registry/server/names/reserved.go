@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/shortnames"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/scope"
+	"github.com/clusterd/clusterd/unit/app/scope"
 )
 
 // reserved has the short names of the sets that were applied with --as; see package shortnames.

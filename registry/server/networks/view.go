@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/hostname"
+	"github.com/clusterd/clusterd/unit/container/hostname"
 )
 
 // part is what one machine contributes to the view of a network.

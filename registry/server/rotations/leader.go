@@ -7,8 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/rotation"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // lookEach is the pause between two looks at a waiting rotation. Each look reads the reports of all machines.

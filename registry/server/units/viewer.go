@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 // processLine matches a line of the process list of systemctl status. Its group ends with the program.

@@ -8,11 +8,11 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 func awaitsArchive(_ *status.Snapshot, o *registry.Operation) bool {

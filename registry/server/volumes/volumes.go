@@ -12,7 +12,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/dryrun"
 	"github.com/clusterd/clusterd/registry/calls/paths"
@@ -24,6 +23,7 @@ import (
 	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // MovePlanner computes where the engine would place units after a move of volumes.

@@ -2,7 +2,7 @@ package attention
 
 import (
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // ofOpenAccess returns the ways to a unit that its owner has yet to choose or close.

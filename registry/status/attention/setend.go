@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // purgeMax is how long a purge may take before it is a problem, unless it waits for a machine.

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // ConfirmChange is a change of units, as the waiting routes see it.

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/volume/space"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // The kinds of effects that say that a volume has no data yet.

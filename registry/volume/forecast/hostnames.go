@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/hostname"
+	"github.com/clusterd/clusterd/unit/container/hostname"
 )
 
 // derivesHostName says that a unit is a lasting container whose host name follows from the unit's name.

@@ -3,8 +3,8 @@ package forecast
 import (
 	"slices"
 
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/volume/space"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 const quotasSlow = "quotas slow all volumes in the machine's pool"

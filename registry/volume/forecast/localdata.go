@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 	"github.com/clusterd/clusterd/unit/volume/imagemount"
 )
 

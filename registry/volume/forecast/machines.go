@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // OnlyInDocker is the kind of effect that replaces [Empty] if docker has a volume of the same name.

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // SuggestedMaxLoss is the line with which a unit accepts a loss of [unit.MaxLossDefault].

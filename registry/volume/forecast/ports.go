@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // warnOfPorts finds a volume that lacks standbys because other units occupy its port on their machines.

@@ -5,9 +5,9 @@ import (
 	"path"
 	"slices"
 
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // obstacle is why the volumes of an application with confirm=always can't be one dataset with a standby.

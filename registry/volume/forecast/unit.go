@@ -7,8 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry/volume/group"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/composed"
-	"github.com/clusterd/clusterd/unit/routeports"
+	"github.com/clusterd/clusterd/unit/app/composed"
+	"github.com/clusterd/clusterd/unit/ingress/routeports"
 )
 
 // Unit is a unit that is to be placed.

@@ -8,8 +8,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/volume/operation"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // DiscardedNotes warn that no backup follows a restore, so the latest one may have the discarded data.

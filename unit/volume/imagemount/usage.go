@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/composed"
+	"github.com/clusterd/clusterd/unit/app/composed"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/run"
 	"github.com/clusterd/clusterd/unit/volume/implicit"

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/exitcause"
 )
 
 // Verifier verifies the signatures of an image that is on this machine.

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/lib/exitcause"
 )
 
 type silentAgent struct{ hook.Agent }

@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/envfile"
+	"github.com/clusterd/clusterd/unit/container/envfile"
 )
 
 // Puller makes sure that an image is on this machine: with refresh, as its registry

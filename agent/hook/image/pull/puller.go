@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
+	"github.com/clusterd/clusterd/unit/lib/exitcause"
 )
 
 // pullsMax is how many images are pulled at once.

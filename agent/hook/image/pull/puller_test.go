@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/clusterd/clusterd/agent/exitcause"
+	"github.com/clusterd/clusterd/unit/lib/exitcause"
 )
 
 func TestLastLine(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"github.com/clusterd/clusterd/agent/ingress/closed"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/composed"
-	"github.com/clusterd/clusterd/unit/composed/terms"
+	"github.com/clusterd/clusterd/unit/app/composed"
+	"github.com/clusterd/clusterd/unit/app/composed/terms"
 )
 
 // Container is a running container of nsrun's.

@@ -17,10 +17,10 @@ import (
 	sockets "github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/network/own"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/atomicfile"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // Template is the unit whose instances hold addresses.

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/scoped"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/scope"
+	"github.com/clusterd/clusterd/unit/app/scope"
 )
 
 // holder is the unit that holds a service's network namespace.

@@ -19,7 +19,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/overlay/probe"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/hostname"
+	"github.com/clusterd/clusterd/unit/container/hostname"
 )
 
 // OnThisMachine is the Config of a real machine, on which nsrun keeps its named networks in named.

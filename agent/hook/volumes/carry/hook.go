@@ -20,10 +20,10 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/statedir"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/atomicfile"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/carry"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

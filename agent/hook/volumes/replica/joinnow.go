@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // A volume joins a dataset only while no container has it, and no standby takes over until then. So

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // A machine that was taken for dead may return with its containers. Others have reset their ends

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

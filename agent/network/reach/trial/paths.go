@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/overlay"
 	"github.com/clusterd/clusterd/agent/network/overlay/probe"
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // destination is where a container's packets go.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // Storage has the functions of the same names in the packages pool and atomicfile.

@@ -15,9 +15,9 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/volume/history"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 func (m *rigMachine) data() *dataset { return m.keeper.find("data") }

@@ -17,8 +17,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/volume/history"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

@@ -22,9 +22,9 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/storetest"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 func must(t *testing.T, err error) {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // lastBackups are the backups of volumes that are about to be deleted; see package lastbackup.

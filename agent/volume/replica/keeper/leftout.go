@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/volume/replica/pool"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // leftOutEvery is how often the holder looks for nested subvolumes, and at most for long paths.

@@ -16,8 +16,8 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/volume/replica/protocol"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/volume/lineage"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

@@ -10,10 +10,10 @@ import (
 
 	"github.com/clusterd/clusterd/agent/volume/replica/host"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/volume/history"
 	"github.com/clusterd/clusterd/registry/volume/space"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 const (

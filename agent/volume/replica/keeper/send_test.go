@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // awaitText polls until a standby's newest snapshot has a text. It gives up before the kernel

@@ -29,9 +29,9 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 	"github.com/clusterd/clusterd/unit/run"
 )
 

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/diskroom"
-	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/volume/space"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 const (

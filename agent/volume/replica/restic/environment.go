@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/textfile"
+	"github.com/clusterd/clusterd/unit/lib/textfile"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // Init creates the repository. restic refuses if there is one.

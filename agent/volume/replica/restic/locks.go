@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 // openingsMax is how often restic may fail to reach a repository at its start. Version 0.14 gives up

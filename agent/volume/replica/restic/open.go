@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // Opening is who wants to write to a repository. All but Ask is as in [repository.Sighting].

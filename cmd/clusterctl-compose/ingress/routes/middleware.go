@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/calls/declare"
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
 // middleware is a definition in Traefik's labels.

@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/declare"
 	"github.com/clusterd/clusterd/registry/ingress/htpasswd"
 	"github.com/clusterd/clusterd/unit/ingress/route"
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
 // IsGuarded says whether the wish keeps some callers out.

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/keptbackup"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/access"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // noteOtherWays names the ways into the cluster that clusterctl has made, and that no revocation ends.

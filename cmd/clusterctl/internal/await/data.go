@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // dataLines ends the error of a failed release: which units have stayed, and how to go back with the data.

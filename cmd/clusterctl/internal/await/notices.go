@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/registry/status/phrase"
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 const (

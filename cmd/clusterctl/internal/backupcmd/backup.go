@@ -20,8 +20,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/registry/backup"
-	"github.com/clusterd/clusterd/registry/smallfile"
 	"github.com/clusterd/clusterd/registry/snapshot"
+	"github.com/clusterd/clusterd/unit/lib/smallfile"
 )
 
 // NewBackup builds the command backup.

@@ -14,10 +14,10 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/clusterbackup"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 const takeOverQuestion = "After a take-over, clusterd restore uses this cluster's backups in place of the old cluster's, " +

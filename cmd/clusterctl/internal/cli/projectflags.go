@@ -3,7 +3,7 @@ package cli
 import (
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 // ProjectFlags are the flags that chose a compose project, quoted for a shell. Each ends with a space.

@@ -17,12 +17,12 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/oneoff"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
-// runOneOff prepares the copy, and runs the command in it; see package unit/oneoff.
+// runOneOff prepares the copy, and runs the command in it; see package unit/container/oneoff.
 func (c *command) runOneOff(ctx context.Context, pr *project, o runOptions) error {
 	client, err := c.p.Client()
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitcmd"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/unit/composed/prestop"
+	"github.com/clusterd/clusterd/unit/app/composed/prestop"
 )
 
 // hookLinesMax is how much of the end of a journal is searched for a failed pre_stop.

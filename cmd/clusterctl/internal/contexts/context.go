@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/logins"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 // Default is the name of what clusterctl uses without a context: its configuration files, or the local socket.

@@ -15,9 +15,9 @@ import (
 	"syscall"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/atomicfile"
-	"github.com/clusterd/clusterd/registry/smallfile"
-	"github.com/clusterd/clusterd/registry/textfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/smallfile"
+	"github.com/clusterd/clusterd/unit/lib/textfile"
 )
 
 // ErrUnknown is the error for a name that no context has.

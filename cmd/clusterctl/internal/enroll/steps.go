@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/exitcause"
 	"github.com/clusterd/clusterd/agent/network/firewall"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
+	"github.com/clusterd/clusterd/unit/lib/exitcause"
 )
 
 // step is one change of a machine. It may be interrupted, and repeated.

@@ -22,7 +22,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagecmd/builder"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // CopiesTimeout is the default of Push.Timeout.

@@ -3,7 +3,7 @@ package imagevolumes
 import (
 	"bytes"
 
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 var startTimeoutLine = lazy.Regexp(`(?m)^TimeoutStartSec=(\d+)\n`)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/composed"
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/app/composed"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
 // Known is what the lines of a file can refer to.

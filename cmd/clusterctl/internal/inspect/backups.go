@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // askCoverage returns nil after a failure, which is among the cluster's problems.

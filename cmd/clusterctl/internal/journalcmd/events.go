@@ -20,8 +20,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/journals"
-	"github.com/clusterd/clusterd/registry/status/phrase"
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 const eventsHelp = `Print what happened to units and machines, by whom and why: changes that people made,

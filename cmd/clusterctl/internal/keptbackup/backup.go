@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/atomicfile"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // The files of a backup's directory.

@@ -16,9 +16,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/calls/keepcopy"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 func newMachinePromote(p *cli.Program) *cobra.Command {

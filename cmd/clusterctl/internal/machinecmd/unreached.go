@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/agent/doctor"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // ofUnreached returns the findings for a machine that doctor can't call. If its own connections

@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/backupkey"
 	"github.com/clusterd/clusterd/cmd/prompt"
 	"github.com/clusterd/clusterd/cmd/siterestore"
-	"github.com/clusterd/clusterd/registry/smallfile"
+	"github.com/clusterd/clusterd/unit/lib/smallfile"
 )
 
 // Flags are --restore, and the flags that depend on it.

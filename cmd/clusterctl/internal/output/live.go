@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 
-	"github.com/clusterd/clusterd/cmd/escape"
-	"github.com/clusterd/clusterd/registry/status/phrase"
+	"github.com/clusterd/clusterd/unit/lib/escape"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // RedrawEvery is how often progress is drawn.

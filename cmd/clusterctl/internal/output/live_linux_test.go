@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output/screentest"
-	"github.com/clusterd/clusterd/cmd/escape"
+	"github.com/clusterd/clusterd/unit/lib/escape"
 )
 
 func TestLiveLinesLeaveNothingBehind(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/clusterd/clusterd/cmd/escape"
+	"github.com/clusterd/clusterd/unit/lib/escape"
 )
 
 // Colours says whether to print in colour, which only terminals get. See

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // storeMin is the smallest store that keeps a majority without one member.

@@ -9,7 +9,7 @@ import (
 	"io/fs"
 
 	"github.com/clusterd/clusterd/unit/bundle"
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
 // headBytes is as much of a file as Linux reads to find out how to run it.

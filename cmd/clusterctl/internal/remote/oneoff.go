@@ -6,7 +6,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/oneoff"
+	"github.com/clusterd/clusterd/unit/container/oneoff"
 )
 
 // StartOneOff runs the container of a waiting one-off unit with this process's input and output,

@@ -28,10 +28,10 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagecmd/builder"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output/screentest"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitfile"
-	"github.com/clusterd/clusterd/cmd/escape"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/escape"
 )
 
 // imageServer takes pushes on m1, and changes of units.

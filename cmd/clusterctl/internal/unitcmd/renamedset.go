@@ -8,9 +8,9 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setorigin"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // checkRenamedSet stops a new set that gets new volumes while a set from the same files has data.

@@ -6,7 +6,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagecmd/builder"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/unit/rename"
+	"github.com/clusterd/clusterd/unit/app/rename"
 	"github.com/clusterd/clusterd/unit/run"
 )
 

@@ -16,13 +16,13 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
-	"github.com/clusterd/clusterd/registry/status/phrase"
-	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/envfile"
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/container/envfile"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
+	"github.com/clusterd/clusterd/unit/lib/textfile"
 )
 
 // withFiles reads the files next to the unit's file that its text names, such as

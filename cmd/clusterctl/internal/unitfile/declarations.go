@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/registry/calls/declare"
-	"github.com/clusterd/clusterd/registry/textfile"
+	"github.com/clusterd/clusterd/unit/lib/textfile"
 )
 
 // AddDeclarationsFlag adds --declarations, for a command that converts without a cluster.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/program"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
-	"github.com/clusterd/clusterd/registry/textfile"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
+	"github.com/clusterd/clusterd/unit/lib/textfile"
 )
 
 // deployment is the part of a directory that describes units, and does not travel with WorkingDirectory=./.

@@ -14,9 +14,9 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/rename"
+	"github.com/clusterd/clusterd/unit/app/rename"
+	"github.com/clusterd/clusterd/unit/app/scope"
 	"github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/scope"
 )
 
 // Environment is how one copy of a directory differs from its files: --as with its overlay

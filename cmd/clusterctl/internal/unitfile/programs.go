@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/program"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/suggest"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
+	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
 // ProgramsOf returns the programs that travel with some units.

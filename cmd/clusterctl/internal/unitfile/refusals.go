@@ -3,7 +3,7 @@ package unitfile
 import (
 	"strings"
 
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 var (

@@ -21,8 +21,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/app/scope"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/scope"
 )
 
 // Source is one unit that submit, load or start is asked for.

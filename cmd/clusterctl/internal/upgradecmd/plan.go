@@ -9,8 +9,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshhost"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/version"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // freeBytesMin holds the package and a second copy of the programs. With less, the installation

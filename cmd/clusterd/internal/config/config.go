@@ -18,7 +18,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/registry/etcd"
-	"github.com/clusterd/clusterd/registry/smallfile"
+	"github.com/clusterd/clusterd/unit/lib/smallfile"
 )
 
 // Config is what a clusterd is told: by its file and the file's drop-ins, by

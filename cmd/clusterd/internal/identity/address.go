@@ -15,8 +15,8 @@ import (
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/network/own"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // HasMember says that this machine's address is also that of an etcd member, by which the

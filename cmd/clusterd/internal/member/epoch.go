@@ -11,9 +11,9 @@ import (
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/membership"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // ErrSuperseded says that the cluster goes on with a different registry from this

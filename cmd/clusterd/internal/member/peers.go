@@ -14,8 +14,8 @@ import (
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // Peers is what a machine knows of the control machines: from the registry, from gossip, and

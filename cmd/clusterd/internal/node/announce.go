@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/announced"
 	"github.com/clusterd/clusterd/agent/network/own"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
-	"github.com/clusterd/clusterd/registry/backoff"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // AnnounceVerb is the hidden command that calls [ServeAnnounce].

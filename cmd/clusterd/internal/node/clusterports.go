@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/network"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 func (d *daemon) clusterPorts() network.ClusterPorts {

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/version"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // keepFloor saves the floor on a machine without a running etcd member.

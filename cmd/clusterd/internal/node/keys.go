@@ -10,8 +10,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/keyring"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/learner"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // errOtherKeys ends a role that runs etcd, so that it begins again with the keys on the disk. etcd, the gate,

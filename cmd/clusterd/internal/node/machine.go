@@ -14,10 +14,10 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/version"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // errMoved is why everything that listens stops and starts again: this machine has

@@ -14,9 +14,9 @@ import (
 	"github.com/clusterd/clusterd/agent/network/reach"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/atomicfile"
 	measured "github.com/clusterd/clusterd/registry/network/reach"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // newMonitor makes what measures this machine's network paths. It needs id, gossip and peers.

@@ -14,8 +14,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/learner"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/atomicfile"
 	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 var (

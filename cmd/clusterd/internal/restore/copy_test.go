@@ -17,10 +17,10 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/storetest"
 	"github.com/clusterd/clusterd/registry/version"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 func testMachine(t *testing.T, name string) (config.Config, *identity.Identity) {

@@ -20,11 +20,11 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/storetest"
 	"github.com/clusterd/clusterd/registry/version"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // peer is a machine with the keys of a backup.

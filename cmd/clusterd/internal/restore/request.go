@@ -20,10 +20,10 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/smallfile"
-	"github.com/clusterd/clusterd/registry/status/phrase"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit/bundle"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
+	"github.com/clusterd/clusterd/unit/lib/smallfile"
 )
 
 // Request is what a user asks of clusterd restore. Call Open, and then Check or Run.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 const (

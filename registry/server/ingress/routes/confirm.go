@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // Unconfirmed names the ingress machines that don't confirm some guards, and says whether waiting may help.

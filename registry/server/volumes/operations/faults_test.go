@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backoff"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 type scenario struct {

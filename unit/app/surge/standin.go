@@ -1,4 +1,4 @@
-package standin
+package surge
 
 import (
 	"errors"
@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 // Derive returns the file of name.StandIn(), given the unit's file as the registry has it. The

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/app/scope"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/lazy"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 	"github.com/clusterd/clusterd/unit/run"
-	"github.com/clusterd/clusterd/unit/scope"
 )
 
 // program takes the words of a command apart: the program's base name, and its arguments, which

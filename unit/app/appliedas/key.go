@@ -1,8 +1,8 @@
 package appliedas
 
 import (
+	"github.com/clusterd/clusterd/unit/app/scope"
 	"github.com/clusterd/clusterd/unit/option"
-	"github.com/clusterd/clusterd/unit/scope"
 )
 
 // Key declares AppliedAs=.

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/lazy"
-	"github.com/clusterd/clusterd/unit/scope"
+	"github.com/clusterd/clusterd/unit/app/scope"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 // family is a unit's name without its instance.

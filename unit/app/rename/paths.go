@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/app/scope"
 	"github.com/clusterd/clusterd/unit/bundle"
-	"github.com/clusterd/clusterd/unit/scope"
 )
 
 // managedDirectory renames a word of StateDirectory= or its kin: DIRECTORY[:LINK[:FLAGS]].

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/app/scope"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/lazy"
-	"github.com/clusterd/clusterd/unit/scope"
+	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 // File is a unit of the directory. Its text has no syntax error, and includes its drop-ins and

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/clusterd/clusterd/registry/textfile"
+	"github.com/clusterd/clusterd/unit/lib/textfile"
 )
 
 // SizeMax is how many bytes such a file may have.

@@ -1,4 +1,4 @@
-package standin_test
+package surge_test
 
 import (
 	"reflect"
@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/app/surge"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/standin"
 )
 
 const member = "[Container]\nImage=web\nNetwork=shop.network\n"
@@ -47,7 +47,7 @@ func TestDerive(t *testing.T) {
 			[]string{"/bin/serve web"}, nil},
 	} {
 		t.Run(c.what, func(t *testing.T) {
-			derived, err := standin.Derive(c.name, []byte(c.text))
+			derived, err := surge.Derive(c.name, []byte(c.text))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -77,16 +77,16 @@ func TestDeriveRefuses(t *testing.T) {
 		"[Service]\nExecStart=/bin/serve\n[X-Cluster]\nRoute=a.example\n": "on the machine's network",
 		"[Service]\nExecStart=sh -c 'docker rm -f a; docker run web'\n":   "through another program",
 	} {
-		if _, err := standin.Derive("web.service", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := surge.Derive("web.service", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
 		}
 	}
 	longest := unit.Name(strings.Repeat("a", unit.NameMax-len(unit.Name(".service").StandIn())) + ".service")
-	if _, err := standin.Derive(longest, []byte(member+"ContainerName=web\n")); err != nil {
+	if _, err := surge.Derive(longest, []byte(member+"ContainerName=web\n")); err != nil {
 		t.Errorf("the longest name: %v", err)
 	}
 	long := "a" + longest
-	if _, err := standin.Derive(long, []byte(member)); err == nil || !strings.Contains(err.Error(), "its name is too long") {
+	if _, err := surge.Derive(long, []byte(member)); err == nil || !strings.Contains(err.Error(), "its name is too long") {
 		t.Errorf("a long name: %v", err)
 	}
 }
