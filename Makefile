@@ -261,7 +261,7 @@ lint: format ## all static checks: formatting, density, vet, staticcheck, other 
 	$(GO) run $(STATICCHECK) -checks inherit,-ST1005 -tags machine $(ON_MACHINES)
 	$(GO) test -vet=off -count=1 -run MacOS ./cmd
 	for arch in arm64 386; do GOARCH=$$arch $(GO) vet ./agent/runtime/... ./cmd/nsrun || exit 1; done
-	$(GO) run ./registry/protogen -check .
+	$(GO) run ./registry/store/protogen -check .
 
 # All tests of these packages run, because a message that no test asks for is dropped.
 golden: deps ## rewrite the messages that tests expect, after rewording some; then review the diff (root)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/storetest"
+	"github.com/clusterd/clusterd/registry/store/storetest"
 )
 
 func TestAuditFindsAStopThatTheWatchLost(t *testing.T) {

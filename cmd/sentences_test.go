@@ -27,7 +27,7 @@ var textReaders = map[string][]string{
 		"registry/api/ssh.go", "cmd/clusterctl/internal/sshhost/dialer.go", "cmd/clusterctl/internal/sshmux/tunnel.go",
 	},
 	"etcd passes on only the text of a crash, of a log entry, and of the gate's refusal of a watch": {
-		"registry/etcd/*.go", "registry/membership/fault.go",
+		"registry/store/etcd/*.go", "registry/store/membership/fault.go",
 	},
 	"a server says only in words that it lacks a path": {"registry/api/unknownpath.go"},
 	"a library has no typed error for it": {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/packedmap"
+	"github.com/clusterd/clusterd/registry/store/packedmap"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -30,7 +30,7 @@ func newSlowSet(t *testing.T) slowSet {
 
 // apply begins a release of units, each with its After=.
 func (s slowSet) apply(version string, after map[unit.Name]string) {
-	r := sets.Request{Set: "load", Release: &registry.Release{Id: version, JobTimeoutMs: time.Hour.Milliseconds()}}
+	r := apps.Request{Set: "load", Release: &registry.Release{Id: version, JobTimeoutMs: time.Hour.Milliseconds()}}
 	r.Text = func(h unit.Hash) []byte { return s.texts[h] }
 	for name, earlier := range after {
 		text := []byte("[Unit]\nAfter=" + earlier + "\n[Service]\nExecStart=/bin/" + version + "\n")
@@ -42,9 +42,9 @@ func (s slowSet) apply(version string, after map[unit.Name]string) {
 		s.write([]registry.Op{{Key: registry.FileKey(h), Value: text}})
 		state := &registry.UnitState{Target: registry.Target_LAUNCHED, Set: r.Set}
 		state.Version = &registry.UnitVersion{File: string(h)}
-		r.Units = append(r.Units, sets.Wanted{Name: name, State: state})
+		r.Units = append(r.Units, apps.Wanted{Name: name, State: state})
 	}
-	p, err := sets.Propose(s.m, r)
+	p, err := apps.Propose(s.m, r)
 	must(s.b, err)
 	s.write(append(p.Files, p.Set...))
 }
@@ -80,11 +80,11 @@ func (s slowSet) outcomeAfter(seconds int) string {
 		}
 		s.now = s.now.Add(time.Second)
 	}
-	record, _, _ := sets.Read(s.m, "load")
-	switch r := sets.Latest(record); {
+	record, _, _ := apps.Read(s.m, "load")
+	switch r := apps.Latest(record); {
 	case r.Failure != nil:
 		return "fails"
-	case sets.UnderWay(r):
+	case apps.UnderWay(r):
 		return "waits"
 	}
 	return "good"

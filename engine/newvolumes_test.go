@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -14,14 +14,14 @@ func TestReleaseMakesANewVolumeWhereItsUnitRuns(t *testing.T) {
 	s := newBenchSet(t)
 	stored := map[unit.Hash][]byte{}
 	release := func(id string, texts map[unit.Name]string) {
-		r := sets.Request{Set: "shop", Release: &registry.Release{Id: id}, Text: func(h unit.Hash) []byte { return stored[h] }}
+		r := apps.Request{Set: "shop", Release: &registry.Release{Id: id}, Text: func(h unit.Hash) []byte { return stored[h] }}
 		for _, name := range state.SortedKeys(texts) {
 			h := unit.HashOf([]byte(texts[name]))
 			stored[h] = []byte(texts[name])
 			s.write([]registry.Op{{Key: registry.FileKey(h), Value: stored[h]}})
-			r.Units = append(r.Units, sets.Wanted{Name: name, State: &registry.UnitState{Version: &registry.UnitVersion{File: string(h)}, Target: registry.Target_LAUNCHED, Set: r.Set}})
+			r.Units = append(r.Units, apps.Wanted{Name: name, State: &registry.UnitState{Version: &registry.UnitVersion{File: string(h)}, Target: registry.Target_LAUNCHED, Set: r.Set}})
 		}
-		p, err := sets.Propose(s.m, r)
+		p, err := apps.Propose(s.m, r)
 		must(t, err)
 		s.write(append(p.Files, p.Set...))
 	}
@@ -29,7 +29,7 @@ func TestReleaseMakesANewVolumeWhereItsUnitRuns(t *testing.T) {
 	release("1", map[unit.Name]string{"db.service": db, "one-volume.service": "[Volume]\n"})
 	finish := func() {
 		for range 100 {
-			if record, _, _ := sets.Read(s.m, "shop"); sets.Latest(record).Phase == registry.ReleasePhase_RELEASE_GOOD {
+			if record, _, _ := apps.Read(s.m, "shop"); apps.Latest(record).Phase == registry.ReleasePhase_RELEASE_GOOD {
 				s.x.decided(s.now)
 				return
 			}

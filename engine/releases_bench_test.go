@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -37,12 +37,12 @@ func (s *benchSet) write(ops []registry.Op) {
 // propose begins a release that gives n instances a text.
 func (s *benchSet) propose(n int, text string) {
 	h := unit.HashOf([]byte(text))
-	r := sets.Request{Set: "load", Release: &registry.Release{Id: string(h)}, Text: func(unit.Hash) []byte { return []byte(text) }}
+	r := apps.Request{Set: "load", Release: &registry.Release{Id: string(h)}, Text: func(unit.Hash) []byte { return []byte(text) }}
 	state := &registry.UnitState{Version: &registry.UnitVersion{File: string(h)}, Target: registry.Target_LAUNCHED, Set: r.Set}
 	for i := range n {
-		r.Units = append(r.Units, sets.Wanted{Name: unit.Name(fmt.Sprintf("load@%d.service", i)), State: state})
+		r.Units = append(r.Units, apps.Wanted{Name: unit.Name(fmt.Sprintf("load@%d.service", i)), State: state})
 	}
-	p, err := sets.Propose(s.m, r)
+	p, err := apps.Propose(s.m, r)
 	must(s.b, err)
 	s.write(append(append(p.Files, registry.Op{Key: registry.FileKey(h), Value: []byte(text)}), p.Set...))
 }
@@ -56,14 +56,14 @@ func (s *benchSet) release(n int, text string) (passes int) {
 // finish runs passes until the release is good.
 func (s *benchSet) finish() (passes int) {
 	latest := func() *registry.Release {
-		record, _, _ := sets.Read(s.m, "load")
-		return sets.Latest(record)
+		record, _, _ := apps.Read(s.m, "load")
+		return apps.Latest(record)
 	}
-	for ; sets.UnderWay(latest()); passes++ {
+	for ; apps.UnderWay(latest()); passes++ {
 		s.pass()
 	}
 	if latest().GetPhase() != registry.ReleasePhase_RELEASE_GOOD {
-		s.b.Fatal(sets.Describe("load", latest()))
+		s.b.Fatal(apps.Describe("load", latest()))
 	}
 	return passes
 }

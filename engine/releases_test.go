@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -38,17 +38,17 @@ func TestRelease_ConfirmedStartLetsTheNextUnitBeginAndIsStillWatched(t *testing.
 	} {
 		s, texts := newBenchSet(t), map[unit.Hash][]byte{}
 		s.sub, s.health = tt.sub, tt.health
-		r := sets.Request{Set: "load", Release: &registry.Release{Id: "first"}, Text: func(h unit.Hash) []byte { return texts[h] }}
+		r := apps.Request{Set: "load", Release: &registry.Release{Id: "first"}, Text: func(h unit.Hash) []byte { return texts[h] }}
 		add := func(name unit.Name, text []byte) {
 			h := unit.HashOf(text)
 			texts[h] = text
 			s.write([]registry.Op{{Key: registry.FileKey(h), Value: text}})
 			state := &registry.UnitState{Version: &registry.UnitVersion{File: string(h)}, Target: registry.Target_LAUNCHED, Set: r.Set}
-			r.Units = append(r.Units, sets.Wanted{Name: name, State: state})
+			r.Units = append(r.Units, apps.Wanted{Name: name, State: state})
 		}
 		add("db.service", []byte(db))
 		add("web.service", []byte(web))
-		p, err := sets.Propose(s.m, r)
+		p, err := apps.Propose(s.m, r)
 		must(t, err)
 		s.write(append(p.Files, p.Set...))
 		s.finish()

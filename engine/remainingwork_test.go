@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 )
 
 func TestReleaseAsksABarrierForAMigrationThatRemains(t *testing.T) {
@@ -18,7 +18,7 @@ func TestReleaseAsksABarrierForAMigrationThatRemains(t *testing.T) {
 		for range 100 {
 			stored, _ := s.m.Get(registry.DatasetKey("rows0"))
 			rows, _ = registry.Decode[registry.Dataset](stored)
-			if set, _, _ := sets.Read(s.m, "load"); !sets.UnderWay(sets.Latest(set)) || rows.GetBarrierAsked() > 0 {
+			if set, _, _ := apps.Read(s.m, "load"); !apps.UnderWay(apps.Latest(set)) || rows.GetBarrierAsked() > 0 {
 				break
 			}
 			s.pass()

@@ -20,7 +20,7 @@ func (m MachineID) Short() string {
 }
 
 // The keys that exist once, and the prefixes of those that exist many times.
-// registry/etcd puts the cluster's own prefix before them.
+// registry/store/etcd puts the cluster's own prefix before them.
 const (
 	ClusterKey         = "cluster/id"
 	LeaderKey          = "leader"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"iter"
 
-	"github.com/clusterd/clusterd/registry/packedmap"
+	"github.com/clusterd/clusterd/registry/store/packedmap"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/dump"
 	"github.com/clusterd/clusterd/registry/ingress/inside"
-	"github.com/clusterd/clusterd/registry/network/routed"
+	"github.com/clusterd/clusterd/registry/network/hostroutes"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -55,7 +55,7 @@ func destinations(routes []netlink.Route, links map[int]string) []string {
 			all = append(all, to)
 		}
 	}
-	return routed.ForRecord(all)
+	return hostroutes.ForRecord(all)
 }
 
 // WatchRoutes calls report with the result of [Routes], and again when that has changed, until ctx ends.

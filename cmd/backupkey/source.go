@@ -11,7 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/clusterd/clusterd/cmd/prompt"
-	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/store/backup"
 	"github.com/clusterd/clusterd/unit/lib/smallfile"
 )
 

@@ -28,7 +28,7 @@ var remoteAdvice = map[string][]string{
 	"engine/network":                 {"awaitedText"},
 	"engine/volume/regroup":          {"unite", "merge", "join"},
 	"engine/volume/replica":          {"obstacle"},
-	"registry/expiry":                {"Advice"},
+	"registry/status/expiry":         {"Advice"},
 	"registry/ingress":               {"Explain"},
 	"registry/server/ingress/routes": {"dropAdvice", "readPasswords"},
 	"registry/status":                {"pauseForWitness", "goAlone"},

@@ -3,5 +3,5 @@
 //
 // This package has the table of commands, help and completion. The commands are in the packages
 // below it, by subject; package cli has what they share. They see the cluster through package
-// registry/api. Package registry/api/deploy plans an apply and judges whether a change is done.
+// registry/api. Package registry/apps/deploy plans an apply and judges whether a change is done.
 package main

@@ -9,8 +9,8 @@ import (
 
 	"github.com/clusterd/clusterd/engine/release/steps"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/mem"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/store/mem"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -31,12 +31,12 @@ func (s releasingStore) Commit(ctx context.Context, guards []registry.Guard, ops
 
 func (s releasingStore) carryOut(ctx context.Context, name string) error {
 	view := storeView{ctx, s.Store}
-	set, _, err := sets.Read(view, name)
-	latest := sets.Latest(set)
+	set, _, err := apps.Read(view, name)
+	latest := apps.Latest(set)
 	if err != nil || strings.HasPrefix(latest.Why, "slow") {
 		return err
 	}
-	content, err := sets.Content(view, latest)
+	content, err := apps.Content(view, latest)
 	r := steps.New(name, latest, content)
 	var ops []registry.Op
 	for i, step := range r.Steps {

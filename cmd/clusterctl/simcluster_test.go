@@ -21,10 +21,10 @@ import (
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backup"
-	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/snapshot"
+	"github.com/clusterd/clusterd/registry/store/backup"
+	"github.com/clusterd/clusterd/registry/store/mem"
+	"github.com/clusterd/clusterd/registry/store/snapshot"
 )
 
 // simCluster runs the real API servers, engine, agents and keepers of volumes under synctest. The

@@ -23,7 +23,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/manual"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/store/etcd"
 	"github.com/clusterd/clusterd/unit/lib/exitcause"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/store/mem"
 )
 
 // TestExplanationOfAFile: a file that isn't submitted is explained as if it

@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/network/routed"
+	"github.com/clusterd/clusterd/registry/network/hostroutes"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -186,7 +186,7 @@ func (ns *Controller) noteMachine(m *state.Machine, _ registry.Event, _ time.Tim
 		ns.tunnels.doubted[m.ID] = true
 	}
 	ns.markMachine(m.ID)
-	if ns.addresses != nil && ns.routes.Set(string(m.ID), routed.Of(m.Record)...) {
+	if ns.addresses != nil && ns.routes.Set(string(m.ID), hostroutes.Of(m.Record)...) {
 		ns.resume() // any network may overlap a new route, or have room to avoid an old one
 	}
 	if ns.addresses != nil && ns.addresses.Set(string(m.ID), addressOf(m)...) {
@@ -274,7 +274,7 @@ func (ns *Controller) others() subnet.Cluster {
 		ns.addresses = &subnet.Space{}
 		for id, m := range ns.Machines.ByID {
 			ns.addresses.Set(string(id), addressOf(m)...)
-			ns.routes.Set(string(id), routed.Of(m.Record)...)
+			ns.routes.Set(string(id), hostroutes.Of(m.Record)...)
 		}
 	}
 	return subnet.Cluster{

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/clusterd/clusterd/registry/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"
 )
 
 // errOutdated is no failure of the receiver. The message's problems stay owed.

@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 	"google.golang.org/protobuf/proto"
@@ -82,19 +82,19 @@ var atOnce = time.Unix(0, 0)
 func (rs *Controller) apply(set string, e registry.Event) {
 	record := state.ReadEvent[registry.Set](rs.Records, e)
 	rs.keepFiles(set, record)
-	latest, r := sets.Latest(record), rs.underWay[set]
-	if r != nil && (!sets.UnderWay(latest) || r.Id != latest.Id) {
+	latest, r := apps.Latest(record), rs.underWay[set]
+	if r != nil && (!apps.UnderWay(latest) || r.Id != latest.Id) {
 		rs.untieNewVolumes(r)
 		rs.endWatches(r)
 	}
-	if !sets.UnderWay(latest) {
+	if !apps.UnderWay(latest) {
 		delete(rs.underWay, set)
 		rs.hold(set, nil)
 		rs.Cluster.SetSuccession(set, placement.Succession{})
 		return
 	}
 	if r == nil || r.Id != latest.Id {
-		content, err := sets.Content(rs.Records, latest)
+		content, err := apps.Content(rs.Records, latest)
 		r = &releaseState{Release: steps.New(set, latest, content), err: err, members: map[unit.Name]*steps.Member{}, stale: map[unit.Name]bool{}}
 		for _, s := range r.Steps {
 			for _, m := range s.Members {
@@ -113,7 +113,7 @@ func (rs *Controller) apply(set string, e registry.Event) {
 // keepFiles counts the references of a set's releases to files.
 func (rs *Controller) keepFiles(set string, record *registry.Set) {
 	before, now := rs.kept[set], map[string][]unit.Hash{}
-	for _, r := range sets.All(record) {
+	for _, r := range apps.All(record) {
 		key := fmt.Sprint(r.Id, r.Parts) // a waiting release gets other content at its turn
 		now[key] = before[key]
 		if now[key] != nil {
@@ -124,7 +124,7 @@ func (rs *Controller) keepFiles(set string, record *registry.Set) {
 		for _, h := range r.Parts {
 			files[unit.Hash(h)] = true
 		}
-		for v := range sets.Versions(rs.Records, r) {
+		for v := range apps.Versions(rs.Records, r) {
 			files[unit.Hash(v.File)] = true
 		}
 		for h := range files {
@@ -278,8 +278,8 @@ const namedMax = 20
 // enter returns the change that begins a release's next phase.
 func (rs *Controller) enter(r *releaseState, d steps.Decision, now time.Time) state.Change {
 	record := proto.CloneOf(r.record)
-	next := sets.Latest(record)
-	if next.Phase = d.Phase; !sets.UnderWay(next) {
+	next := apps.Latest(record)
+	if next.Phase = d.Phase; !apps.UnderWay(next) {
 		next.EndedUnixMs = now.UnixMilli()
 	}
 	if d.Failure != nil {
@@ -293,7 +293,7 @@ func (rs *Controller) enter(r *releaseState, d steps.Decision, now time.Time) st
 	if d.Phase == registry.ReleasePhase_RELEASE_BACK {
 		next.JobsRun = r.jobsRun(releaseFiles{rs.State}, next.Failure)
 		if failed := r.members[unit.Name(next.Failure.GetUnit())]; failed != nil && !next.Failure.Unplaceable {
-			sets.NoteFailedImages(record, failed.ReleaseUnits)
+			apps.NoteFailedImages(record, failed.ReleaseUnits)
 		}
 	}
 	rs.noteData(r, d, next)
@@ -304,7 +304,7 @@ func (rs *Controller) enter(r *releaseState, d steps.Decision, now time.Time) st
 		}
 	}
 	next.DeadMachines = slices.Sorted(maps.Keys(dead))[:min(len(dead), namedMax)]
-	c := state.Change{Note: "release advanced", Event: registry.EventRelease, Reason: sets.Describe(r.Set, next)}
+	c := state.Change{Note: "release advanced", Event: registry.EventRelease, Reason: apps.Describe(r.Set, next)}
 	if d.Phase != registry.ReleasePhase_RELEASE_REMOVING { // that is no news
 		c.Set = r.Set
 	}

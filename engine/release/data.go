@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/engine/release/steps"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -52,7 +52,7 @@ func (rs *Controller) changesCode(m *steps.Member) bool {
 // noteStops returns the change that names further units as stopped before any new code ran.
 func (r *releaseState) noteStops(names []string) state.Change {
 	record := proto.CloneOf(r.record)
-	next := sets.Latest(record)
+	next := apps.Latest(record)
 	next.StoppedFirst = append(next.StoppedFirst, names...)
 	c := state.Change{Note: "units have stopped before any new version ran", Reason: strings.Join(names, ", ")}
 	c.Put(registry.SetKey(r.Set), record, r.modified)
@@ -69,7 +69,7 @@ func (rs *Controller) readStakes(r *releaseState) {
 	for _, s := range r.Steps {
 		content.Steps = append(content.Steps, s.ReleaseStep)
 	}
-	for name, stake := range sets.Stakes(content, rs.Records.Text) {
+	for name, stake := range apps.Stakes(content, rs.Records.Text) {
 		stake.HasData = stake.HasData || len(stake.OldImages) > 0 && len(rs.Cluster.ImplicitVolumesOf(name)) > 0
 		r.members[name].Stake = stake
 	}

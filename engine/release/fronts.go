@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -20,7 +20,7 @@ import (
 // findFronts remembers the routed units that a release leaves running.
 func (rs *Controller) findFronts(r *releaseState, content *registry.ReleaseContent) {
 	r.fronts = map[unit.Name]bool{}
-	for name, units := range sets.Units(content) {
+	for name, units := range apps.Units(content) {
 		runsOn := units.Before.GetTarget() == registry.Target_LAUNCHED && units.Want.GetTarget() == registry.Target_LAUNCHED
 		if runsOn && unit.MayHaveFrontend(rs.Records.Text(unit.Hash(units.Want.Version.File))) {
 			r.fronts[name] = true

@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
 )
 
 // WatchOf is how long each run of a unit is watched for its release; zero: it is not. A unit whose rollout

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -62,16 +62,16 @@ func (w *world) liveWithMigration() {
 	}
 	w.run(150 * time.Second)
 
-	record, _, _ := sets.Read(records(w.latest), setName)
-	job, release := w.unitNow(migrationJob), sets.Latest(record)
+	record, _, _ := apps.Read(records(w.latest), setName)
+	job, release := w.unitNow(migrationJob), apps.Latest(record)
 	has, _ := stateIn(w.machineOf(registry.MachineID(w.datasetNow(l.kind).Holder)).pool.Store.VolumeDir(l.kind))
 	switch succeeded := registry.IsFinished(job) && job.Failure == ""; {
-	case sets.UnderWay(release), succeeded != (release.Phase == good):
-		w.broken("%s, and the job is %v", sets.Describe(setName, release), job)
+	case apps.UnderWay(release), succeeded != (release.Phase == good):
+		w.broken("%s, and the job is %v", apps.Describe(setName, release), job)
 	case succeeded && len(l.lacks(has, work)) > 0:
 		w.broken("the job stays finished, but its write %d is lost", work)
 	case !succeeded && (fault == "move" || fault == "none"):
-		w.broken("nothing was lost, but %s", sets.Describe(setName, release))
+		w.broken("nothing was lost, but %s", apps.Describe(setName, release))
 	}
 }
 
@@ -81,8 +81,8 @@ func (w *world) releaseJob(database unit.Name) {
 	text := []byte(kinds["job"])
 	state := &registry.UnitState{Version: &registry.UnitVersion{File: string(unit.HashOf(text))}, Set: setName, Target: registry.Target_LAUNCHED}
 	w.book.orders[migrationJob] = &registry.Unit{File: state.Version.File, Target: state.Target, Generation: 1}
-	p, err := sets.Propose(records(w.latest), sets.Request{
-		Set: setName, Units: []sets.Wanted{{Name: migrationJob, State: state}}, Text: func(unit.Hash) []byte { return text },
+	p, err := apps.Propose(records(w.latest), apps.Request{
+		Set: setName, Units: []apps.Wanted{{Name: migrationJob, State: state}}, Text: func(unit.Hash) []byte { return text },
 		Release: &registry.Release{Id: "r", SubmittedUnixMs: time.Now().UnixMilli(), JobTimeoutMs: time.Hour.Milliseconds()},
 	})
 	joined := w.unitNow(database)

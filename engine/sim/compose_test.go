@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -168,7 +168,7 @@ func (w *world) up(db, app string, want registry.ReleasePhase, within time.Durat
 func (w *world) release(d directory, want registry.ReleasePhase, within time.Duration) {
 	w.project.releases++
 	w.shop = &shop{requests: w.project.releases}
-	p, err := sets.Propose(records(w.latest), w.requestFor("operator", d, false))
+	p, err := apps.Propose(records(w.latest), w.requestFor("operator", d, false))
 	if w.shop = nil; err != nil { // its rules are those of plain units
 		panic(err)
 	}
@@ -181,13 +181,13 @@ func (w *world) release(d directory, want registry.ReleasePhase, within time.Dur
 	}
 	w.run(0) // the next release must see this one, even if no time passes
 	r := p.Release
-	for end := time.Now().Add(within); sets.UnderWay(r) && time.Now().Before(end) && !w.endless; {
+	for end := time.Now().Add(within); apps.UnderWay(r) && time.Now().Before(end) && !w.endless; {
 		w.run(time.Second)
-		record, _, _ := sets.Read(records(w.latest), setName)
-		r = sets.Latest(record)
+		record, _, _ := apps.Read(records(w.latest), setName)
+		r = apps.Latest(record)
 	}
 	if r.Phase != want {
-		w.broken("%s; want %v within %v", sets.Describe(setName, r), want, within)
+		w.broken("%s; want %v within %v", apps.Describe(setName, r), want, within)
 	}
 }
 

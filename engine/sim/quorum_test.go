@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -87,17 +87,17 @@ func (s *quorumStore) deploy(fault string) {
 }
 
 func (s *quorumStore) latestRelease() *registry.Release {
-	record, _, _ := sets.Read(records(s.latest), setName)
-	return sets.Latest(record)
+	record, _, _ := apps.Read(records(s.latest), setName)
+	return apps.Latest(record)
 }
 
 func (s *quorumStore) awaitEnd(want registry.ReleasePhase) {
 	end := time.Now().Add(10 * time.Minute)
-	for sets.UnderWay(s.latestRelease()) && time.Now().Before(end) && !s.endless {
+	for apps.UnderWay(s.latestRelease()) && time.Now().Before(end) && !s.endless {
 		s.run(time.Second)
 	}
 	if r := s.latestRelease(); r.Phase != want {
-		s.broken("%s; want %v", sets.Describe(setName, r), want)
+		s.broken("%s; want %v", apps.Describe(setName, r), want)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -52,14 +52,14 @@ func (s *shop) plan() *planned { return s.plans[s.release.Id] }
 func (w *world) checkSet(e registry.Event) {
 	record, _ := registry.Decode[registry.Set](e.Record)
 	s, last := w.shop, w.shop.release
-	s.release = sets.Latest(record)
-	w.say("registry: %s (%v)", sets.Describe(setName, s.release), s.release.Phase)
+	s.release = apps.Latest(record)
+	w.say("registry: %s (%v)", apps.Describe(setName, s.release), s.release.Phase)
 	switch {
 	case s.release.Id == last.GetId():
 		w.checkPhase()
 	case last.GetPhase() == removing && !last.First:
 		s.old = s.plans[last.Id].want.statuses()
-	case !sets.UnderWay(last) || last.First:
+	case !apps.UnderWay(last) || last.First:
 		s.old = s.plan().saw
 		if last.GetPhase() == removing {
 			maps.DeleteFunc(s.old, func(u unit.Name, _ unitStatus) bool { return s.plans[last.Id].want[u] == "" })
@@ -99,7 +99,7 @@ func (w *world) checkPhase() {
 	}
 	for _, u := range append(w.namesInSet(), template) {
 		if now[u] != want[u] {
-			w.broken("%s is %v, not %v, though %s", u, now[u], want[u], sets.Describe(setName, r))
+			w.broken("%s is %v, not %v, though %s", u, now[u], want[u], apps.Describe(setName, r))
 		}
 	}
 	w.checkVerdict()
@@ -112,7 +112,7 @@ func (w *world) checkVerdict() {
 	if f := r.Failure; f != nil && flawOf(p.want[unit.Name(f.Unit)]) == "" {
 		excused := f.Unplaceable || strings.Contains(f.Cause, "--job-timeout") || strings.Contains(f.Cause, "to the registry")
 		if s.calm || !w.Excuses(exception.GoodVersionFails, excused) {
-			w.broken("%s, which is a good version", sets.Describe(setName, r))
+			w.broken("%s, which is a good version", apps.Describe(setName, r))
 		}
 	}
 	for u, want := range p.want.statuses() {
@@ -144,7 +144,7 @@ func (w *world) checkWrite(u unit.Name, was *registry.Unit, before records) {
 	r, d := s.release, s.plan().want
 	w.interfere(40)
 	switch {
-	case now.Release.Id != r.Id || !sets.UnderWay(r):
+	case now.Release.Id != r.Id || !apps.UnderWay(r):
 		w.broken("%s is changed by a release that is over", u)
 	case r.Phase == goingBack:
 		w.checkUndo(u, before)
@@ -180,7 +180,7 @@ func (w *world) checkUndo(u unit.Name, before records) {
 	d := w.shop.plan().want
 	for _, later := range d.names() {
 		rec, _ := registry.Decode[registry.Unit](before[registry.UnitKey(later)])
-		isBack := sets.StateOf(rec) == nil || rec.File == w.shop.old[later].file
+		isBack := apps.StateOf(rec) == nil || rec.File == w.shop.old[later].file
 		if slices.Contains(d.after(later), u) && !isBack && !w.Excuses(exception.JudgedLate, w.shop.judgedLate(later, rec)) {
 			w.broken("%s goes back before %s", u, later)
 		}
@@ -189,7 +189,7 @@ func (w *world) checkUndo(u unit.Name, before records) {
 
 // checkKept checks that no file of a kept release is deleted.
 func (w *world) checkKept(file string) {
-	record, _, _ := sets.Read(records(w.latest), setName)
+	record, _, _ := apps.Read(records(w.latest), setName)
 	for _, r := range record.Releases {
 		texts := slices.Collect(maps.Values(w.shop.plans[r.Id].want.statuses()))
 		if slices.Contains(r.Parts, file) || slices.ContainsFunc(texts, func(s unitStatus) bool { return s.file == file }) {

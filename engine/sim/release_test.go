@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -101,9 +101,9 @@ func (w *world) awaitRelease() {
 		w.dead = nil // as far as anybody knows, only its clusterd was stopped
 		m.boot()
 	}
-	for end := time.Now().Add(4 * time.Minute); sets.UnderWay(w.shop.release) && !w.endless; w.run(5 * time.Second) {
+	for end := time.Now().Add(4 * time.Minute); apps.UnderWay(w.shop.release) && !w.endless; w.run(5 * time.Second) {
 		if time.Now().After(end) {
-			w.broken("%s, and never ends", sets.Describe(setName, w.shop.release))
+			w.broken("%s, and never ends", apps.Describe(setName, w.shop.release))
 			return
 		}
 	}
@@ -112,20 +112,20 @@ func (w *world) awaitRelease() {
 // operate has an operator apply an edited directory, or roll back to a good release.
 func (w *world) operate(who string) {
 	r := w.dice(who)
-	record, _, _ := sets.Read(records(w.latest), setName)
+	record, _, _ := apps.Read(records(w.latest), setName)
 	offered := slices.DeleteFunc(record.Releases, func(r *registry.Release) bool { return r.Phase != good })
 	if len(offered) == 0 || !r.sometimes(3) {
 		w.shop.sources = edited(r, w.shop.sources)
 		w.apply(who, directoryOf(w.shop.sources), false)
 		return
 	}
-	content, err := sets.Content(records(w.latest), pick(r, offered...))
+	content, err := apps.Content(records(w.latest), pick(r, offered...))
 	if err != nil {
 		w.broken("%s can't roll back: %v", who, err)
 		return
 	}
 	d := directory{}
-	for u, states := range sets.Units(content) {
+	for u, states := range apps.Units(content) {
 		if states.Want != nil {
 			d[u] = w.textOf(states.Want.Version.File)
 		}
@@ -150,7 +150,7 @@ func (w *world) apply(who string, d directory, back bool) {
 	}
 	w.shop.requests++
 	request := w.requestFor(who, d, back)
-	p, err := sets.Propose(records(w.latest), request)
+	p, err := apps.Propose(records(w.latest), request)
 	if err != nil {
 		w.broken("%s can't apply %v: %v", who, d, err)
 	}
@@ -178,9 +178,9 @@ func (w *world) apply(who string, d directory, back bool) {
 }
 
 // requestFor asks for what clusterctl does: all units run, and those that have failed start again.
-func (w *world) requestFor(who string, d directory, back bool) sets.Request {
+func (w *world) requestFor(who string, d directory, back bool) apps.Request {
 	texts := map[unit.Hash][]byte{}
-	request := sets.Request{
+	request := apps.Request{
 		Set:     setName,
 		Release: &registry.Release{Id: fmt.Sprint("r", w.shop.requests), Who: who, SubmittedUnixMs: time.Now().UnixMilli(), JobTimeoutMs: jobTimeout.Milliseconds()},
 		Text: func(h unit.Hash) []byte {
@@ -197,7 +197,7 @@ func (w *world) requestFor(who string, d directory, back bool) sets.Request {
 		if !u.IsTemplate() {
 			state.Target = registry.Target_LAUNCHED
 		}
-		request.Units = append(request.Units, sets.Wanted{Name: u, State: state, Again: !state.Finished && w.hasFailed(u)})
+		request.Units = append(request.Units, apps.Wanted{Name: u, State: state, Again: !state.Finished && w.hasFailed(u)})
 	}
 	return request
 }
@@ -216,7 +216,7 @@ func (w *world) textOf(file string) string {
 	return string(w.latest[registry.FileKey(unit.Hash(file))].Value)
 }
 
-// records is the registry, as package sets reads it.
+// records is the registry, as package apps reads it.
 type records map[string]registry.Record
 
 func (all records) Get(key string) (registry.Record, bool) {

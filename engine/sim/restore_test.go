@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backup"
-	"github.com/clusterd/clusterd/registry/mem"
-	"github.com/clusterd/clusterd/registry/snapshot"
+	"github.com/clusterd/clusterd/registry/store/backup"
+	"github.com/clusterd/clusterd/registry/store/mem"
+	"github.com/clusterd/clusterd/registry/store/snapshot"
 	"github.com/clusterd/clusterd/unit"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 )
 
 // crowd is enough visitors that each instance has several.
@@ -135,10 +135,10 @@ func databaseIsDown(w *world, r dice) {
 
 // expectUnknown checks why the last release is not known to work; empty: it is known.
 func (w *world) expectUnknown(why string) {
-	record, _, _ := sets.Read(records(w.latest), setName)
-	got := sets.Latest(record).Unknown.GetCause()
+	record, _, _ := apps.Read(records(w.latest), setName)
+	got := apps.Latest(record).Unknown.GetCause()
 	if !strings.Contains(got, why) || why == "" && got != "" {
-		w.broken("%s; want the doubt %q", sets.Describe(setName, sets.Latest(record)), why)
+		w.broken("%s; want the doubt %q", apps.Describe(setName, apps.Latest(record)), why)
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps"
 	apicalls "github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/volume/history"
 )
 
@@ -77,15 +77,15 @@ func (u *upgrade) apply(image, clientDoes string, ordered bool, want registry.Re
 	}
 	db := strings.Replace(u.ledger.files()[u.ledger.main()], " db\n", " "+image+"\n", 1)
 	u.release(directory{u.ledger.main(): db, application: client}, want, 2*time.Minute)
-	record, _, _ := sets.Read(records(u.latest), setName)
-	return sets.Latest(record)
+	record, _, _ := apps.Read(records(u.latest), setName)
+	return apps.Latest(record)
 }
 
 // expect checks what runs, and that the snapshot after the stop has all of the old version's writes and no other.
 func (u *upgrade) expect(r *registry.Release, image string, stoppedFirst bool) {
 	db := u.ledger.main()
 	if run := u.activeRun(db); run == nil || !strings.Contains(run.file, " "+image+"\n") {
-		u.broken("the database does not run %s, and %s", image, sets.Describe(setName, r))
+		u.broken("the database does not run %s, and %s", image, apps.Describe(setName, r))
 	}
 	if run := u.activeRun(application); run == nil || strings.Contains(run.file, crashes) {
 		u.broken("the old client does not run")
@@ -124,7 +124,7 @@ func onlySettingsChange(u *upgrade) {
 func databaseFails(u *upgrade) {
 	r := u.apply("db:8 "+crashes, "2", true, rolledBack)
 	u.expect(r, "db:7", true)
-	if len(r.Downgrades) != 1 || !strings.HasSuffix(sets.Repair(setName, r, r.Downgrades[0]), " 1 --data") {
+	if len(r.Downgrades) != 1 || !strings.HasSuffix(apps.Repair(setName, r, r.Downgrades[0]), " 1 --data") {
 		u.broken("no repair is named: %v", r)
 	}
 }

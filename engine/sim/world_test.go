@@ -18,8 +18,8 @@ import (
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/store/mem"
 	"github.com/clusterd/clusterd/unit"
 )
 

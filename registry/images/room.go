@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
@@ -51,12 +51,12 @@ func mentionsOf(p *status.Snapshot) map[run.Image][]Mention {
 		}
 	}
 	for set := range registry.Under[string](p.View, registry.SetsPrefix) {
-		record, _, _ := sets.Read(p.View, set) // one that can't be read has no releases to go back to
+		record, _, _ := apps.Read(p.View, set) // one that can't be read has no releases to go back to
 		staying := stayingReleases(record)
-		for _, release := range sets.All(record) {
-			content, _ := sets.Content(p.View, release)
-			for name, units := range sets.Units(content) {
-				note(Mention{Unit: name, Set: set, stays: sets.UnderWay(release)}, units.Before.GetVersion())
+		for _, release := range apps.All(record) {
+			content, _ := apps.Content(p.View, release)
+			for name, units := range apps.Units(content) {
+				note(Mention{Unit: name, Set: set, stays: apps.UnderWay(release)}, units.Before.GetVersion())
 				m := Mention{Unit: name, Set: set, Release: release.Number, atUnixMs: release.SubmittedUnixMs}
 				m.stays = slices.Contains(staying, release)
 				note(m, units.Want.GetVersion())
@@ -95,10 +95,10 @@ func stayingReleases(record *registry.Set) (staying []*registry.Release) {
 			staying = append(staying, release)
 		}
 	}
-	if latest := sets.Latest(record); sets.UnderWay(latest) {
+	if latest := apps.Latest(record); apps.UnderWay(latest) {
 		staying = append(staying, latest)
 	}
-	return append(staying, sets.Waiting(record)...)
+	return append(staying, apps.Waiting(record)...)
 }
 
 // Room judges which images may give way on a machine that lacks room. It reads all units and releases.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
@@ -80,10 +80,10 @@ func Users(p *status.Snapshot, all []*Record) map[string][]unit.Name {
 		}
 	}
 	for set := range registry.Under[string](p.View, registry.SetsPrefix) {
-		record, _, _ := sets.Read(p.View, set) // one that can't be read has no releases to go back to
-		for _, release := range sets.All(record) {
-			content, _ := sets.Content(p.View, release)
-			for name, units := range sets.Units(content) {
+		record, _, _ := apps.Read(p.View, set) // one that can't be read has no releases to go back to
+		for _, release := range apps.All(record) {
+			content, _ := apps.Content(p.View, release)
+			for name, units := range apps.Units(content) {
 				for _, state := range []*registry.UnitState{units.Want, units.Before} {
 					note(name, set, state.GetVersion(), func(r *Record) { users[r.ID] = append(users[r.ID], nil...) })
 				}

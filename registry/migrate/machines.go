@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/provider"
+	"github.com/clusterd/clusterd/registry/network/provider"
 	"github.com/clusterd/clusterd/registry/version"
 )
 

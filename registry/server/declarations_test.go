@@ -9,9 +9,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/calls/declare"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/store/backup"
 )
 
 var lanDeclaration = declare.Declaration{Kind: declare.EntryPoint, Name: "https", Meaning: "allow=10.0.0.0/8"}

@@ -5,8 +5,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/ownership"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/policy/ownership"
 )
 
 // deployer is a client with the certificate of the deployer "ci" for some sets.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/expiry"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/status/expiry"
 )
 
 // withRemedy replaces the error of an expired certificate by one that says how to get another.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -114,9 +114,9 @@ func TestPulled_WayBack(t *testing.T) {
 	must(t, api.ReleaseCall.At("shop").Send(r.ctx, r.client, request))
 	p, err := r.server.control.Load().env.Fresh(r.ctx)
 	must(t, err)
-	content, _ := sets.Content(p.View, sets.Latest(registry.Lookup[registry.Set](p.View, registry.SetKey("shop"))))
+	content, _ := apps.Content(p.View, apps.Latest(registry.Lookup[registry.Set](p.View, registry.SetKey("shop"))))
 	got := ""
-	for name, u := range sets.Units(content) {
+	for name, u := range apps.Units(content) {
 		got += fmt.Sprintf("%s %.8s>%.8s ", name, u.Before.Version.Images["app:1"], u.Want.Version.Images["app:1"])
 	}
 	if strings.Count(got, "sha256:1>sha256:2") != 2 {

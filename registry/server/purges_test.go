@@ -8,9 +8,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/apps/purge"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
-	"github.com/clusterd/clusterd/registry/sets"
-	"github.com/clusterd/clusterd/registry/sets/purge"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -405,7 +405,7 @@ func TestLifetime_IsSuspendedByARestore(t *testing.T) {
 	r.later(time.Hour)
 	r.awaitLogged("set qa will be purged")
 	record := registry.Lookup[registry.Set](r.freshView(), registry.SetKey("pr"))
-	if l := r.lifetimeOfPreview(); l == nil || !l.Suspended || sets.Latest(record) == nil {
+	if l := r.lifetimeOfPreview(); l == nil || !l.Suspended || apps.Latest(record) == nil {
 		t.Fatalf("the lifetime is %+v, and the set %v", l, record)
 	}
 	must(t, r.giveLifetime(r.client, time.Hour))

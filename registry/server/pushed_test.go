@@ -7,9 +7,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -108,7 +108,7 @@ func TestPushed_Release(t *testing.T) {
 			t.Errorf("step %d: release %d has %q; want %d with %q", i, released.Release.Number, got, step.release, want)
 		}
 	}
-	if sets.Has(&registry.UnitVersion{}, &registry.UnitVersion{Images: map[string]string{"app:1": pushedDigest(1)}}) {
+	if apps.Has(&registry.UnitVersion{}, &registry.UnitVersion{Images: map[string]string{"app:1": pushedDigest(1)}}) {
 		t.Error("a release would leave a unit without a digest as it is")
 	}
 }

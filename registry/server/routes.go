@@ -10,11 +10,11 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/openapi"
+	"github.com/clusterd/clusterd/registry/calls/receiver"
 	"github.com/clusterd/clusterd/registry/calls/usage"
-	"github.com/clusterd/clusterd/registry/openapi"
-	"github.com/clusterd/clusterd/registry/receiver"
+	"github.com/clusterd/clusterd/registry/server/acknowledgements"
 	"github.com/clusterd/clusterd/registry/server/admission"
-	"github.com/clusterd/clusterd/registry/server/answers"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/clusterbackups"
 	"github.com/clusterd/clusterd/registry/server/credentials"
@@ -77,7 +77,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 	all := slices.Concat(
 		s.ownRoutes(),
 		admission.Routes(remover, keys),
-		answers.Routes(e, w),
+		acknowledgements.Routes(e, w),
 		applier.Routes(),
 		replica.Routes(e, w, remote, s.Keeper),
 		replica.HistoryRoutes(e, remote, s.Keeper),

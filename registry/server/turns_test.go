@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -124,7 +124,7 @@ func TestTurns_FailedPullIsLeftOutUntilTheNextPull(t *testing.T) {
 	}
 	must(t, r.pullApp(r.client, "shop", 2))
 	record := &registry.Set{Releases: []*registry.Release{{SubmittedUnixMs: r.clock.now().UnixMilli()}}}
-	sets.NoteFailedImages(record, &registry.ReleaseUnits{Before: with(1), Want: with(2)})
+	apps.NoteFailedImages(record, &registry.ReleaseUnits{Before: with(1), Want: with(2)})
 	r.put(registry.SetKey("shop"), record)
 	r.applyTo("shop", "web.service", runsApp)
 	r.wantText("after the failure", r.pushOf("web.service"), "1")

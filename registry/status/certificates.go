@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/expiry"
+	"github.com/clusterd/clusterd/registry/status/expiry"
 )
 
 // withCertificate adds the end of a machine's certificate to the explanation of its state, if it is near.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/membership"
-	"github.com/clusterd/clusterd/registry/provider"
+	"github.com/clusterd/clusterd/registry/network/provider"
+	"github.com/clusterd/clusterd/registry/store/membership"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"

@@ -4,7 +4,7 @@ import (
 	"iter"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -21,11 +21,11 @@ func UnderRelease(view registry.View) iter.Seq[Released] {
 	return func(yield func(Released) bool) {
 		for set, rec := range registry.Under[string](view, registry.SetsPrefix) {
 			record, _ := registry.Decode[registry.Set](rec) // the engine can't carry out one that can't be read
-			if !sets.UnderWay(sets.Latest(record)) {
+			if !apps.UnderWay(apps.Latest(record)) {
 				continue
 			}
-			content, _ := sets.Content(view, sets.Latest(record))
-			for name, u := range sets.Units(content) {
+			content, _ := apps.Content(view, apps.Latest(record))
+			for name, u := range apps.Units(content) {
 				for _, state := range []*registry.UnitState{u.GetWant(), u.GetBefore()} {
 					if state != nil && !yield(Released{name, set, unit.Hash(state.GetVersion().GetFile())}) {
 						return

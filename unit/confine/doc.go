@@ -6,7 +6,7 @@
 // lines. The second reading is what counts, because it is what systemd runs as root.
 //
 // The package is pure and knows no cluster. What depends on the cluster, such as the owner
-// of a volume, is returned as a [Need], which package registry/ownership judges. [Holds]
+// of a volume, is returned as a [Need], which package registry/policy/ownership judges. [Holds]
 // says which names any unit uses, confined or not.
 //
 // What a template does depends on the instance's name: with Volume=%I:/data, the instance part@-srv would

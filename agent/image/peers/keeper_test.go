@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/store/mem"
 )
 
 // A machine that has just joined is told to keep many images.

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/store/mem"
 )
 
 func TestStandbyPullsAndHoldsItsImages(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/ingress/routes"
-	"github.com/clusterd/clusterd/registry/unprotect"
+	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 

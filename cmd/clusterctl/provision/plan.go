@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
 )
 
 // Plan is the part of a set's Needs that the cluster lacks. The zero Plan has nothing to do.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/overview"
+	"github.com/clusterd/clusterd/registry/status/overview"
 	"github.com/clusterd/clusterd/unit"
 )
 

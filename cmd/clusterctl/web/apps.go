@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/overview"
+	"github.com/clusterd/clusterd/registry/status/overview"
 )
 
 // appRow is an application in the overview.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/survival"
-	"github.com/clusterd/clusterd/registry/overview"
+	"github.com/clusterd/clusterd/registry/status/overview"
 )
 
 func TestWhatIfCountsAllVolumesWhileTheirHolderIsSilent(t *testing.T) {

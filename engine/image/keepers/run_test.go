@@ -8,8 +8,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/images"
-	"github.com/clusterd/clusterd/registry/mem"
-	"github.com/clusterd/clusterd/registry/storetest"
+	"github.com/clusterd/clusterd/registry/store/mem"
+	"github.com/clusterd/clusterd/registry/store/storetest"
 )
 
 // A restarted clusterd may be elected while its copy has the images, but not yet their users.

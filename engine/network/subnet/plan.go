@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/network/routed"
+	"github.com/clusterd/clusterd/registry/network/hostroutes"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -72,7 +72,7 @@ func (c Cluster) Plan(has Network, want Demand) Network {
 		return d.Network
 	}
 	if why := c.outdated(d, want); why != "" && d.inUse(want) {
-		fix := "to change them, " + routed.Renumber
+		fix := "to change them, " + hostroutes.Renumber
 		if _, err := c.layOut(want); err != nil && want.Overlay.Subnet != "" {
 			why, fix = "Subnet= can't be used", err.Error()
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -285,7 +285,7 @@ func (p *pass) over(since time.Time, d time.Duration) bool {
 // empty, or the unit was down before and the release is not to blame.
 func (p *pass) fail(s *Step, m *Member, cause string) progress {
 	optional := s.Optional && !p.foreign(m) && m.Record.GetRelease().GetWatched()
-	unchanged := m.Before != nil && m.Want != nil && sets.Has(m.Before.Version, m.Want.Version)
+	unchanged := m.Before != nil && m.Want != nil && apps.Has(m.Before.Version, m.Want.Version)
 	wasUnplaced := m.State == Unplaced && m.Told && rolling.PhaseOf(m.Record) == rolling.Forward // or it would have kept its machine
 	p.note(&registry.ReleaseFailure{Unit: string(m.Name), Machine: string(m.Machine), Cause: cause, Unplaceable: m.State == Unplaced, UnixMs: p.now.UnixMilli()},
 		!p.First && !optional && (s.AwaitedJob || p.foreign(m) || !unchanged && !wasUnplaced))

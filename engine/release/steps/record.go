@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -61,7 +61,7 @@ func Record(r *Release, w Write, files Files, generation uint64, now time.Time) 
 	case Track:
 		return c.tracked()
 	case Stop:
-		next = c.to(withTarget(sets.StateOf(w.Record), registry.Target_INACTIVE))
+		next = c.to(withTarget(apps.StateOf(w.Record), registry.Target_INACTIVE))
 		mark.StopSnapshot = c.wantsStopSnapshot(next)
 	case Remove:
 		next = c.destroyed()
@@ -109,7 +109,7 @@ func (c change) begin() *registry.Unit {
 // sparesRun reports whether the change lets a job's run finish. A release changes a job that a release
 // has started only after it has waited for that run as long as it should.
 func (c change) sparesRun() bool {
-	isRunOfRelease := sets.IsStartedByRelease(c.Record) && registry.RunGeneration(c.Record) == c.Record.Release.Generation
+	isRunOfRelease := apps.IsStartedByRelease(c.Record) && registry.RunGeneration(c.Record) == c.Record.Release.Generation
 	isJob := isRunOfRelease && c.files.IsJob(c.Name, c.Record.File)
 	return !c.Interrupts && !isJob
 }
@@ -133,12 +133,12 @@ func (c change) destroyed() *registry.Unit {
 
 // to returns the record with a state. A unit that has it already keeps its generation.
 func (c change) to(state *registry.UnitState) *registry.Unit {
-	old, has := c.Record, sets.StateOf(c.Record)
+	old, has := c.Record, apps.StateOf(c.Record)
 	version := proto.CloneOf(state.Version)
 	if c.Action == Take {
 		c.keepSecrets(version, c.Before)
 	}
-	same, again := has != nil && sets.Has(has.Version, version), c.Action == Take && c.Again
+	same, again := has != nil && apps.Has(has.Version, version), c.Action == Take && c.Again
 	if same && has.Target == state.Target && !again {
 		next := proto.CloneOf(old)
 		next.Set = state.Set
@@ -226,7 +226,7 @@ func (c change) undone() *registry.Unit {
 	if c.changedByOthers() && old.Target < min(before.Target, c.Want.GetTarget()) {
 		before.Target = old.Target // an operator has stopped it since
 	}
-	restored := sets.Has(sets.StateOf(old).Version, before.Version)
+	restored := apps.Has(apps.StateOf(old).Version, before.Version)
 	if !restored && !before.Finished && before.Target == registry.Target_LAUNCHED && c.files.IsJob(c.Name, before.Version.File) {
 		before.Finished = true
 		if !c.hasSparedRun() {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/rollout/rolling"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -33,7 +33,7 @@ type Member struct {
 	*registry.ReleaseUnits
 	Record *registry.Unit // nil: there is none
 	Condition
-	sets.Stake      // only known once the release goes back
+	apps.Stake      // only known once the release goes back
 	extra      bool // it is an instance that was added to others
 	step       int  // its index in Release.Steps
 }
@@ -86,7 +86,7 @@ func (s State) String() string {
 func New(set string, r *registry.Release, content *registry.ReleaseContent) *Release {
 	release := &Release{Release: r, Set: set, sparedJobs: content.GetSparedJobs()}
 	families := map[unit.Name]bool{} // that had units before
-	for name, units := range sets.Units(content) {
+	for name, units := range apps.Units(content) {
 		if units.Before != nil && !name.IsTemplate() {
 			families[rolling.FamilyOf(name)] = true
 		}

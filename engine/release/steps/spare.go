@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -44,7 +44,7 @@ func (r *Release) runsForEarlier(m *Member) bool { return m.isAtWork() && m.Reco
 // isAtWork is for a job.
 func (m *Member) isAtWork() bool {
 	runs := m.State == Busy || m.State == Well && !m.NeverFinishes
-	return runs && sets.IsStartedByRelease(m.Record)
+	return runs && apps.IsStartedByRelease(m.Record)
 }
 
 // LetsFinish says that a failed release lets a job finish that it has started. A job that comes after

@@ -20,10 +20,10 @@ import (
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/etcd"
-	"github.com/clusterd/clusterd/registry/gate"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/storetest"
+	"github.com/clusterd/clusterd/registry/store/etcd"
+	"github.com/clusterd/clusterd/registry/store/etcdproxy"
+	"github.com/clusterd/clusterd/registry/store/storetest"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -81,7 +81,7 @@ func (c *control) openGate() {
 	check(c, err)
 	credentials, err := pki.NewCredentials(c.authority.CertificatePEM(), cert, key)
 	check(c, err)
-	g, err := gate.New(gate.Config{
+	g, err := etcdproxy.New(etcdproxy.Config{
 		Backend: c.member.Connection(), Prefix: etcd.DefaultPrefix, TLS: credentials.ServerTLS(pki.Machine, pki.Control), Log: c.log,
 		Identify: func(state tls.ConnectionState) (registry.MachineID, error) {
 			id, err := pki.IdentityOf(state.PeerCertificates[0])

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/store/etcd"
 	"github.com/clusterd/clusterd/unit"
 )
 

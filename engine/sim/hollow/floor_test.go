@@ -19,7 +19,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/clusterd/clusterd/registry/storetest"
+	"github.com/clusterd/clusterd/registry/store/storetest"
 )
 
 // rawConfig is what the process of bare watchers is told.

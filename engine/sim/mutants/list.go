@@ -308,7 +308,7 @@ var mutants = []mutant{
 	},
 	{
 		what: "a release doesn't wait for a job that others come after",
-		file: "registry/sets/arrange.go",
+		file: "registry/apps/arrange.go",
 		old:  "s.awaitedJob, m.Touched = true, true",
 		new:  "m.Touched = true",
 		seed: 33, tale: releases,
@@ -322,7 +322,7 @@ var mutants = []mutant{
 	},
 	{
 		what: "a release goes back only as far as the one that it superseded had got",
-		file: "registry/sets/propose.go",
+		file: "registry/apps/propose.go",
 		old:  "u.Before = l.before",
 		new:  "_ = l.before",
 		seed: 2, tale: releases,

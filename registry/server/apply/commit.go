@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/clusterd/clusterd/registry/unprotect"
+	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"slices"
@@ -13,8 +13,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -174,17 +174,17 @@ func (h Applier) supersede(ctx context.Context, p *status.Snapshot, changes []ap
 			continue
 		}
 		seen[change.Set] = true
-		if !sets.IsBusy(registry.Lookup[registry.Set](p.View, registry.SetKey(change.Set))) {
+		if !apps.IsBusy(registry.Lookup[registry.Set](p.View, registry.SetKey(change.Set))) {
 			continue
 		}
 		if _, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-			record, guard, err := sets.Read(p.View, change.Set)
-			if err != nil || !sets.IsBusy(record) {
+			record, guard, err := apps.Read(p.View, change.Set)
+			if err != nil || !apps.IsBusy(record) {
 				return nil, nil, err
 			}
-			sets.CancelWaiting(record, p.Now.UnixMilli())
-			if latest := sets.Latest(record); sets.UnderWay(latest) {
-				sets.Supersede(latest, p.Now.UnixMilli())
+			apps.CancelWaiting(record, p.Now.UnixMilli())
+			if latest := apps.Latest(record); apps.UnderWay(latest) {
+				apps.Supersede(latest, p.Now.UnixMilli())
 			}
 			return []registry.Guard{guard}, []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}, nil
 		}); err != nil {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/ownership"
-	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/policy/ownership"
+	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -41,7 +41,7 @@ func (c *changeSet) admit(view registry.View, caller handler.Caller) error {
 		}
 		c.Changes[i].Set = set
 	}
-	return c.checkFilesSeen(scope.New(view, caller.Sets))
+	return c.checkFilesSeen(visibility.New(view, caller.Sets))
 }
 
 // setOf returns the Set for a deployer's change. stray says that machines have a unit of that name
@@ -58,7 +58,7 @@ func setOf(view registry.View, change api.Change, stray bool, caller handler.Cal
 	usesTemplate := template != nil && (!stored || change.File == "" && starts && old.GetFile() != template.GetFile())
 	switch {
 	case stored && old.GetSet() == "" && old.GetTarget() != registry.Target_GONE && caller.Sees(template.GetSet()):
-		return "", scope.DetachedError(change.Name)
+		return "", visibility.DetachedError(change.Name)
 	case stray, stored && !caller.Sees(old.GetSet()), usesTemplate && !caller.Sees(template.GetSet()):
 		if change.File == "" {
 			return "", status.UnknownUnit(change.Name)
@@ -316,7 +316,7 @@ func (h Applier) verifyConfined(r *handler.Request, in api.ConfinedRequest) (*ap
 	}
 	seen := p.View
 	if r.Caller.IsDeployer() {
-		seen = scope.New(p.View, r.Caller.Sets).View()
+		seen = visibility.New(p.View, r.Caller.Sets).View()
 	}
 	out, ledger := &api.Confined{Set: set}, ownership.New(p.View, members)
 	ledger.AssumeSecrets(toSet(in.AssumeSecrets))

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
@@ -72,7 +72,7 @@ func recordsAround(view registry.View, steps []step) (before, after unitRecords)
 // dataSeenBy keeps the volumes of other sets from a deployer.
 func (c *changeSet) dataSeenBy(caller handler.Caller, p *status.Snapshot) dataFiles {
 	if caller.IsDeployer() {
-		p = status.New(scope.New(p.View, caller.Sets).View(), p.Files, status.Health{}, p.Now)
+		p = status.New(visibility.New(p.View, caller.Sets).View(), p.Files, status.Health{}, p.Now)
 	}
 	return dataFiles{c, p, map[string]deploy.File{}, map[string]bool{}}
 }

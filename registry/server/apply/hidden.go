@@ -3,7 +3,7 @@ package apply
 import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
@@ -11,7 +11,7 @@ import (
 
 // checkFilesSeen refuses a deployer's changes that name a file only by its hash, unless its sets
 // have that file. Otherwise it could give another set's file to a unit of its own, and read it.
-func (c *changeSet) checkFilesSeen(within *scope.Scope) error {
+func (c *changeSet) checkFilesSeen(within *visibility.Scope) error {
 	checked := map[unit.Hash]bool{"": true}
 	for _, change := range c.Changes {
 		if checked[change.File] {
@@ -33,7 +33,7 @@ func (c *changeSet) checkFilesSeen(within *scope.Scope) error {
 
 // noteDetached tells a deployer of the instances that a template's new text doesn't reach.
 func (c *changeSet) noteDetached(view registry.View, steps []step, caller handler.Caller) {
-	within := scope.New(view, caller.Sets)
+	within := visibility.New(view, caller.Sets)
 	for _, s := range steps {
 		if !s.name.IsTemplate() || s.record == nil {
 			continue
@@ -41,7 +41,7 @@ func (c *changeSet) noteDetached(view registry.View, steps []step, caller handle
 		prefix := s.name.Prefix() + "@"
 		for rest := range registry.Under[string](view, registry.UnitsPrefix+prefix) {
 			if name := unit.Name(prefix + rest); name.Type() == s.name.Type() && within.Detached(name) {
-				c.notes = append(c.notes, scope.DetachedError(name).Error())
+				c.notes = append(c.notes, visibility.DetachedError(name).Error())
 				break
 			}
 		}
@@ -54,6 +54,6 @@ func masked(err error, whole registry.View, caller handler.Caller) error {
 		return err
 	}
 	p := *api.ProblemOf(err)
-	p.Message = scope.New(whole, caller.Sets).Mask(p.Message)
+	p.Message = visibility.New(whole, caller.Sets).Mask(p.Message)
 	return &p
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/ownership"
-	"github.com/clusterd/clusterd/registry/unprotect"
+	"github.com/clusterd/clusterd/registry/policy/ownership"
+	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/unit"
 )
 

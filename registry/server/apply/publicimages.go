@@ -8,9 +8,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/images"
-	"github.com/clusterd/clusterd/registry/ownership"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -114,10 +114,10 @@ func imagesOfSet(p *status.Snapshot, set string) map[string]bool {
 			note(name, v)
 		}
 	}
-	record, _, _ := sets.Read(p.View, set) // one that can't be read has no releases to go back to
-	for _, release := range sets.All(record) {
-		content, _ := sets.Content(p.View, release)
-		for name, units := range sets.Units(content) {
+	record, _, _ := apps.Read(p.View, set) // one that can't be read has no releases to go back to
+	for _, release := range apps.All(record) {
+		content, _ := apps.Content(p.View, release)
+		for name, units := range apps.Units(content) {
 			note(name, units.GetWant().GetVersion())
 			note(name, units.GetBefore().GetVersion())
 		}

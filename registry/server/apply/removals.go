@@ -8,10 +8,10 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/ownership"
+	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
@@ -170,7 +170,7 @@ func (c *changeSet) checkExternalData(p *status.Snapshot, set string, steps []*s
 
 // checkNoRelease keeps a protecting unit as it is during a release, which may remove the others.
 func (c *changeSet) checkNoRelease(view registry.View, set string, steps []*step, units []forecast.Unit) error {
-	if c.isRelease || !sets.UnderWay(sets.Latest(registry.Lookup[registry.Set](view, registry.SetKey(set)))) {
+	if c.isRelease || !apps.UnderWay(apps.Latest(registry.Lookup[registry.Set](view, registry.SetKey(set)))) {
 		return nil
 	}
 	for _, u := range units {

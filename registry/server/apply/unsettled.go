@@ -5,9 +5,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/ownership"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 )
@@ -42,12 +42,12 @@ func (c *changeSet) checkSettled(p *status.Snapshot, set string, steps []step) e
 // operatorsRelease returns the units that an operator's release under way wants, and would go back to.
 func operatorsRelease(view registry.View, set string) (wanted, fallback unitRecords) {
 	wanted, fallback = unitRecords{}, unitRecords{}
-	latest := sets.Latest(registry.Lookup[registry.Set](view, registry.SetKey(set)))
+	latest := apps.Latest(registry.Lookup[registry.Set](view, registry.SetKey(set)))
 	if latest.GetPhase() != registry.ReleasePhase_RELEASE_FORWARD || ownership.WasDeployer(view, latest.Who) {
 		return wanted, fallback
 	}
-	content, _ := sets.Content(view, latest) // without it, nothing is rolled back
-	for name, u := range sets.Units(content) {
+	content, _ := apps.Content(view, latest) // without it, nothing is rolled back
+	for name, u := range apps.Units(content) {
 		if u.Want != nil {
 			wanted[name] = &registry.Unit{File: u.Want.Version.GetFile()}
 		}

@@ -3,7 +3,7 @@ package handler
 import (
 	"context"
 
-	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -15,9 +15,9 @@ func (e *Env) Within(sets []string) *Env {
 }
 
 // Scope is for answers that don't come from a snapshot. It is nil unless e is a deployer's.
-func (e *Env) Scope() *scope.Scope {
+func (e *Env) Scope() *visibility.Scope {
 	if r, ok := e.Registry.(scoped); ok {
-		return scope.New(e.Copy.View(), r.sets)
+		return visibility.New(e.Copy.View(), r.sets)
 	}
 	return nil
 }
@@ -44,7 +44,7 @@ func (r scoped) narrow(whole *status.Snapshot) *status.Snapshot {
 	if whole == nil {
 		return nil
 	}
-	p := status.New(scope.New(whole.View, r.sets).View(), whole.Files, whole.Health, whole.Now)
+	p := status.New(visibility.New(whole.View, r.sets).View(), whole.Files, whole.Health, whole.Now)
 	p.Stale = whole.Stale
 	return p
 }

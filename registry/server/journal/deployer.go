@@ -12,7 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -34,7 +34,7 @@ func checkForDeployer(r api.JournalRequest) error {
 func (q *journalQuery) noteUnloaded(p *status.Snapshot) {
 	known, _, _ := q.units(p) // its error was reported before
 	for _, u := range known {
-		loaded := func(m registry.MachineID) bool { return scope.Loaded(p.View, m, u.name) != "" }
+		loaded := func(m registry.MachineID) bool { return visibility.Loaded(p.View, m, u.name) != "" }
 		if !u.name.IsTemplate() && !slices.ContainsFunc(u.on, loaded) {
 			q.note("%s is loaded on no machine, and a deployer reads a unit's journal only where it is loaded", u.name)
 		}
@@ -44,7 +44,7 @@ func (q *journalQuery) noteUnloaded(p *status.Snapshot) {
 // ownEntries limits a machine's journal to what a deployer may read.
 func (h handlers) ownEntries(p *status.Snapshot, m registry.MachineID, from source) source {
 	return func(ctx context.Context, r api.JournalRequest, w io.Writer) error {
-		r.Units = slices.DeleteFunc(slices.Clone(r.Units), func(name string) bool { return scope.Loaded(p.View, m, unit.Name(name)) == "" })
+		r.Units = slices.DeleteFunc(slices.Clone(r.Units), func(name string) bool { return visibility.Loaded(p.View, m, unit.Name(name)) == "" })
 		if len(r.Units) == 0 {
 			return nil // without units, journalctl would print everything
 		}

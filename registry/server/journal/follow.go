@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -195,7 +195,7 @@ func (f *journalFollower) machinesOf(
 		on = slices.DeleteFunc(slices.Clone(among), func(m registry.MachineID) bool { return !p.Machine(m).Reachable() })
 	}
 	return slices.DeleteFunc(slices.Clone(on), func(m registry.MachineID) bool {
-		isTooEarly := f.Scope() != nil && scope.Loaded(p.View, m, u.name) == "" // see ownEntries
+		isTooEarly := f.Scope() != nil && visibility.Loaded(p.View, m, u.name) == "" // see ownEntries
 		return isTooEarly || !slices.Contains(among, m)
 	})
 }

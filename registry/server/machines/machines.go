@@ -7,12 +7,12 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/fleetv1"
 	"github.com/clusterd/clusterd/registry/calls/keepcopy"
 	"github.com/clusterd/clusterd/registry/calls/logins"
-	"github.com/clusterd/clusterd/registry/fleetv1"
-	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/store/membership"
 )
 
 // Meter measures the machine that the API runs on.

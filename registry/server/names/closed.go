@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/ownership"
-	"github.com/clusterd/clusterd/registry/shortnames"
+	"github.com/clusterd/clusterd/registry/policy/ownership"
+	"github.com/clusterd/clusterd/registry/policy/shortnames"
 	"github.com/clusterd/clusterd/unit"
 )
 

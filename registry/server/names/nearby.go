@@ -7,8 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/ownership"
-	"github.com/clusterd/clusterd/registry/shortnames"
+	"github.com/clusterd/clusterd/registry/policy/ownership"
+	"github.com/clusterd/clusterd/registry/policy/shortnames"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )

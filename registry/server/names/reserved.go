@@ -7,8 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/sets"
-	"github.com/clusterd/clusterd/registry/shortnames"
+	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/policy/shortnames"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/app/scope"
@@ -63,7 +63,7 @@ func (d *Directory) setChanged(set string, e registry.Event) {
 	if err != nil {
 		return
 	}
-	latest := sets.Latest(record)
+	latest := apps.Latest(record)
 	before := r.states[set]
 	now := setState{record.GetShortNames(), latest.GetNumber(), latest.GetPhase(), record.GetClosedNames()}
 	r.states[set] = now

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/network/routed"
+	"github.com/clusterd/clusterd/registry/network/hostroutes"
 )
 
 // machineRoutes are the destinations of the machines' routes.
@@ -16,7 +16,7 @@ func (x machineRoutes) update(m registry.MachineID, e registry.Event) bool {
 	before := x[m]
 	delete(x, m)
 	if r, err := registry.Decode[registry.Machine](e.Record); err == nil && !e.Deleted {
-		x[m] = routed.Of(r)
+		x[m] = hostroutes.Of(r)
 	}
 	return !slices.Equal(x[m], before)
 }

@@ -2,5 +2,5 @@
 //
 // One transaction begins a purge. It deletes the set's record, and stores the names of all that the set
 // has. [Purger.Run] does the rest on the leader. It keeps no progress: each attempt deletes what is left,
-// so any leader can continue. Package registry/sets/purge makes the decisions.
+// so any leader can continue. Package registry/apps/purge makes the decisions.
 package purges

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/apps/purge"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/sets"
-	"github.com/clusterd/clusterd/registry/sets/purge"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -95,9 +95,9 @@ func (w *watcher) pass(ctx context.Context, view registry.View) (wait time.Durat
 			continue
 		}
 		one := before[set]
-		record, guard, _ := sets.Read(view, set) // one that can't be read has no release under way
+		record, guard, _ := apps.Read(view, set) // one that can't be read has no release under way
 		_, left := purge.TermOf(view, set, l).Next(w.Now())
-		isDue := left <= 0 && !sets.IsBusy(record)
+		isDue := left <= 0 && !apps.IsBusy(record)
 		if (isDue || one.checked != guard.Modified) && time.Now().After(one.retry) {
 			one = w.look(ctx, set, guard.Modified)
 		}
@@ -149,7 +149,7 @@ func (h Purger) planStep(p *status.Snapshot, set string) (step lifetimeStep) {
 	switch next, left := term.Next(p.Now); {
 	case exists && l.SetCreated == 0:
 		l.SetCreated = int64(rec.Created)
-	case left > 0, sets.IsBusy(registry.Lookup[registry.Set](p.View, rec.Key)): // the release's end renews it
+	case left > 0, apps.IsBusy(registry.Lookup[registry.Set](p.View, rec.Key)): // the release's end renews it
 		return step
 	case next == purge.Announce:
 		l.AnnouncedUnixMs = p.Now.UnixMilli()

@@ -12,14 +12,14 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
-	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
@@ -27,7 +27,7 @@ import (
 
 // plan is a release that has passed all checks.
 type plan struct {
-	sets.Proposal
+	apps.Proposal
 	apply.Checked
 	led bool // the cluster has a leader
 
@@ -91,7 +91,7 @@ func (h handlers) awaitNewUnits(ctx context.Context, p plan) {
 		return
 	}
 	deadline := time.Now().Add(changeWait)
-	for name, u := range sets.Units(p.Content) {
+	for name, u := range apps.Units(p.Content) {
 		if u.Before == nil && u.Want != nil && p.led && !h.Await(ctx, registry.UnitKey(name), true, time.Until(deadline)) {
 			return
 		}
@@ -121,11 +121,11 @@ func (h handlers) commit(ctx context.Context, p plan) error {
 }
 
 // answer describes the release that has begun or waits, and adds its units to the audit log.
-func (p plan) answer(r *handler.Request, set string, seen *scope.Scope) *api.Released {
+func (p plan) answer(r *handler.Request, set string, seen *visibility.Scope) *api.Released {
 	out := &api.Released{Release: describe(set, p.Release, seen), Changes: []unit.Name{}, Notes: p.Notes}
 	out.Tightens = p.Tightens()
 	var changes []api.Change
-	for name, u := range sets.Units(p.Content) {
+	for name, u := range apps.Units(p.Content) {
 		change := api.Change{Name: name}
 		switch {
 		case !u.Touched, seen != nil && len(p.Set) == 0 && seen.Hides(name): // a joined release may be an operator's
@@ -247,7 +247,7 @@ func (h handlers) planDraft(r *handler.Request, d *draft, dry bool) (p plan, err
 	p.Notes = append(p.Notes, undeclared(snapshot.View, d.ReleaseRequest, p.Routes)...)
 	p.led = snapshot.Leader != ""
 	p.needsSnapshot = d.NeedsSnapshot
-	proposed := sets.Request{Set: set, Release: d.release, Text: p.Text, Interrupt: d.Interrupt}
+	proposed := apps.Request{Set: set, Release: d.release, Text: p.Text, Interrupt: d.Interrupt}
 	proposed.Units, err = p.wanted(d, r.Caller)
 	if err != nil {
 		return p, err
@@ -273,11 +273,11 @@ func (h handlers) planDraft(r *handler.Request, d *draft, dry bool) (p plan, err
 }
 
 // wanted returns the states that the release gives to its units.
-func (p *plan) wanted(d *draft, caller handler.Caller) ([]sets.Wanted, error) {
-	wanted := make([]sets.Wanted, len(d.Units))
+func (p *plan) wanted(d *draft, caller handler.Caller) ([]apps.Wanted, error) {
+	wanted := make([]apps.Wanted, len(d.Units))
 	versions := map[unit.Name]*registry.UnitVersion{}
 	for i, u := range d.Units {
-		state := sets.StateOf(p.Units[u.Name])
+		state := apps.StateOf(p.Units[u.Name])
 		if state == nil || u.File == "" {
 			return nil, api.BadRequest("%s: give the hash of its file", u.Name)
 		}
@@ -293,7 +293,7 @@ func (p *plan) wanted(d *draft, caller handler.Caller) ([]sets.Wanted, error) {
 			versions[u.Name] = state.Version
 		}
 		again := u.Start && u.Again || d.Interrupt && awaitsRun(d.snapshot, u.Name)
-		wanted[i] = sets.Wanted{Name: u.Name, State: state, Again: again, Pushed: p.Pushed[u.Name]}
+		wanted[i] = apps.Wanted{Name: u.Name, State: state, Again: again, Pushed: p.Pushed[u.Name]}
 		if d.queued != nil {
 			d.pinAsQueued(wanted[i])
 		}
@@ -319,7 +319,7 @@ func applyOf(p *status.Snapshot, set string, in api.ReleaseRequest) api.Apply {
 	for _, u := range in.Units {
 		has := registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.Name))
 		change := api.Change{Name: u.Name, File: u.File, Replace: true, NewSecrets: !u.Keep, NewImages: in.BackTo == 0 && !u.Keep}
-		if !u.Follows || sets.StateOf(has) == nil {
+		if !u.Follows || apps.StateOf(has) == nil {
 			change.Set = set
 		}
 		if u.Start && (u.Again || has.GetTarget() != registry.Target_LAUNCHED) {
@@ -364,7 +364,7 @@ func checkBasis(p *status.Snapshot, set, basis string, changes []api.Change) err
 			}
 		}
 	}
-	latest := sets.Newest(registry.Lookup[registry.Set](p.View, registry.SetKey(set)))
+	latest := apps.Newest(registry.Lookup[registry.Set](p.View, registry.SetKey(set)))
 	if api.Basis(latest.GetId(), generations) == basis {
 		return nil
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/unprotect"
 )
 
 // checkConsent refuses a release that ends protections without its author's consent. u may be nil.

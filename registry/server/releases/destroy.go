@@ -10,11 +10,11 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/policy/unprotect"
+	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -99,8 +99,8 @@ func checkDetached(whole *status.Snapshot, caller handler.Caller, set string) er
 		return nil
 	}
 	names := whole.WithInstances(set)
-	if i := slices.IndexFunc(names, scope.New(whole.View, []string{set}).Detached); i >= 0 {
-		return scope.DetachedError(names[i])
+	if i := slices.IndexFunc(names, visibility.New(whole.View, []string{set}).Detached); i >= 0 {
+		return visibility.DetachedError(names[i])
 	}
 	return nil
 }

@@ -9,9 +9,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -27,13 +27,13 @@ func (d *draft) mustWait() bool {
 	if epochOf(d.snapshot.View) > 1 && d.snapshot.View.Unchanged(registry.SetKey(d.set)).Modified <= cluster.Created {
 		return false
 	}
-	return sets.IsBusy(d.record)
+	return apps.IsBusy(d.record)
 }
 
 func (p plan) waits() bool { return p.Release.GetTurn() != nil }
 
 // propose works out the records that queue the release, or begin it. It would remove some units now.
-func (p *plan) propose(d *draft, caller handler.Caller, r sets.Request, removes []unit.Name) (err error) {
+func (p *plan) propose(d *draft, caller handler.Caller, r apps.Request, removes []unit.Name) (err error) {
 	if d.waits {
 		return p.enqueue(d, caller, r, removes)
 	}
@@ -42,14 +42,14 @@ func (p *plan) propose(d *draft, caller handler.Caller, r sets.Request, removes 
 			return err
 		}
 	}
-	p.Proposal, err = sets.Propose(d.snapshot.View, r)
+	p.Proposal, err = apps.Propose(d.snapshot.View, r)
 	if err == nil && d.queued == nil {
 		p.noteInterruption(d)
 	}
 	return err
 }
 
-func (p *plan) enqueue(d *draft, caller handler.Caller, r sets.Request, removes []unit.Name) (err error) {
+func (p *plan) enqueue(d *draft, caller handler.Caller, r apps.Request, removes []unit.Name) (err error) {
 	turn := &registry.ReleaseTurn{
 		Epoch: epochOf(d.snapshot.View), Role: string(caller.ID.Role), Sets: caller.Sets, Local: caller.Local,
 		AllowUnknown: d.AllowUnknown, NeedsSnapshot: d.NeedsSnapshot, LeftOut: d.LeftOut,
@@ -73,9 +73,9 @@ func (p *plan) enqueue(d *draft, caller handler.Caller, r sets.Request, removes 
 	}
 	d.forgetPassingFailures(r.Units)
 	r.Release.Turn = turn
-	p.Proposal, err = sets.Enqueue(d.snapshot.View, r, removes)
+	p.Proposal, err = apps.Enqueue(d.snapshot.View, r, removes)
 	if err == nil && p.waits() && d.Shown == nil { // no plan has told the caller of the queue
-		ahead := sets.Latest(d.record)
+		ahead := apps.Latest(d.record)
 		p.Notes = append(p.Notes, fmt.Sprintf("release %d waits for its turn after release %d, from %s; to interrupt that, use --interrupt",
 			p.Release.Number, ahead.GetNumber(), cmp.Or(ahead.GetWho(), "someone")))
 	}
@@ -88,15 +88,15 @@ func (d *draft) isLimitedToShown() bool {
 	if !d.waits || d.Shown == nil || d.Basis == "" {
 		return false
 	}
-	onlyJoins := slices.ContainsFunc(sets.All(d.record), func(r *registry.Release) bool { return r.Id == d.Basis })
+	onlyJoins := slices.ContainsFunc(apps.All(d.record), func(r *registry.Release) bool { return r.Id == d.Basis })
 	return !onlyJoins
 }
 
 // keptUnits returns the test for the units that a request only names so that they stay. The client
 // may have read their texts before the release under way changed them, or took them back.
 func (d *draft) keptUnits() func(api.ReleaseUnit) bool {
-	content, _ := sets.Content(d.snapshot.View, sets.Latest(d.record)) // without it, only present texts count
-	underWay := maps.Collect(sets.Units(content))
+	content, _ := apps.Content(d.snapshot.View, apps.Latest(d.record)) // without it, only present texts count
+	underWay := maps.Collect(apps.Units(content))
 	return func(u api.ReleaseUnit) bool {
 		known := []string{
 			d.unit(u.Name).GetFile(),
@@ -109,7 +109,7 @@ func (d *draft) keptUnits() func(api.ReleaseUnit) bool {
 
 // forgetPassingFailures drops the wish to start a unit again if a plan has derived it from the unit's
 // state. At the release's turn the state is read again: the job may have succeeded by then.
-func (d *draft) forgetPassingFailures(units []sets.Wanted) {
+func (d *draft) forgetPassingFailures(units []apps.Wanted) {
 	for i, w := range units {
 		if w.Again && (d.Shown != nil || d.isDown(w.Name)) {
 			units[i].Again = false
@@ -140,7 +140,7 @@ func (d *draft) keepOthers(removes []unit.Name) {
 		units = append(units, u)
 	}
 	for _, name := range d.snapshot.OfSet(d.set) {
-		state := sets.StateOf(d.unit(name))
+		state := apps.StateOf(d.unit(name))
 		if decided[name] || state == nil {
 			continue
 		}
@@ -175,7 +175,7 @@ func (d *draft) file(name unit.Name, hash unit.Hash) deploy.File {
 
 // noteInterruption names the waiting releases that this one cancels, and the jobs that it waits for.
 func (p *plan) noteInterruption(d *draft) {
-	for _, r := range sets.Waiting(d.record) {
+	for _, r := range apps.Waiting(d.record) {
 		p.Notes = append(p.Notes, fmt.Sprintf("this cancels the waiting release %d, from %s", r.Number, r.Who))
 	}
 	var running []string
@@ -183,7 +183,7 @@ func (p *plan) noteInterruption(d *draft) {
 		for _, name := range job.Names {
 			u, _ := d.snapshot.Unit(unit.Name(name))
 			record := d.unit(u.Name)
-			if record.GetSet() == d.set && sets.IsStartedByRelease(record) && deploy.ActiveState(u) != "active" {
+			if record.GetSet() == d.set && apps.IsStartedByRelease(record) && deploy.ActiveState(u) != "active" {
 				running = append(running, string(u.Name))
 			}
 		}

@@ -4,8 +4,8 @@ import (
 	"maps"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api/deploy"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -15,11 +15,11 @@ import (
 // a secret run no new code.
 func (p plan) mayMigrate() bool {
 	before := map[unit.Name]*registry.UnitVersion{}
-	for name, u := range sets.Units(p.Content) {
+	for name, u := range apps.Units(p.Content) {
 		before[name] = u.Before.GetVersion()
 	}
 	var alike bundle.Alike
-	for name, u := range sets.Units(p.Content) {
+	for name, u := range apps.Units(p.Content) {
 		if !u.Touched || u.Want == nil {
 			continue
 		}

@@ -9,10 +9,10 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -45,7 +45,7 @@ func (q Queues) Run(ctx context.Context) {
 				continue
 			}
 			record, _ := registry.Decode[registry.Set](rec) // one that can't be read has no queue
-			due := sets.Due(record)
+			due := apps.Due(record)
 			if due == nil {
 				continue
 			}
@@ -69,7 +69,7 @@ func (q Queues) drive(ctx context.Context, set string, due *registry.Release) {
 	since := time.Now()
 	for {
 		p := q.Cached()
-		if sets.Due(registry.Lookup[registry.Set](p.View, registry.SetKey(set))).GetId() != due.Id {
+		if apps.Due(registry.Lookup[registry.Set](p.View, registry.SetKey(set))).GetId() != due.Id {
 			return
 		}
 		if !q.isResponsible(p) {
@@ -113,11 +113,11 @@ func (q Queues) begin(ctx context.Context, set string, due *registry.Release, ma
 
 func (q Queues) refuse(ctx context.Context, set string, due *registry.Release, cause string) error {
 	_, err := q.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-		record, guard, _ := sets.Read(p.View, set) // one that can't be read has no queue
-		if sets.Due(record).GetId() != due.Id {
+		record, guard, _ := apps.Read(p.View, set) // one that can't be read has no queue
+		if apps.Due(record).GetId() != due.Id {
 			return nil, nil, errNotDue
 		}
-		sets.Refuse(sets.Due(record), cause[:min(len(cause), causeBytesMax)], p.Now.UnixMilli())
+		apps.Refuse(apps.Due(record), cause[:min(len(cause), causeBytesMax)], p.Now.UnixMilli())
 		return []registry.Guard{guard}, []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}, nil
 	})
 	if errors.Is(err, errNotDue) {

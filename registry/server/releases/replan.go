@@ -9,9 +9,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -32,14 +32,14 @@ func (h handlers) replan(r *handler.Request, set, id string) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	due := sets.Due(d.record)
+	due := apps.Due(d.record)
 	if due.GetId() != id {
 		return plan{}, errNotDue
 	}
 	if err := d.checkStillWanted(due); err != nil {
 		return plan{}, err
 	}
-	content, err := sets.Content(d.snapshot.View, due)
+	content, err := apps.Content(d.snapshot.View, due)
 	if err != nil {
 		return plan{}, err
 	}
@@ -62,7 +62,7 @@ func (d *draft) checkStillWanted(due *registry.Release) error {
 	switch {
 	case due.Turn.GetEpoch() != epochOf(d.snapshot.View):
 		return errors.New("the cluster was restored or recovered while it waited; apply the directory again")
-	case sets.Latest(d.record).GetNumber() >= due.Number:
+	case apps.Latest(d.record).GetNumber() >= due.Number:
 		return errors.New("a later release has begun; apply the directory again")
 	case !due.Turn.GetLocal() && author.LastRevocationUnixMs() >= due.QueuedUnixMs:
 		return fmt.Errorf("the certificate of %s was revoked while it waited", due.Who)
@@ -73,8 +73,8 @@ func (d *draft) checkStillWanted(due *registry.Release) error {
 // readQueued fills in the units that the release's author would ask for now.
 func (d *draft) readQueued(turn *registry.ReleaseTurn, content *registry.ReleaseContent) {
 	q := &queued{ReleaseTurn: turn, states: map[unit.Name]*registry.UnitState{}, inUse: map[string]uint64{}}
-	for name, u := range sets.Units(content) {
-		has := sets.StateOf(d.unit(name))
+	for name, u := range apps.Units(content) {
+		has := apps.StateOf(d.unit(name))
 		follows := u.Want.GetSet() != d.set
 		switch {
 		case u.Want == nil:
@@ -104,7 +104,7 @@ func (d *draft) readQueued(turn *registry.ReleaseTurn, content *registry.Release
 
 // pinAsQueued gives a unit the secrets and images that were current at the release's request. The
 // present ones may belong to a release further back in the queue.
-func (d *draft) pinAsQueued(w sets.Wanted) {
+func (d *draft) pinAsQueued(w apps.Wanted) {
 	asked := d.queued.states[w.Name].GetVersion()
 	v := w.State.Version
 	v.Secrets = maps.Clone(v.Secrets)

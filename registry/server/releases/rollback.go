@@ -11,9 +11,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/images"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -26,7 +26,7 @@ func restored(p *status.Snapshot, set string, release *registry.Release) ([]api.
 		return nil, nil, err
 	}
 	if earlier.Phase != registry.ReleasePhase_RELEASE_GOOD {
-		return nil, nil, api.Conflict("set %s: release %d has not proved good: it is %s; see clusterctl history --set %[1]s", set, earlier.Number, sets.Words[earlier.Phase])
+		return nil, nil, api.Conflict("set %s: release %d has not proved good: it is %s; see clusterctl history --set %[1]s", set, earlier.Number, apps.Words[earlier.Phase])
 	}
 	release.ComposeFile = earlier.ComposeFile
 	release.Origin = earlier.Origin
@@ -34,11 +34,11 @@ func restored(p *status.Snapshot, set string, release *registry.Release) ([]api.
 	shareDigests(p, set, content)
 	var units []api.ReleaseUnit
 	states := map[unit.Name]*registry.UnitState{}
-	for name, u := range sets.Units(content) {
+	for name, u := range apps.Units(content) {
 		if u.Want == nil {
 			continue
 		}
-		has, follows := sets.StateOf(registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))), u.Want.Set != set
+		has, follows := apps.StateOf(registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))), u.Want.Set != set
 		if follows && (has == nil || has.Set != u.Want.Set) {
 			continue
 		}
@@ -74,8 +74,8 @@ type unitText struct {
 func finishedTexts(p *status.Snapshot, set string) map[unitText]bool {
 	finished := map[unitText]bool{}
 	for _, release := range registry.Lookup[registry.Set](p.View, registry.SetKey(set)).GetReleases() {
-		content, _ := sets.Content(p.View, release) // a release without its content names no unit
-		for name, u := range sets.Units(content) {
+		content, _ := apps.Content(p.View, release) // a release without its content names no unit
+		for name, u := range apps.Units(content) {
 			text := unitText{name, u.Before.GetVersion().GetFile()}
 			if _, hasLater := finished[text]; !hasLater {
 				finished[text] = u.Before.GetFinished()
@@ -96,7 +96,7 @@ func laterInstances(p *status.Snapshot, states map[unit.Name]*registry.UnitState
 		for _, rec := range registry.Under[string](p.View, registry.UnitKey(unit.Name(template.Prefix()+"@"))) {
 			name := unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix))
 			u, _ := registry.Decode[registry.Unit](rec) // one that can't be read has no state
-			state := sets.StateOf(u)
+			state := apps.StateOf(u)
 			if of, _ := name.Template(); of != template || states[name] != nil || state == nil || state.Set != "" || u.File != present.GetFile() {
 				continue
 			}
@@ -115,7 +115,7 @@ func addDigests(p *status.Snapshot, releases []*registry.Release, content *regis
 	if len(releases) > 1 {
 		until = releases[len(releases)-2].SubmittedUnixMs
 	}
-	for name, u := range sets.Units(content) {
+	for name, u := range apps.Units(content) {
 		want := u.Want.GetVersion()
 		if want == nil || len(want.Images) > 0 {
 			continue
@@ -131,8 +131,8 @@ func addDigests(p *status.Snapshot, releases []*registry.Release, content *regis
 	if len(releases) == 1 {
 		return
 	}
-	next, _ := sets.Content(p.View, releases[len(releases)-2])
-	for name, u := range sets.Units(next) {
+	next, _ := apps.Content(p.View, releases[len(releases)-2])
+	for name, u := range apps.Units(next) {
 		if want := lacking[name]; want != nil && len(want.Images) == 0 && u.Before.GetVersion().GetFile() == want.File {
 			want.Images = u.Before.Version.Images
 		}
@@ -143,10 +143,10 @@ func addDigests(p *status.Snapshot, releases []*registry.Release, content *regis
 // own, such as templates and the jobs of timers. They would keep those of a later pull.
 func shareDigests(p *status.Snapshot, set string, content *registry.ReleaseContent) {
 	known := map[string]string{}
-	for _, u := range sets.Units(content) {
+	for _, u := range apps.Units(content) {
 		maps.Copy(known, u.Want.GetVersion().GetImages())
 	}
-	for name, u := range sets.Units(content) {
+	for name, u := range apps.Units(content) {
 		want := u.Want.GetVersion()
 		if want == nil || len(want.Images) > 0 {
 			continue

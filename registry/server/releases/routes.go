@@ -10,11 +10,11 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/ownership"
-	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/policy/ownership"
+	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -66,9 +66,9 @@ func (h handlers) list(r *handler.Request, _ api.None) (*api.Sets, error) {
 	}
 	for name, rec := range registry.Under[string](p.View, registry.SetsPrefix) {
 		s := named(name)
-		if record, err := registry.Decode[registry.Set](rec); err == nil && sets.Latest(record) != nil {
+		if record, err := registry.Decode[registry.Set](rec); err == nil && apps.Latest(record) != nil {
 			s.Revision = rec.Modified
-			s.Releases = []api.Release{describe(name, sets.Newest(record), h.mask(r))}
+			s.Releases = []api.Release{describe(name, apps.Newest(record), h.mask(r))}
 		}
 	}
 	for name, u := range p.StoredUnits() {
@@ -108,7 +108,7 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 	if err != nil {
 		return nil, err
 	}
-	record, guard, err := sets.Read(p.View, name)
+	record, guard, err := apps.Read(p.View, name)
 	if err != nil {
 		return nil, unreadable(name, err)
 	}
@@ -117,7 +117,7 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 	h.describeEnd(r, p, set)
 	set.ForDeployer = r.Caller.IsDeployer()
 	set.HasDeployers = set.ForDeployer || ownership.HasDeployers(p.View, name)
-	for _, release := range sets.All(record) {
+	for _, release := range apps.All(record) {
 		set.Releases = append(set.Releases, describe(name, release, h.mask(r)))
 	}
 	return set, nil
@@ -167,7 +167,7 @@ func (h handlers) releaseUnits(r *handler.Request, set string, _ api.None) (*api
 	}
 	if number == 0 {
 		for _, name := range p.OfSet(set) {
-			add(name, sets.StateOf(registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))))
+			add(name, apps.StateOf(registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))))
 		}
 		return list, nil
 	}
@@ -176,13 +176,13 @@ func (h handlers) releaseUnits(r *handler.Request, set string, _ api.None) (*api
 		return nil, err
 	}
 	if release.QueuedUnixMs != 0 && hasBegun(release) {
-		begun := plan{Proposal: sets.Proposal{Release: release, Content: content}}
+		begun := plan{Proposal: apps.Proposal{Release: release, Content: content}}
 		if !r.Caller.IsDeployer() || r.Caller.ID.Name == release.Who {
 			begun.Notes = release.Notes
 		}
 		list.Replanned = begun.answer(r, set, h.mask(r))
 	}
-	for name, u := range sets.Units(content) {
+	for name, u := range apps.Units(content) {
 		add(name, u.Want)
 	}
 	slices.SortFunc(list.Units, func(a, b api.ReleaseUnit) int { return strings.Compare(string(a.Name), string(b.Name)) })
@@ -191,7 +191,7 @@ func (h handlers) releaseUnits(r *handler.Request, set string, _ api.None) (*api
 
 // find returns a release with its content.
 func find(p *status.Snapshot, set string, number uint64) (r *registry.Release, content *registry.ReleaseContent, err error) {
-	record, _, err := sets.Read(p.View, set)
+	record, _, err := apps.Read(p.View, set)
 	if err != nil {
 		return nil, nil, unreadable(set, err)
 	}
@@ -199,7 +199,7 @@ func find(p *status.Snapshot, set string, number uint64) (r *registry.Release, c
 	if i < 0 {
 		return findQueued(p, set, record, number)
 	}
-	if content, err = sets.Content(p.View, record.Releases[i]); err != nil {
+	if content, err = apps.Content(p.View, record.Releases[i]); err != nil {
 		return nil, nil, api.Conflict("set %s: %v", set, err)
 	}
 	addDigests(p, record.Releases[:i+1], content)
@@ -214,10 +214,10 @@ func findQueued(
 	if i < 0 {
 		return nil, nil, api.NotFound("set %s: it has no release %d; see clusterctl history --set %[1]s", set, number)
 	}
-	if !sets.UnderWay(record.Queue[i]) {
+	if !apps.UnderWay(record.Queue[i]) {
 		return nil, nil, api.Conflict("set %s: release %d never began, so its units are not kept; see clusterctl history --set %[1]s", set, number)
 	}
-	content, err := sets.Content(p.View, record.Queue[i])
+	content, err := apps.Content(p.View, record.Queue[i])
 	return record.Queue[i], content, err
 }
 
@@ -227,7 +227,7 @@ func hasBegun(r *registry.Release) bool {
 }
 
 // mask hides the units of other sets from a deployer; nil for other callers.
-func (h handlers) mask(r *handler.Request) *scope.Scope {
+func (h handlers) mask(r *handler.Request) *visibility.Scope {
 	if !r.Caller.IsDeployer() {
 		return nil
 	}
@@ -235,9 +235,9 @@ func (h handlers) mask(r *handler.Request) *scope.Scope {
 }
 
 // describe returns a release in the API's types. seen may be nil.
-func describe(set string, r *registry.Release, seen *scope.Scope) api.Release {
+func describe(set string, r *registry.Release, seen *visibility.Scope) api.Release {
 	out := api.Release{
-		ID: r.Id, Number: r.Number, State: sets.StateWord(r), Who: r.Who, Why: r.Why,
+		ID: r.Id, Number: r.Number, State: apps.StateWord(r), Who: r.Who, Why: r.Why,
 		Submitted: timeOf(r.SubmittedUnixMs), Ended: timeOf(r.EndedUnixMs),
 		Digest: r.Digest, Images: r.Images, BackTo: r.BackTo, Added: int(r.Added), Changed: int(r.Changed), Removed: int(r.Removed),
 		JobsRun: r.JobsRun, DeadMachines: r.DeadMachines, ComposeFile: r.ComposeFile, NotBegun: !hasBegun(r),
@@ -257,7 +257,7 @@ func describe(set string, r *registry.Release, seen *scope.Scope) api.Release {
 }
 
 // describeFailure returns nil for nil.
-func describeFailure(f *registry.ReleaseFailure, seen *scope.Scope) *api.ReleaseFailure {
+func describeFailure(f *registry.ReleaseFailure, seen *visibility.Scope) *api.ReleaseFailure {
 	if f == nil {
 		return nil
 	}
@@ -271,7 +271,7 @@ func describeFailure(f *registry.ReleaseFailure, seen *scope.Scope) *api.Release
 }
 
 // describeData adds what a release means for the data of its units.
-func describeData(out *api.Release, set string, r *registry.Release, seen *scope.Scope) {
+func describeData(out *api.Release, set string, r *registry.Release, seen *visibility.Scope) {
 	mask := func(text string) string { return text }
 	if seen != nil {
 		mask = seen.Mask
@@ -284,7 +284,7 @@ func describeData(out *api.Release, set string, r *registry.Release, seen *scope
 		out.Kept = append(out.Kept, unit.Name(mask(name)))
 	}
 	for _, d := range r.Downgrades {
-		one := api.Downgrade{Unit: unit.Name(mask(d.Unit)), Down: d.Down, Repair: mask(sets.Repair(set, r, d))}
+		one := api.Downgrade{Unit: unit.Name(mask(d.Unit)), Down: d.Down, Repair: mask(apps.Repair(set, r, d))}
 		out.Downgrades = append(out.Downgrades, one)
 	}
 }

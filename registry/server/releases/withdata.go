@@ -10,12 +10,12 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
-	"github.com/clusterd/clusterd/registry/unprotect"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -39,8 +39,8 @@ func (b Rollbacks) Check(ctx context.Context, o *registry.Operation) error {
 		return err
 	}
 	record := registry.Lookup[registry.Set](b.Applier.Cached().View, registry.SetKey(o.Set))
-	if sets.IsBusy(record) {
-		return api.Conflict("set %s: release %d is under way; wait for its end", o.Set, sets.Newest(record).Number)
+	if apps.IsBusy(record) {
+		return api.Conflict("set %s: release %d is under way; wait for its end", o.Set, apps.Newest(record).Number)
 	}
 	if o.BackTo == 0 {
 		return nil
@@ -98,7 +98,7 @@ func keepStopped(p *status.Snapshot, id string, units []api.ReleaseUnit, states 
 			continue
 		}
 		now := registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.Name))
-		if sets.StateOf(now) != nil && now.StoppedFor != id {
+		if apps.StateOf(now) != nil && now.StoppedFor != id {
 			states[u.Name] = proto.CloneOf(states[u.Name]) // instances share it
 			units[i].Start, states[u.Name].Target = false, now.Target
 		}

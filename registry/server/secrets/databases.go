@@ -2,7 +2,7 @@ package secrets
 
 import (
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -96,7 +96,7 @@ func (o ownership) reserved(name, owner string) bool {
 
 // usersIn are the units of a set that name a secret.
 func (o ownership) usersIn(set, name string) []unit.Name {
-	return slices.DeleteFunc(slices.Clone(o.users[name]), scope.New(o.p.View, []string{set}).Hides)
+	return slices.DeleteFunc(slices.Clone(o.users[name]), visibility.New(o.p.View, []string{set}).Hides)
 }
 
 // notes say what the caller may not expect of a secret that it sets.
@@ -128,14 +128,14 @@ func seesAll(p *status.Snapshot, caller handler.Caller, units ...unit.Name) bool
 	if !caller.IsDeployer() {
 		return true
 	}
-	own := scope.New(p.View, caller.Sets)
+	own := visibility.New(p.View, caller.Sets)
 	return !slices.ContainsFunc(units, own.Hides)
 }
 
 // sharedError refuses a deployer's change of a secret that others depend on.
 func sharedError(p *status.Snapshot, caller handler.Caller, name string, users []unit.Name) error {
-	if i := slices.IndexFunc(users, scope.New(p.View, caller.Sets).Detached); i >= 0 {
-		return scope.DetachedError(users[i])
+	if i := slices.IndexFunc(users, visibility.New(p.View, caller.Sets).Detached); i >= 0 {
+		return visibility.DetachedError(users[i])
 	}
 	return api.Refused("a unit outside your sets names the secret %s too, so only an operator can change it; ask one, or use a secret with another name", name)
 }

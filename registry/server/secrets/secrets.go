@@ -9,12 +9,12 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/dryrun"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -76,8 +76,8 @@ func neededRevisions(p *status.Snapshot, name string) map[uint64]bool {
 	}
 	for _, rec := range registry.Under[string](p.View, registry.SetsPrefix) {
 		set, _ := registry.Decode[registry.Set](rec)
-		for _, r := range sets.All(set) {
-			for v := range sets.Versions(p.View, r) {
+		for _, r := range apps.All(set) {
+			for v := range apps.Versions(p.View, r) {
 				needed[v.Secrets[name]] = true
 			}
 		}

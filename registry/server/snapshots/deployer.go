@@ -2,12 +2,12 @@ package snapshots
 
 import (
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 // checkScenario refuses what a deployer could not do. within is nil for other callers.
-func checkScenario(within *scope.Scope, s api.Scenario) error {
+func checkScenario(within *visibility.Scope, s api.Scenario) error {
 	if within == nil {
 		return nil
 	}
@@ -20,7 +20,7 @@ func checkScenario(within *scope.Scope, s api.Scenario) error {
 		} else if err != nil {
 			return status.UnknownUnit(add.Unit)
 		}
-		if err := scope.CheckNoProbes("simulate", add.Unit, s.Files[add.File]); err != nil {
+		if err := visibility.CheckNoProbes("simulate", add.Unit, s.Files[add.File]); err != nil {
 			return err
 		}
 	}

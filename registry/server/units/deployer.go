@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
@@ -25,7 +25,7 @@ func (h handlers) statusOn(ctx context.Context, u *handler.Located, m registry.M
 	if within == nil {
 		return ask(out)
 	}
-	if scope.Loaded(u.Snapshot.View, m, u.Name) == "" {
+	if visibility.Loaded(u.Snapshot.View, m, u.Name) == "" {
 		fmt.Fprintf(out, "%s - %s\n     Loaded: not loaded on %s\n", u.Name, u.Description, u.Snapshot.Called(m))
 		return api.ExitInactive, nil
 	}

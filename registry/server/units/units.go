@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/scope"
+	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/status"
@@ -96,7 +96,7 @@ func (h handlers) explain(r *handler.Request, in api.ExplainRequest) (*api.Expla
 		if err := within.CheckFree("explain", in.Unit); err != nil {
 			return nil, err
 		}
-		if err := scope.CheckNoProbes("explain", in.Unit, in.File); err != nil {
+		if err := visibility.CheckNoProbes("explain", in.Unit, in.File); err != nil {
 			return nil, err
 		}
 	}

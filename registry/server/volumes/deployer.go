@@ -2,7 +2,7 @@ package volumes
 
 import (
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/ownership"
+	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/expiry"
+	"github.com/clusterd/clusterd/registry/status/expiry"
 )
 
 // The Kinds of a certificate's problem. Each is worth a notification of its own.

@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/problems"
-	"github.com/clusterd/clusterd/registry/expiry"
+	"github.com/clusterd/clusterd/registry/status/expiry"
 )
 
 func TestMachineWhoseCertificateEnds(t *testing.T) {

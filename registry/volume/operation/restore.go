@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/sets"
+	"github.com/clusterd/clusterd/registry/apps"
 )
 
 // FeedWait is how long an import's units stay stopped without a sign of its archive.
@@ -147,7 +147,7 @@ func (k *planner) release() *registry.Release {
 // followRelease gives the units their later data back if the release gives them their later version back.
 func (k *planner) followRelease() {
 	switch r := k.release(); {
-	case sets.UnderWay(r):
+	case apps.UnderWay(r):
 	case r.GetPhase() == registry.ReleasePhase_RELEASE_ROLLED_BACK:
 		k.Switched = false
 		k.fail(api.ExitWentBack, "release %d has failed: %s", r.Number, cmp.Or(r.Failure.GetCause(), "see clusterctl history --set "+k.Set))

@@ -15,8 +15,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/mem"
-	"github.com/clusterd/clusterd/registry/provider"
+	"github.com/clusterd/clusterd/registry/network/provider"
+	"github.com/clusterd/clusterd/registry/store/mem"
 )
 
 // rented is a machine whose unit has 192.0.2.53 and a command. Its registry can be cut off.

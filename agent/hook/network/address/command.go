@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/secrets"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/provider"
+	"github.com/clusterd/clusterd/registry/network/provider"
 	"github.com/clusterd/clusterd/unit"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/network/overlay"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/network/hostroutes"
 	views "github.com/clusterd/clusterd/registry/network/overlay"
-	"github.com/clusterd/clusterd/registry/network/routed"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -20,7 +20,7 @@ import (
 const recheckEach = 5 * time.Second
 
 // renumber is the fix for a network whose addresses the cluster has chosen.
-const renumber = "to change them, " + routed.Renumber + "; if they stay, set a free OverlayRange= on the control machines"
+const renumber = "to change them, " + hostroutes.Renumber + "; if they stay, set a free OverlayRange= on the control machines"
 
 // Route is a range of addresses that this machine uses for something other than overlay networks.
 type Route struct {

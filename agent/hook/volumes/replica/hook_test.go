@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/store/mem"
 )
 
 func TestEvicted(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/storetest"
+	"github.com/clusterd/clusterd/registry/store/storetest"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 

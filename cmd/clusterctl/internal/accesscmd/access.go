@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/worker"
-	"github.com/clusterd/clusterd/registry/expiry"
+	"github.com/clusterd/clusterd/registry/status/expiry"
 )
 
 const operatorLong = `

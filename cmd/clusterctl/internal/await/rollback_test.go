@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
 )
 
 func TestEveryRollbackHasAUnitAndACause(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
 )
 
 // servingSteady is how long all units have to look well before that is said. systemd calls a program

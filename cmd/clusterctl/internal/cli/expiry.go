@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/contexts"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/keptbackup"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/expiry"
+	"github.com/clusterd/clusterd/registry/status/expiry"
 )
 
 // warnOfExpiry warns if the certificate with which a context's endpoints are called ends soon. The cluster

@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/volumecmd"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/unprotect"
+	"github.com/clusterd/clusterd/registry/policy/unprotect"
 )
 
 // volumeRemoval is what down does to volumes.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/expiry"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/status/expiry"
 )
 
 // describeCertificate follows describe. It names the certificate that the client gets if sudo asks for a

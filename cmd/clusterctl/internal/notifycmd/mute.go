@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/receiver"
+	"github.com/clusterd/clusterd/registry/calls/receiver"
 	"github.com/clusterd/clusterd/unit"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/receiver"
+	"github.com/clusterd/clusterd/registry/calls/receiver"
 )
 
 // NewNotify builds the command notify.

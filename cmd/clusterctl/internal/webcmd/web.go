@@ -17,7 +17,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/web"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/overview"
+	"github.com/clusterd/clusterd/registry/status/overview"
 )
 
 // NewWeb builds the command web. The page does its actions with run.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/machine"
-	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/store/etcd"
 	"github.com/clusterd/clusterd/unit/lib/smallfile"
 )
 

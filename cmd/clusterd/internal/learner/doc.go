@@ -5,7 +5,7 @@
 // the copy was last complete. Nothing reads the copy but clusterd recover: the machine's agent
 // and API work through the control machine, so no fault of the copy affects them.
 //
-// Package registry/membership chooses the machine, and package restore continues from the copy.
+// Package registry/store/membership chooses the machine, and package restore continues from the copy.
 //
 // The copy is compared with the registry every 10 s. A damaged copy is replaced after a minute. A copy
 // that is newer than the registry, because the control machine's disk was reverted, is never overwritten.

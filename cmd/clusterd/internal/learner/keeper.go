@@ -14,8 +14,8 @@ import (
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/etcd"
-	"github.com/clusterd/clusterd/registry/membership"
+	"github.com/clusterd/clusterd/registry/store/etcd"
+	"github.com/clusterd/clusterd/registry/store/membership"
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )

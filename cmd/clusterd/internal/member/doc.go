@@ -4,7 +4,7 @@
 // [membership.Local.Next] decides about a member that doesn't run. [Peers] follows the other
 // control machines, and notices when the cluster goes on with a later registry (epoch).
 //
-// Which machines have a member is decided by the leader: see package registry/membership.
+// Which machines have a member is decided by the leader: see package registry/store/membership.
 //
 // A failure of the member ends clusterd, and systemd restarts it a second later. The member runs inside
 // clusterd nevertheless, because a separate process would need more memory and slow down every read.

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/agent/gossip"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/mem"
+	"github.com/clusterd/clusterd/registry/store/mem"
 )
 
 func TestAddressOfTheLastMomentIsKept(t *testing.T) {

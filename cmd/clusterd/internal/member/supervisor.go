@@ -21,9 +21,9 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/etcd"
-	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/store/etcd"
+	"github.com/clusterd/clusterd/registry/store/membership"
 )
 
 // Supervisor starts this machine's etcd member, and decides what to do when it can't run.

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/membership"
+	"github.com/clusterd/clusterd/registry/store/membership"
 )
 
 func TestOnlyCrashesOfTheMemberAreItsFault(t *testing.T) {

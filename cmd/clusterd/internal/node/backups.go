@@ -17,12 +17,12 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/offsite"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backup"
 	"github.com/clusterd/clusterd/registry/calls/repository"
-	"github.com/clusterd/clusterd/registry/rotation"
+	"github.com/clusterd/clusterd/registry/policy/rotation"
 	"github.com/clusterd/clusterd/registry/server"
 	"github.com/clusterd/clusterd/registry/server/secrets"
-	"github.com/clusterd/clusterd/registry/snapshot"
+	"github.com/clusterd/clusterd/registry/store/backup"
+	"github.com/clusterd/clusterd/registry/store/snapshot"
 )
 
 // BackupVerb is the command of clusterd that calls [ServeBackup].

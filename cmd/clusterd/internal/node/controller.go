@@ -17,8 +17,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/survival"
-	"github.com/clusterd/clusterd/registry/etcd"
-	"github.com/clusterd/clusterd/registry/gate"
 	"github.com/clusterd/clusterd/registry/migrate"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -26,6 +24,8 @@ import (
 	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/ingress/reached"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/store/etcd"
+	"github.com/clusterd/clusterd/registry/store/etcdproxy"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -215,8 +215,8 @@ func untilReadFor(copied *registry.Copy, d time.Duration) func() bool {
 
 // newGate makes a gate that lets machines in, except those that were removed. It is
 // called before copied runs.
-func (c *controller) newGate(ctx context.Context, copied *registry.Copy) (*gate.Gate, error) {
-	g, err := gate.New(gate.Config{
+func (c *controller) newGate(ctx context.Context, copied *registry.Copy) (*etcdproxy.Gate, error) {
+	g, err := etcdproxy.New(etcdproxy.Config{
 		Backend: c.conn,
 		Prefix:  c.id.KeyPrefix,
 		TLS:     c.id.Credentials.ServerTLS(pki.Machine, pki.Control),

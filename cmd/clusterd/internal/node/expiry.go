@@ -1,8 +1,8 @@
 package node
 
 import (
-	"github.com/clusterd/clusterd/registry/expiry"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/status/expiry"
 )
 
 // ownExpiry is the end of this machine's certificate; zero if the machine has the keys to renew it at any time.

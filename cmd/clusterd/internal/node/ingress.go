@@ -25,8 +25,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	calls "github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/network/provider"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/provider"
 	"github.com/clusterd/clusterd/unit"
 )
 

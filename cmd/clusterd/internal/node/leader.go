@@ -7,8 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/engine/image/keepers"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/server"
+	"github.com/clusterd/clusterd/registry/store/etcd"
 )
 
 // duty is one part of the leader's work. It has one of the two functions.

@@ -6,8 +6,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/learner"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/etcd"
-	"github.com/clusterd/clusterd/registry/membership"
+	"github.com/clusterd/clusterd/registry/store/etcd"
+	"github.com/clusterd/clusterd/registry/store/membership"
 )
 
 // connectLearner makes the keeper of this machine's copy of the registry. It needs the supervisor.

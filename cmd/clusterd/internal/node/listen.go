@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/announced"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
-	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/store/etcd"
 )
 
 // listen opens one of clusterd's TCP ports. The error says what to do about a

@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/functional/needs"
-	"github.com/clusterd/clusterd/registry/storetest"
+	"github.com/clusterd/clusterd/registry/store/storetest"
 )
 
 // A port that is taken, and an address that is not this machine's, are said

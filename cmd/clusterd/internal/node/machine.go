@@ -14,8 +14,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/store/membership"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )

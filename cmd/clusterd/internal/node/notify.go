@@ -7,8 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/engine/notify"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/receiver"
-	"github.com/clusterd/clusterd/registry/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/calls/receiver"
+	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"
 	"github.com/clusterd/clusterd/registry/status/attention"
 )
 

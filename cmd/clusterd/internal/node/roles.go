@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/recovery"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/etcd"
+	"github.com/clusterd/clusterd/registry/store/etcd"
 )
 
 // roles runs this machine's role, and the next one when that changes.

@@ -8,7 +8,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
-	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/store/backup"
 )
 
 // Stored is a backup in a repository.

@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/siterestore"
-	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/store/backup"
 )
 
 // Serve answers one request of clusterctl machine add --restore, in place of Open and Run.

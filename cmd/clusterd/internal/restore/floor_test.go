@@ -20,9 +20,9 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backup"
-	"github.com/clusterd/clusterd/registry/etcd"
-	"github.com/clusterd/clusterd/registry/storetest"
+	"github.com/clusterd/clusterd/registry/store/backup"
+	"github.com/clusterd/clusterd/registry/store/etcd"
+	"github.com/clusterd/clusterd/registry/store/storetest"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )

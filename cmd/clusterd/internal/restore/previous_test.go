@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/membership"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/store/membership"
 )
 
 // Two voters have a leader only while they are connected.

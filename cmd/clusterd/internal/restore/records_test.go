@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/offsite"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/backup"
+	"github.com/clusterd/clusterd/registry/store/backup"
 	"github.com/clusterd/clusterd/unit"
 )
 

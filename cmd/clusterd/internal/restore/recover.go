@@ -13,9 +13,9 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/etcd"
 	"github.com/clusterd/clusterd/registry/migrate"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/store/etcd"
 	"github.com/clusterd/clusterd/registry/version"
 )
 

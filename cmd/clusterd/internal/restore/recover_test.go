@@ -13,9 +13,9 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/member"
 	"github.com/clusterd/clusterd/functional/needs"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/etcd"
-	"github.com/clusterd/clusterd/registry/mem"
-	"github.com/clusterd/clusterd/registry/membership"
+	"github.com/clusterd/clusterd/registry/store/etcd"
+	"github.com/clusterd/clusterd/registry/store/mem"
+	"github.com/clusterd/clusterd/registry/store/membership"
 )
 
 // A lost machine's lease may last for a while yet; a unit that is started then must not

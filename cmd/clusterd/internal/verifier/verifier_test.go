@@ -16,9 +16,9 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/verification"
-	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/registry/store/mem"
 )
 
 const day = 24 * time.Hour

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/evidence"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -16,7 +16,7 @@ import (
 // may break the route with another unit than the route's own.
 func changeOf(p *status.Snapshot, name route.Route, units []*routed) ingress.Change {
 	var c ingress.Change
-	release := sets.Latest(registry.Lookup[registry.Set](p.View, registry.SetKey(units[0].set)))
+	release := apps.Latest(registry.Lookup[registry.Set](p.View, registry.SetKey(units[0].set)))
 	updated := slices.IndexFunc(units, func(u *routed) bool { return u.rollout != 0 })
 	switch {
 	case release.GetPhase() == registry.ReleasePhase_RELEASE_FORWARD && release.Changed > 0:

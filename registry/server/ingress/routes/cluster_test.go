@@ -15,9 +15,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress"
-	"github.com/clusterd/clusterd/registry/mem"
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/store/mem"
 	clusterversion "github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )

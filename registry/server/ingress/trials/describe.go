@@ -6,9 +6,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/api/deploy"
+	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/ingress/evidence"
-	"github.com/clusterd/clusterd/registry/sets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -20,7 +20,7 @@ const upstreamMax = 200
 func Describe(p *status.Snapshot, name unit.Name) evidence.Report {
 	name, _ = name.StandsInFor()
 	u := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))
-	release := sets.Latest(registry.Lookup[registry.Set](p.View, registry.SetKey(u.GetSet())))
+	release := apps.Latest(registry.Lookup[registry.Set](p.View, registry.SetKey(u.GetSet())))
 	if release.GetPhase() != registry.ReleasePhase_RELEASE_FORWARD {
 		release = nil
 	}

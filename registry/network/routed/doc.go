@@ -1,4 +1,0 @@
-// Package routed writes and reads the routes in a machine's record, which overlay networks avoid.
-//
-// Package agent/machine lists the kernel's routes, and engine/network/subnet chooses the blocks.
-package routed
