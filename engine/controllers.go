@@ -4,28 +4,28 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/clusterd/clusterd/engine/assign"
 	"github.com/clusterd/clusterd/engine/controller"
-	"github.com/clusterd/clusterd/engine/depends"
-	"github.com/clusterd/clusterd/engine/handler"
-	"github.com/clusterd/clusterd/engine/hostnames"
-	"github.com/clusterd/clusterd/engine/image"
-	"github.com/clusterd/clusterd/engine/ingress"
-	"github.com/clusterd/clusterd/engine/job"
-	"github.com/clusterd/clusterd/engine/network"
-	"github.com/clusterd/clusterd/engine/network/address"
-	"github.com/clusterd/clusterd/engine/oneoff"
-	"github.com/clusterd/clusterd/engine/outdated"
-	"github.com/clusterd/clusterd/engine/probe"
-	"github.com/clusterd/clusterd/engine/quorum"
-	"github.com/clusterd/clusterd/engine/reboot"
-	"github.com/clusterd/clusterd/engine/release"
-	"github.com/clusterd/clusterd/engine/restore"
-	"github.com/clusterd/clusterd/engine/rollout"
-	"github.com/clusterd/clusterd/engine/setlimit"
-	"github.com/clusterd/clusterd/engine/stoporder"
-	"github.com/clusterd/clusterd/engine/volume"
-	"github.com/clusterd/clusterd/engine/watch"
+	"github.com/clusterd/clusterd/engine/controller/applimit"
+	"github.com/clusterd/clusterd/engine/controller/assign"
+	"github.com/clusterd/clusterd/engine/controller/depends"
+	"github.com/clusterd/clusterd/engine/controller/hostnames"
+	"github.com/clusterd/clusterd/engine/controller/image"
+	"github.com/clusterd/clusterd/engine/controller/ingress"
+	"github.com/clusterd/clusterd/engine/controller/job"
+	"github.com/clusterd/clusterd/engine/controller/network"
+	"github.com/clusterd/clusterd/engine/controller/network/address"
+	"github.com/clusterd/clusterd/engine/controller/oneoff"
+	"github.com/clusterd/clusterd/engine/controller/onfailure"
+	"github.com/clusterd/clusterd/engine/controller/outdated"
+	"github.com/clusterd/clusterd/engine/controller/probe"
+	"github.com/clusterd/clusterd/engine/controller/quorum"
+	"github.com/clusterd/clusterd/engine/controller/reboot"
+	"github.com/clusterd/clusterd/engine/controller/release"
+	"github.com/clusterd/clusterd/engine/controller/restore"
+	"github.com/clusterd/clusterd/engine/controller/rollout"
+	"github.com/clusterd/clusterd/engine/controller/stoporder"
+	"github.com/clusterd/clusterd/engine/controller/volume"
+	"github.com/clusterd/clusterd/engine/controller/watch"
 )
 
 // phases are the controllers, by when they act in a leader's pass.
@@ -45,7 +45,7 @@ type phases struct {
 func (x *index) newControllers(overlayRange netip.Prefix) phases {
 	s := x.State
 	standIns, overlays, addresses := rollout.NewStandIns(s), network.NewOverlays(s), address.New(s)
-	handlers, volumes, restored := handler.New(s), volume.New(s), restore.New(s)
+	handlers, volumes, restored := onfailure.New(s), volume.New(s), restore.New(s)
 	rollouts, guests := rollout.New(s, standIns), ingress.New(s, overlays)
 	dependencies := depends.New(s, volumes)
 	outdatedMachines := outdated.New(s, rollouts)
@@ -76,7 +76,7 @@ func (x *index) newControllers(overlayRange netip.Prefix) phases {
 		},
 		// Their hooks don't depend on each other. Package assign has the order of its questions.
 		duringPlacement: []controller.Controller{
-			handlers, setlimit.New(s, handlers), standIns, overlays, guests, addresses, restored, dependencies,
+			handlers, applimit.New(s, handlers), standIns, overlays, guests, addresses, restored, dependencies,
 			outdatedMachines, stops, quorum.New(s, rollouts), hostNames, address.NewRanking(s), jobs,
 		},
 		afterPlacement: []controller.Decider{

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/engine/assign"
 	"github.com/clusterd/clusterd/engine/controller"
+	"github.com/clusterd/clusterd/engine/controller/assign"
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"

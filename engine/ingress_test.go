@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/engine/reboot"
-	"github.com/clusterd/clusterd/engine/release"
-	"github.com/clusterd/clusterd/engine/release/steps"
+	"github.com/clusterd/clusterd/engine/controller/reboot"
+	"github.com/clusterd/clusterd/engine/controller/release"
+	"github.com/clusterd/clusterd/engine/controller/release/steps"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/engine/network"
-	"github.com/clusterd/clusterd/engine/network/subnet"
+	"github.com/clusterd/clusterd/engine/controller/network"
+	"github.com/clusterd/clusterd/engine/controller/network/subnet"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/version"

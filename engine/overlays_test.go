@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/engine/release"
-	"github.com/clusterd/clusterd/engine/release/steps"
+	"github.com/clusterd/clusterd/engine/controller/release"
+	"github.com/clusterd/clusterd/engine/controller/release/steps"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 )

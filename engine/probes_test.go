@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/engine/controller/probe"
 	"github.com/clusterd/clusterd/engine/placement"
-	"github.com/clusterd/clusterd/engine/probe"
 	"github.com/clusterd/clusterd/registry"
 )
 

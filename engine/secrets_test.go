@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clusterd/clusterd/engine/rollout/rolling"
+	"github.com/clusterd/clusterd/engine/controller/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"

@@ -203,7 +203,7 @@ type Dataset struct {
 	StoppedMs int64  `protobuf:"varint,62,opt,name=stopped_ms,json=stoppedMs,proto3" json:"stopped_ms,omitempty"` // for how long the holder had surely not written when the election began
 	Unfenced  bool   `protobuf:"varint,63,opt,name=unfenced,proto3" json:"unfenced,omitempty"`                    // in an election: the holder may have written for any time without a lease
 	Line      string `protobuf:"bytes,64,opt,name=line,proto3" json:"line,omitempty"`                             // the holder's line of descent, while machines are to delete their copies
-	// A dataset follows its group of units; see package engine/volume/regroup. A record has no volumes
+	// A dataset follows its group of units; see package engine/controller/volume/regroup. A record has no volumes
 	// before the first one has joined it, and after the last one has left.
 	Users         []string          `protobuf:"bytes,40,rep,name=users,proto3" json:"users,omitempty"`                                                                               // all units that use its volumes, or those that are to join
 	Unused        []string          `protobuf:"bytes,41,rep,name=unused,proto3" json:"unused,omitempty"`                                                                             // those of its volumes that no unit uses

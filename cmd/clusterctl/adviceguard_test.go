@@ -22,16 +22,16 @@ import (
 
 // remoteAdvice are the functions whose sentences reach a problem's next step through a record.
 var remoteAdvice = map[string][]string{
-	"agent/ingress/certs":            {"failureOf"},
-	"agent/ingress/dns01":            {"setAgain"},
-	"agent/volume/replica/keeper":    {"checkSeries", "openRepository"},
-	"engine/network":                 {"awaitedText"},
-	"engine/volume/regroup":          {"unite", "merge", "join"},
-	"engine/volume/replica":          {"obstacle"},
-	"registry/status/expiry":         {"Advice"},
-	"registry/ingress":               {"Explain"},
-	"registry/server/ingress/routes": {"dropAdvice", "readPasswords"},
-	"registry/status":                {"pauseForWitness", "goAlone"},
+	"agent/ingress/certs":              {"failureOf"},
+	"agent/ingress/dns01":              {"setAgain"},
+	"agent/volume/replica/keeper":      {"checkSeries", "openRepository"},
+	"engine/controller/network":        {"awaitedText"},
+	"engine/controller/volume/regroup": {"unite", "merge", "join"},
+	"engine/controller/volume/replica": {"obstacle"},
+	"registry/status/expiry":           {"Advice"},
+	"registry/ingress":                 {"Explain"},
+	"registry/server/ingress/routes":   {"dropAdvice", "readPasswords"},
+	"registry/status":                  {"pauseForWitness", "goAlone"},
 	"registry/server/ingress/certificates": {
 		"byDNS01", "credentials", "fromAuthority", "fromSecret", "needsDNS01", "warnOfExpiry",
 	},

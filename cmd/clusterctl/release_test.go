@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/engine/release/steps"
+	"github.com/clusterd/clusterd/engine/controller/release/steps"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/store/mem"

@@ -18,7 +18,7 @@ import (
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
-	"github.com/clusterd/clusterd/engine/network/subnet"
+	"github.com/clusterd/clusterd/engine/controller/network/subnet"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

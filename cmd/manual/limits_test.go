@@ -71,8 +71,8 @@ var limitSources = map[string][]string{
 	"a receiver's name":                             {"registry/calls/receiver.NameMax"},
 	"a receiver's mute":                             {"registry/calls/receiver.MuteDaysMax"},
 	"a receiver's URL":                              {"registry/calls/receiver.URLBytesMax"},
-	"the text of a notification":                    {"engine/notify.textBytesMax"},
-	"open problems that are tracked for a receiver": {"engine/notify.noticesMax"},
+	"the text of a notification":                    {"engine/task/notify.textBytesMax"},
+	"open problems that are tracked for a receiver": {"engine/task/notify.noticesMax"},
 
 	"text that variables expand to":                         {"cmd/clusterctl-compose/model.expansionMax"},
 	"unset variables that warnings name":                    {"cmd/clusterctl-compose/model.unsetMax"},
@@ -116,7 +116,7 @@ var limitSources = map[string][]string{
 	"all `--image` values of one `apply`":                      {"registry/api.ReleaseImagesSizeMax"},
 	"names and digests of a unit's images":                     {"registry/api.UnitImagesSizeMax"},
 	"releases kept of a set":                                   {"registry/apps.ReleasesMax"},
-	"jobs or dead machines that a release's status names":      {"engine/release.namedMax"},
+	"jobs or dead machines that a release's status names":      {"engine/controller/release.namedMax"},
 	"names in the answer to a `PTR` query":                     {"registry/server/names.onMachineMax"},
 
 	"metadata keys of a machine":           {"registry/status.metadataMax"},

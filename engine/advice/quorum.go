@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/engine/placement"
-	"github.com/clusterd/clusterd/engine/quorum/majority"
+	"github.com/clusterd/clusterd/engine/placement/majority"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )

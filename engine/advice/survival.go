@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine"
-	"github.com/clusterd/clusterd/engine/loss"
+	"github.com/clusterd/clusterd/engine/advice/loss"
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/engine/quorum/majority"
+	"github.com/clusterd/clusterd/engine/placement/majority"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

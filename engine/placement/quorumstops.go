@@ -3,7 +3,7 @@ package placement
 import (
 	"slices"
 
-	"github.com/clusterd/clusterd/engine/quorum/majority"
+	"github.com/clusterd/clusterd/engine/placement/majority"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

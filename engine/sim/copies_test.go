@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/engine/volume/replica"
+	"github.com/clusterd/clusterd/engine/controller/volume/replica"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/network/overlays"
 	"github.com/clusterd/clusterd/agent/network/overlay"
-	"github.com/clusterd/clusterd/engine/network/subnet"
+	"github.com/clusterd/clusterd/engine/controller/network/subnet"
 	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
 	views "github.com/clusterd/clusterd/registry/network/overlay"

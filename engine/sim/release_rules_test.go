@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/engine/rollout/rolling"
+	"github.com/clusterd/clusterd/engine/controller/rollout/rolling"
 	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/apps"

@@ -5,7 +5,7 @@
 // content is stored as ordinary files, in parts, and one write of the set's record then begins the
 // release. So a release is atomic however many units it has.
 //
-// The package is pure. The API checks the units and commits the proposal; package engine/release
+// The package is pure. The API checks the units and commits the proposal; package engine/controller/release
 // carries it out.
 //
 // A release that waits for its turn is planned again when the turn comes. A repeated command joins its

@@ -1,3 +1,3 @@
 // Package survival declares the calls that say which losses of machines the cluster survives, and
-// words their answers. Package engine/loss decides.
+// words their answers. Package engine/advice/loss decides.
 package survival

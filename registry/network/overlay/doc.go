@@ -2,6 +2,6 @@
 // and the API calls for these networks.
 //
 // A [View] is complete in itself: a machine's tunnel, routes, service addresses and DNS answers
-// are functions of its views. Package engine/network/subnet gives out the addresses, package
+// are functions of its views. Package engine/controller/network/subnet gives out the addresses, package
 // registry/server/networks makes the views, and package agent/network/overlay acts on them.
 package overlay

@@ -1,2 +1,2 @@
-// Package oneoffs keeps the leases of one-off units. Package engine/oneoff acts on their end.
+// Package oneoffs keeps the leases of one-off units. Package engine/controller/oneoff acts on their end.
 package oneoffs

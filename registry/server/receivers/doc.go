@@ -1,3 +1,3 @@
 // Package receivers answers the calls about receivers of notifications. It sends only test
-// messages; package engine/notify sends the others.
+// messages; package engine/task/notify sends the others.
 package receivers

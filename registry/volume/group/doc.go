@@ -5,7 +5,7 @@
 // dataset, with all its named volumes and the strictest settings of its units. [Unite] then joins the
 // groups of an [Application] with confirm=always, which is the default for a route.
 //
-// Package engine/volume/regroup makes the datasets match the groups.
+// Package engine/controller/volume/regroup makes the datasets match the groups.
 //
 // A united group takes the highest Copies=, all times of Backup=, and the sum of DataMax=, also across
 // sets. A new service's volume begins in that group, unless confirm-except= already names it. Without

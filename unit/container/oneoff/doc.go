@@ -4,7 +4,7 @@
 // other. But nsrun starts the container only when a client's exec session brings the command and
 // the standard streams. A unit that is started again, on any machine, therefore runs nothing.
 //
-// Package engine/oneoff destroys the unit afterwards.
+// Package engine/controller/oneoff destroys the unit afterwards.
 package oneoff
 
 const (

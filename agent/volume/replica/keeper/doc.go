@@ -13,7 +13,7 @@
 //	backup/       the snapshot that restic is reading, and the backups that it has unpacked
 //
 // The holder sends each standby the difference to the last snapshot that both have. A standby takes
-// streams only from the holder of the term that it knows. Who that is, package engine/volume/replica decides.
+// streams only from the holder of the term that it knows. Who that is, package engine/controller/volume/replica decides.
 //
 // The holder also sends heartbeats, which the standbys answer with promises; package fence keeps its
 // units running on them. And it confirms writes for the ingress, with rounds that begin at once.

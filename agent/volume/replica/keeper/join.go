@@ -17,7 +17,7 @@ import (
 )
 
 // joinState is what a dataset has done about volumes that join or leave it. Package
-// engine/volume/regroup describes the steps.
+// engine/controller/volume/regroup describes the steps.
 type joinState struct {
 	staged    []string
 	unlisted  []string  // volumes whose names lead into the dataset, though the order lacks them

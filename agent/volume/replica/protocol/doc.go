@@ -9,5 +9,5 @@
 //
 // A result depends only on the receiver and the arguments. The package has no lock, goroutine or
 // I/O, and reads no clock. Package keeper has all of these, and carries the decisions out. The
-// leader's decisions are in package engine/volume/replica.
+// leader's decisions are in package engine/controller/volume/replica.
 package protocol

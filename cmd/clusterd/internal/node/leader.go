@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/clusterd/clusterd/engine/image/keepers"
+	"github.com/clusterd/clusterd/engine/task/imagehosts"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/server"
 	"github.com/clusterd/clusterd/registry/store/etcd"
@@ -47,7 +47,7 @@ func (c *controller) leaderWork(copied *registry.Copy) []duty {
 			return nil
 		}},
 		{name: "keepers of pushed images", inTerm: func(ctx context.Context, guard registry.Guard) error {
-			keepers.Run(ctx, copied, c.store, guard, c.log)
+			imagehosts.Run(ctx, copied, c.store, guard, c.log)
 			return nil
 		}},
 		{name: "membership of etcd", inTerm: c.maintainMembership},

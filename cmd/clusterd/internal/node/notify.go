@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/clusterd/clusterd/engine/notify"
+	"github.com/clusterd/clusterd/engine/task/notify"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/receiver"
 	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"

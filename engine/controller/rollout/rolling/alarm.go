@@ -1,0 +1,51 @@
+package rolling
+
+import (
+	"slices"
+	"time"
+
+	"github.com/clusterd/clusterd/engine/controller/settle"
+)
+
+// isAlarmed says that a copy shows a sign of failure with the new version, from which it may still recover.
+// No further copy changes meanwhile.
+func (g Group) isAlarmed(now time.Time) bool {
+	return !g.Back && slices.ContainsFunc(g.Copies, func(c Copy) bool {
+		recovers := c.Crashed && !g.hasSettled(c, now) && c.State != Finished
+		showsFailure := c.Watch.Alarms() || c.State == Failing || recovers
+		return c.isChanged() && showsFailure
+	})
+}
+
+func (g Group) hasSettled(c Copy, now time.Time) bool {
+	return c.State == Well && settle.HasSettled(c.Since, g.Settle, c.Watch, now)
+}
+
+func (g Group) serves() bool {
+	return g.Others.Well > 0 || slices.ContainsFunc(g.Copies, func(c Copy) bool { return c.fine() || c.StandIn })
+}
+
+// withhold keeps an unproven version from the copies that wait for a machine, if another copy tries it.
+// Otherwise they go first: the new version may be what makes them fit. They also go if nothing has
+// served for a while, since the first copy may need its peers.
+func (s *Step) withhold(g Group, now time.Time) {
+	if !slices.ContainsFunc(g.Copies, func(c Copy) bool { return c.Unassigned || c.State == Unplaced }) {
+		return
+	}
+	serves := g.serves()
+	for i, c := range g.Copies {
+		tries := c.isChanged() || slices.Contains(s.Take, i)
+		if !tries || !c.there() || c.Unassigned {
+			continue
+		}
+		if until := c.Since.Add(comebackTimeout); serves {
+			s.Withholds = true
+		} else if now.Before(until) {
+			s.Withholds = true
+			s.askAt(until)
+		}
+	}
+	if s.Withholds {
+		s.Take = slices.DeleteFunc(s.Take, func(i int) bool { return g.Copies[i].State == Unplaced })
+	}
+}

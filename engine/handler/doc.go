@@ -1,3 +1,0 @@
-// Package handler is the controller for units that others name in OnFailure= or OnSuccess=. It also
-// submits the instances of templates that other units need.
-package handler
