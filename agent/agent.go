@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/agent/schedule"
+	"github.com/clusterd/clusterd/agent/machine/fence"
+	"github.com/clusterd/clusterd/agent/machine/schedule"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/fences"
 	"github.com/clusterd/clusterd/unit"

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/volumes/replica"
+	"github.com/clusterd/clusterd/agent/machine/fence"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

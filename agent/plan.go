@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/agent/schedule"
+	"github.com/clusterd/clusterd/agent/machine/fence"
+	"github.com/clusterd/clusterd/agent/machine/schedule"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

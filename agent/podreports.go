@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/pods"
+	"github.com/clusterd/clusterd/agent/systemd/pods"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

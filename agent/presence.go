@@ -12,8 +12,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/machine/fence"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 	"github.com/clusterd/clusterd/unit/lib/backoff"

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/machine/fence"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"

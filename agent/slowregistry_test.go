@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook/secrets"
+	"github.com/clusterd/clusterd/agent/machine/fence"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/agent/machine/fence"
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/agent/machine/fence"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

@@ -20,10 +20,10 @@ var textReaders = map[string][]string{
 	"systemd and the kernel say it only in words": {
 		"agent/systemd/driver.go", "agent/systemd/tools/verify.go", "registry/server/apply/verify.go",
 		"cmd/clusterctl/internal/await/wait.go", "cmd/clusterctl/internal/await/rollback.go",
-		"cmd/clusterctl/internal/remote/order.go", "agent/volume/replica/pool/check.go",
+		"cmd/clusterctl/internal/remote/order.go", "agent/volume/pool/check.go",
 	},
 	"restic, btrfs, nft, ssh and sudo have one exit code for many causes": {
-		"agent/volume/replica/restic/*.go", "agent/volume/replica/pool/subvolume.go", "agent/network/bridge/saved.go",
+		"agent/volume/restic/*.go", "agent/volume/pool/subvolume.go", "agent/network/bridge/saved.go",
 		"registry/api/ssh.go", "cmd/clusterctl/internal/sshhost/dialer.go", "cmd/clusterctl/internal/sshmux/tunnel.go",
 	},
 	"etcd passes on only the text of a crash, of a log entry, and of the gate's refusal of a watch": {
@@ -31,7 +31,7 @@ var textReaders = map[string][]string{
 	},
 	"a server says only in words that it lacks a path": {"registry/api/unknownpath.go"},
 	"a library has no typed error for it": {
-		"agent/gossip/delegates.go", "agent/ingress/certs/issuer.go", "agent/ingress/proxy/server.go",
+		"agent/machine/gossip/delegates.go", "agent/service/proxy/certs/issuer.go", "agent/service/proxy/server.go",
 		"cmd/clusterctl-compose/model/*.go", "cmd/clusterctl/unitdir/layers.go", "cmd/clusterd-notify/failure.go",
 	},
 	"earlier releases have stored it only in words": {"registry/migrate/*.go"},

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	local "github.com/clusterd/clusterd/agent/network/overlay"
-	"github.com/clusterd/clusterd/agent/network/overlay/probe"
+	"github.com/clusterd/clusterd/agent/network/overlay/tunnelprobe"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -30,16 +30,16 @@ func overlays(ctx context.Context) []Finding {
 		for _, p := range s.Peers {
 			seen[p.Machine], keys[p.Machine] = true, p.Key
 		}
-		checking.Go(func() { paths[i] = probe.Check(ctx, s) })
+		checking.Go(func() { paths[i] = tunnelprobe.Check(ctx, s) })
 	}
 	checking.Wait()
-	status := probe.ReadStatus(ctx)
+	status := tunnelprobe.ReadStatus(ctx)
 	settled, starting := cutStarting(slices.Concat(paths...), keys, status)
 	return append(tunnelFindings(append(leftOut(states), status.Problems...), settled), starting...)
 }
 
 // cutStarting takes out the silent paths that are too new to be called blocked.
-func cutStarting(paths []overlay.Path, keys map[registry.MachineID]string, status probe.Status) (settled []overlay.Path, found []Finding) {
+func cutStarting(paths []overlay.Path, keys map[registry.MachineID]string, status tunnelprobe.Status) (settled []overlay.Path, found []Finding) {
 	var hosts []string
 	for _, p := range paths {
 		if p.RoundTrip == 0 && slices.Contains(status.Starting, keys[p.To]) {

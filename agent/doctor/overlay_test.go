@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/agent/network/overlay/probe"
+	"github.com/clusterd/clusterd/agent/network/overlay/tunnelprobe"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 )
@@ -44,7 +44,7 @@ func TestAStartingTunnelIsNotBlocked(t *testing.T) {
 		{To: "new", RoundTrip: 1}:                 0,
 		{To: "new", RoundTrip: 1, Problem: "MTU"}: 0,
 	} {
-		settled, found := cutStarting([]overlay.Path{path}, keys, probe.Status{Starting: []string{"n"}})
+		settled, found := cutStarting([]overlay.Path{path}, keys, tunnelprobe.Status{Starting: []string{"n"}})
 		if len(settled) != 1-starting || strings.Count(fmt.Sprint(found), "doubt") != starting {
 			t.Errorf("%+v: got %v and %v", path, settled, found)
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/agent/volume/pool"
 )
 
 // partialCopies finds what interrupted moves of volumes have left.

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/volume/replica/pool/lent"
+	"github.com/clusterd/clusterd/agent/linux/lent"
 )
 
 // Disk is how full a file system is.

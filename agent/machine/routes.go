@@ -11,7 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/kernelwatch"
+	"github.com/clusterd/clusterd/agent/linux/kernelwatch"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/dump"
 	"github.com/clusterd/clusterd/registry/ingress/inside"

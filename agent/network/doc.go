@@ -63,7 +63,7 @@
 //     it has ended.
 //   - IPv6 callers reach a port that is published on no address or on one of
 //     IPv6, [::] being all of both. A process listens for them and copies, see
-//     package [github.com/clusterd/clusterd/agent/network/proxy]; the container
+//     package [github.com/clusterd/clusterd/agent/service/ipv6ports]; the container
 //     sees the bridge's address as the caller's. Without systemd or IPv6 they are
 //     refused, and clients try IPv4 then.
 //

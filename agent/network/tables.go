@@ -3,13 +3,13 @@ package network
 import "strings"
 
 // DivertTable leads login ports of floating addresses to the ingress, while DivertFile exists; see package
-// agent/ingress/divert. Only root may enter the file's directory.
+// agent/service/divert. Only root may enter the file's directory.
 const (
 	DivertTable = "clusterd-ingress-divert"
 	DivertFile  = "/run/clusterd/ingress/divert.json"
 )
 
-// ClosedTable closes the ports behind guards, while ClosedDir has files; see package agent/ingress/closed.
+// ClosedTable closes the ports behind guards, while ClosedDir has files; see package agent/service/closed.
 const (
 	ClosedTable = "clusterd-ingress-closed"
 	ClosedDir   = "/run/clusterd/ingress/closed"

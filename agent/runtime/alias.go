@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/mounttable"
+	"github.com/clusterd/clusterd/agent/linux/mounttable"
 	"github.com/clusterd/clusterd/unit/run"
 )
 

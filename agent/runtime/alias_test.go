@@ -3,7 +3,7 @@ package runtime
 import (
 	"testing"
 
-	"github.com/clusterd/clusterd/agent/mounttable"
+	"github.com/clusterd/clusterd/agent/linux/mounttable"
 	"github.com/clusterd/clusterd/functional/golden"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/codepages"
+	"github.com/clusterd/clusterd/agent/linux/codepages"
 	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/thread"
+	"github.com/clusterd/clusterd/agent/linux/thread"
 	"github.com/clusterd/clusterd/functional/needs"
 )
 

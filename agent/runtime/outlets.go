@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/output"
+	"github.com/clusterd/clusterd/agent/runtime/outputpipe"
 )
 
 // Programs open their standard output and error by name: /dev/stdout,
@@ -241,7 +241,7 @@ func (c *channels) cloned() {
 }
 
 // hand passes the pipes that the reader is to read to the reader.
-func (c *channels) hand(reader int, l output.Handoff) error {
+func (c *channels) hand(reader int, l outputpipe.Handoff) error {
 	if reader < 0 { // there is none
 		return nil
 	}
@@ -388,10 +388,10 @@ func copyAvailable(from, to int) (more bool, err error) {
 func (l *launch) makeOutlets(step makeOutlets) (err error) {
 	dial := l.dir.reader
 	if dial == nil {
-		dial = func() (int, error) { return output.Dial(output.Socket) }
+		dial = func() (int, error) { return outputpipe.Dial(outputpipe.Socket) }
 	}
 	l.channels, l.reader, err = openChannels(step.Outlets, l.plan.HandOver, dial)
-	if errors.Is(err, output.ErrNoReader) {
+	if errors.Is(err, outputpipe.ErrNoReader) {
 		return nil
 	}
 	if l.channels != nil && err != nil { // the container can mostly do without it
@@ -409,7 +409,7 @@ func (l *launch) handOutlets() error {
 	}()
 	s := l.plan.Spec
 	// A short name: a restarted reader gets all the names in one variable.
-	return l.channels.hand(l.reader, output.Handoff{Name: s.ID[:12], PID: l.pid, Unit: s.Unit, Tag: tag()})
+	return l.channels.hand(l.reader, outputpipe.Handoff{Name: s.ID[:12], PID: l.pid, Unit: s.Unit, Tag: tag()})
 }
 
 // UseReader has dial connect to the machine's reader of output, which it may have

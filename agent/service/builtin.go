@@ -1,6 +1,6 @@
 package service
 
-import "github.com/clusterd/clusterd/agent/output"
+import "github.com/clusterd/clusterd/agent/runtime/outputpipe"
 
 // Builtin returns the services that have a program or a command of their own, in the order
 // in which an upgrade restarts them. They are declared here, not beside their code, so that
@@ -48,8 +48,8 @@ IgnoreOnIsolate=yes
 RefuseManualStop=yes
 
 [Socket]
-ListenDatagram=` + output.Socket + `
-FileDescriptorName=` + output.SocketName + `
+ListenDatagram=` + outputpipe.Socket + `
+FileDescriptorName=` + outputpipe.SocketName + `
 SocketMode=0600
 DirectoryMode=0700
 `, Unit: `[Unit]

@@ -9,7 +9,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 
 	"github.com/clusterd/clusterd/agent"
-	"github.com/clusterd/clusterd/agent/unitcgroup"
+	"github.com/clusterd/clusterd/agent/linux/unitcgroup"
 	"github.com/clusterd/clusterd/unit"
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/godbus/dbus/v5"
 
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/agent/output"
+	"github.com/clusterd/clusterd/agent/runtime/outputpipe"
 	machineservice "github.com/clusterd/clusterd/agent/service"
-	"github.com/clusterd/clusterd/agent/service/failures"
+	"github.com/clusterd/clusterd/agent/systemd/failures"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -53,7 +53,7 @@ func (d *Driver) Services(ctx context.Context, units []unit.Name) (map[unit.Name
 		s.Restarts = max(s.Restarts, d.failedRunsOf(l.Path))
 		statuses[unit.Name(l.Name)] = s
 	}
-	d.setBlocked(output.BlockedIn(readerSays))
+	d.setBlocked(outputpipe.BlockedIn(readerSays))
 	return statuses, nil
 }
 

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/filetree"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool/lent"
+	"github.com/clusterd/clusterd/agent/linux/filetree"
+	"github.com/clusterd/clusterd/agent/linux/lent"
 	"github.com/clusterd/clusterd/registry/api"
 )
 

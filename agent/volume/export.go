@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/filetree"
+	"github.com/clusterd/clusterd/agent/linux/filetree"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/agent/volume/pool"
 	"github.com/clusterd/clusterd/agent/volume/statedir"
 	"github.com/clusterd/clusterd/registry/volume/history"
 	"github.com/clusterd/clusterd/unit/run"

@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/hook/probe"
 	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
+	"github.com/clusterd/clusterd/agent/linux/diskspace"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/volume/statedir"
 	"github.com/clusterd/clusterd/unit"
@@ -28,7 +28,7 @@ type Store struct {
 	// StateDirs is set before the first call, too.
 	StateDirs statedir.Dirs
 	// Disks gives room to what arrives. It is set before the first call, too.
-	Disks diskroom.Client
+	Disks diskspace.Client
 
 	dir     *store.Dir
 	finder  *probe.Finder

@@ -20,7 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/filetree"
+	"github.com/clusterd/clusterd/agent/linux/filetree"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/functional/golden"
 	"github.com/clusterd/clusterd/functional/needs"

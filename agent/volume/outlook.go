@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/agent/volume/replica/pool"
+	"github.com/clusterd/clusterd/agent/volume/pool"
 	"github.com/clusterd/clusterd/registry/calls/paths"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
+	"github.com/clusterd/clusterd/agent/linux/subprocess"
 	"github.com/clusterd/clusterd/agent/migrate"
-	"github.com/clusterd/clusterd/agent/program"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/api"
 	calls "github.com/clusterd/clusterd/registry/calls/carry"
@@ -68,7 +68,7 @@ func (o Outside) run(ctx context.Context, verb, name string, r request, out io.W
 	}
 	cmd, said := o.command(ctx, verb, name)
 	cmd.Stdin = bytes.NewReader(in)
-	return exitError(program.Stream(ctx, cmd, out), said)
+	return exitError(subprocess.Stream(ctx, cmd, out), said)
 }
 
 // ask runs the program, and returns its answer.

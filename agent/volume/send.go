@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/filetree"
+	"github.com/clusterd/clusterd/agent/linux/filetree"
 	"github.com/clusterd/clusterd/registry/api"
 )
 

@@ -20,8 +20,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/diskroom"
-	"github.com/clusterd/clusterd/agent/filetree"
+	"github.com/clusterd/clusterd/agent/linux/diskspace"
+	"github.com/clusterd/clusterd/agent/linux/filetree"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
@@ -32,7 +32,7 @@ type unpacker struct {
 	dropAttributes bool
 	makesHoles     bool // of blocks of zeros, for an archive that does not list its holes
 	progress       func(int64)
-	room           *diskroom.Meter
+	room           *diskspace.Meter
 
 	root *os.Root
 	seen map[string]bool
@@ -215,7 +215,7 @@ func (u *unpacker) file(ctx context.Context, e filetree.Entry, h *tar.Header, co
 }
 
 // metered is a writer that takes the room for what the next writer gets.
-type metered struct{ room *diskroom.Meter }
+type metered struct{ room *diskspace.Meter }
 
 func (m metered) Write(p []byte) (int, error) { return len(p), m.room.Write(int64(len(p))) }
 

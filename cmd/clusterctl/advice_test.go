@@ -23,7 +23,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/agent"
-	"github.com/clusterd/clusterd/agent/volume/replica/hostsim"
+	"github.com/clusterd/clusterd/agent/service/replicator/hostsim"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/engine/sim/seeds"
 	"github.com/clusterd/clusterd/functional/nextstep"

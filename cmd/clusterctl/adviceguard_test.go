@@ -22,9 +22,9 @@ import (
 
 // remoteAdvice are the functions whose sentences reach a problem's next step through a record.
 var remoteAdvice = map[string][]string{
-	"agent/ingress/certs":              {"failureOf"},
-	"agent/ingress/dns01":              {"setAgain"},
-	"agent/volume/replica/keeper":      {"checkSeries", "openRepository"},
+	"agent/service/proxy/certs":        {"failureOf"},
+	"agent/service/proxy/dns01":        {"setAgain"},
+	"agent/service/replicator":         {"checkSeries", "openRepository"},
 	"engine/controller/network":        {"awaitedText"},
 	"engine/controller/volume/regroup": {"unite", "merge", "join"},
 	"engine/controller/volume/replica": {"obstacle"},

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
-	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/depends"
 	"github.com/clusterd/clusterd/agent/hook/network/overlays"
@@ -25,11 +24,12 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/volumes/locks"
 	"github.com/clusterd/clusterd/agent/hook/volumes/replica"
 	"github.com/clusterd/clusterd/agent/machine"
+	"github.com/clusterd/clusterd/agent/machine/fence"
 	overlaystate "github.com/clusterd/clusterd/agent/network/overlay"
+	"github.com/clusterd/clusterd/agent/service/replicator"
+	"github.com/clusterd/clusterd/agent/service/replicator/host"
+	"github.com/clusterd/clusterd/agent/service/replicator/hostsim"
 	"github.com/clusterd/clusterd/agent/volume"
-	"github.com/clusterd/clusterd/agent/volume/replica/host"
-	"github.com/clusterd/clusterd/agent/volume/replica/hostsim"
-	"github.com/clusterd/clusterd/agent/volume/replica/keeper"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/registry"
@@ -78,7 +78,7 @@ func (m *simMachine) boot() {
 	m.disk.Containers = m.systemd.containers
 	m.disk.Start(func(ctx context.Context, h *host.Host) func() {
 		orders, calls := c.listen(ctx, m.name+"/orders"), c.listen(ctx, m.name+"/calls")
-		return func() { keeper.Serve(ctx, h, orders, calls, m.log()) }
+		return func() { replicator.Serve(ctx, h, orders, calls, m.log()) }
 	})
 	m.startClusterd()
 }

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/ingress"
-	"github.com/clusterd/clusterd/agent/ingress/certs"
-	"github.com/clusterd/clusterd/agent/ingress/proxy"
-	"github.com/clusterd/clusterd/agent/ingress/proxy/accesslog"
-	"github.com/clusterd/clusterd/agent/ingress/proxy/barrier"
+	"github.com/clusterd/clusterd/agent/service/proxy"
+	"github.com/clusterd/clusterd/agent/service/proxy/accesslog"
+	"github.com/clusterd/clusterd/agent/service/proxy/certs"
+	"github.com/clusterd/clusterd/agent/service/proxy/confirmwait"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -69,7 +69,7 @@ func serve(ctx context.Context, relay string, successor bool, stdout, stderr io.
 	p.proxy = proxy.New(proxy.Config{StateDir: stateDir, RunDir: p.runDir, Relay: client, Certificates: certificates, Access: access, Log: p.log,
 		Backends: filepath.Join(filepath.Dir(relay), ingress.BackendsSocket),
 		LoginDir: filepath.Dir(relay),
-		Confirm:  barrier.Through(filepath.Join(filepath.Dir(relay), ingress.ConfirmSocket))})
+		Confirm:  confirmwait.Through(filepath.Join(filepath.Dir(relay), ingress.ConfirmSocket))})
 
 	// These go on while the last requests end.
 	defer background(access.Run)()

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/ingress/certs"
+	"github.com/clusterd/clusterd/agent/service/proxy/certs"
 )
 
 func tlsConfig(certificates *certs.Manager, isTrusted func(*tls.ClientHelloInfo) bool) *tls.Config {

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.zx2c4.com/wireguard/tun"
 
-	"github.com/clusterd/clusterd/agent/kernelwatch"
+	"github.com/clusterd/clusterd/agent/linux/kernelwatch"
 )
 
 // link is a TUN device that reports only changes of its MTU. WireGuard would otherwise close its

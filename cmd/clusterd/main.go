@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/clusterd/clusterd/agent/image"
-	"github.com/clusterd/clusterd/agent/systemd/relay"
+	"github.com/clusterd/clusterd/agent/systemd/pipedrun"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/node"
@@ -34,7 +34,7 @@ func (e usageError) Unwrap() error { return e.error }
 
 func main() {
 	runtime.MemProfileRate = 0 // nothing reads the profile; etcd only links the package that could
-	relay.Main()
+	pipedrun.Main()
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 

@@ -16,11 +16,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/agent/hook/scoped"
-	"github.com/clusterd/clusterd/agent/idle"
-	"github.com/clusterd/clusterd/agent/names"
+	"github.com/clusterd/clusterd/agent/linux/idle"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/overlay"
 	"github.com/clusterd/clusterd/agent/network/unmanaged"
+	"github.com/clusterd/clusterd/agent/service/names"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/node"
 	"github.com/clusterd/clusterd/registry/api"

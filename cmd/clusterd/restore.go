@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/clusterd/clusterd/agent/image/peers"
+	"github.com/clusterd/clusterd/agent/imagecache/peers"
 	"github.com/clusterd/clusterd/cmd/backupkey"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/restore"
 	"github.com/clusterd/clusterd/cmd/prompt"

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/clusterd/clusterd/agent/fence"
-	"github.com/clusterd/clusterd/agent/network/reach/trial"
+	"github.com/clusterd/clusterd/agent/machine/fence"
+	"github.com/clusterd/clusterd/agent/machine/reach/pathtest"
 	"github.com/clusterd/clusterd/agent/service"
-	"github.com/clusterd/clusterd/agent/service/catalog"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/catalog"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/node"
 )
 
@@ -44,7 +44,7 @@ func pathsCommand(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
 		Use: "paths VERB", Short: "measure network paths for the daemon", Hidden: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return trial.Serve(cmd.Context(), strings.Join(args, " "), os.Stdin, stdout)
+			return pathtest.Serve(cmd.Context(), strings.Join(args, " "), os.Stdin, stdout)
 		},
 	}
 }

@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 
-	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/linux/diskspace"
 	"github.com/clusterd/clusterd/cmd/nsrun-image/daemonverbs"
 )
 
@@ -37,9 +37,9 @@ func (t *tool) askRegistry(ctx context.Context, v daemonverbs.Verbs, verb, name 
 }
 
 // room returns whom to ask for an image's room. clusterd looks after the machine's own store only.
-func (t *tool) room(name string) diskroom.Client {
+func (t *tool) room(name string) diskspace.Client {
 	if t.root != image.Dir {
-		return diskroom.Client{}
+		return diskspace.Client{}
 	}
-	return diskroom.Client{Socket: diskroom.Socket, Image: name}
+	return diskspace.Client{Socket: diskspace.Socket, Image: name}
 }

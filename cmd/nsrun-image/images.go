@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/clusterd/clusterd/agent/image/report"
+	"github.com/clusterd/clusterd/agent/image/dockerview"
 )
 
 type imagesOptions struct {
@@ -42,15 +42,15 @@ func (t *tool) images(_ context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	accept, err := report.ParseFilter(store, o.filters)
+	accept, err := dockerview.ParseFilter(store, o.filters)
 	if err != nil {
 		return fmt.Errorf("images: %w", err)
 	}
-	rows, broken := report.List(store, accept, o.whole)
+	rows, broken := dockerview.List(store, accept, o.whole)
 	return errors.Join(broken, printRows(t.stdout, rows, o))
 }
 
-func printRows(out io.Writer, rows []report.Row, o imagesOptions) error {
+func printRows(out io.Writer, rows []dockerview.Row, o imagesOptions) error {
 	format := o.format
 	switch {
 	case o.quiet:
@@ -62,9 +62,9 @@ func printRows(out io.Writer, rows []report.Row, o imagesOptions) error {
 	}
 	if o.quiet {
 		seen := map[string]bool{}
-		rows = slices.DeleteFunc(rows, func(r report.Row) bool { again := seen[r.ID]; seen[r.ID] = true; return again })
+		rows = slices.DeleteFunc(rows, func(r dockerview.Row) bool { again := seen[r.ID]; seen[r.ID] = true; return again })
 	}
-	return report.Print(out, format, rows, report.Row{
+	return dockerview.Print(out, format, rows, dockerview.Row{
 		ID: "IMAGE ID", Repository: "REPOSITORY", Tag: "TAG", Digest: "DIGEST", CreatedSince: "CREATED",
 		CreatedAt: "CREATED AT", Size: "SIZE", Containers: "CONTAINERS", SharedSize: "SHARED SIZE", UniqueSize: "UNIQUE SIZE",
 	})

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/clusterd/clusterd/agent/image/report"
+	"github.com/clusterd/clusterd/agent/image/dockerview"
 )
 
 // inspect prints all that is known of images, as docker does.
@@ -31,8 +31,8 @@ func (t *tool) inspect(_ context.Context, args []string) error {
 	for _, name := range names {
 		img, err := store.Find(name)
 		if err == nil {
-			var one *report.Details
-			if one, err = report.Inspect(store, img); err == nil {
+			var one *dockerview.Details
+			if one, err = dockerview.Inspect(store, img); err == nil {
 				found = append(found, one)
 			}
 		}
@@ -55,7 +55,7 @@ func (t *tool) inspect(_ context.Context, args []string) error {
 		found[i] = printed
 		failed = append(failed, err)
 	}
-	return errors.Join(append(failed, report.Print(t.stdout, *format, found, nil))...)
+	return errors.Join(append(failed, dockerview.Print(t.stdout, *format, found, nil))...)
 }
 
 // history prints how an image says it was made, the last step first.
@@ -77,14 +77,14 @@ func (t *tool) history(_ context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	steps, err := report.History(store, img, names[0], *whole)
+	steps, err := dockerview.History(store, img, names[0], *whole)
 	if err != nil {
 		return err
 	}
 	if *quiet {
 		*format = "{{.ID}}"
 	}
-	return report.Print(t.stdout, *format, steps, report.Step{
+	return dockerview.Print(t.stdout, *format, steps, dockerview.Step{
 		ID: "IMAGE", CreatedSince: "CREATED", CreatedAt: "CREATED AT", CreatedBy: "CREATED BY", Size: "SIZE", Comment: "COMMENT",
 	})
 }
@@ -99,7 +99,7 @@ func (t *tool) format(_ context.Context, args []string) error {
 	if flags.NArg() != 1 {
 		return usageError{errors.New("format: write one template")}
 	}
-	if err := report.PrintJSON(t.stdout, flags.Arg(0), t.stdin); err != nil {
+	if err := dockerview.PrintJSON(t.stdout, flags.Arg(0), t.stdin); err != nil {
 		return fmt.Errorf("format: %w", err)
 	}
 	return nil

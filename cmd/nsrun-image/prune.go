@@ -13,7 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/archive"
-	"github.com/clusterd/clusterd/agent/image/report"
+	"github.com/clusterd/clusterd/agent/image/dockerview"
 )
 
 // remove takes images' names away, and what nothing needs any more with them.
@@ -53,7 +53,7 @@ func (t *tool) prune(ctx context.Context, args []string) error {
 	if rest, err := t.parse(flags, args); err != nil || len(rest) > 0 {
 		return errors.Join(err, tooMany("prune", rest))
 	}
-	o, err := report.Collection(*all, filters, *keep)
+	o, err := dockerview.Collection(*all, filters, *keep)
 	if err != nil {
 		return usageError{fmt.Errorf("prune: %w", err)}
 	}

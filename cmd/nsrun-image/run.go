@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/agent/image"
-	"github.com/clusterd/clusterd/agent/image/report"
+	"github.com/clusterd/clusterd/agent/image/dockerview"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/unit/lib/escape"
 	"github.com/clusterd/clusterd/unit/lib/exitcause"
@@ -32,7 +32,7 @@ type usageError struct{ error }
 func (e usageError) Unwrap() error { return e.error }
 
 func isUsage(err error) bool {
-	return errors.As(err, &usageError{}) || errors.As(err, &report.SyntaxError{})
+	return errors.As(err, &usageError{}) || errors.As(err, &dockerview.SyntaxError{})
 }
 
 // tool is one call of the program.

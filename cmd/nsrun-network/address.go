@@ -12,14 +12,14 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/network/holder"
 	"github.com/clusterd/clusterd/agent/network/own"
+	"github.com/clusterd/clusterd/agent/service/floatingip"
 	"github.com/clusterd/clusterd/unit/network/floating"
 )
 
 // floatingAddress carries out the verbs hold and release.
 func floatingAddress(verb string, args []string, stderr io.Writer) error {
-	var shed holder.Shed
+	var shed floatingip.Shed
 	set := flag.NewFlagSet("nsrun-network", flag.ContinueOnError)
 	set.SetOutput(io.Discard)
 	set.StringVar(&shed.Socket, "shed", "", "")
@@ -36,11 +36,11 @@ func floatingAddress(verb string, args []string, stderr io.Writer) error {
 		return fmt.Errorf("%s: %w; %w", set.Arg(0), err, errUsage)
 	}
 	if verb == "release" {
-		return holder.Release(address.Addr())
+		return floatingip.Release(address.Addr())
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGTERM, os.Interrupt)
 	defer stop()
-	return holder.Hold(ctx, holder.Config{
+	return floatingip.Hold(ctx, floatingip.Config{
 		Address: address, Link: link, Log: stderr, CutOff: own.CutOffFile(os.Getenv(own.CutOffVariable)),
 		Ready: func() { _, _ = daemon.SdNotify(false, daemon.SdNotifyReady) }, // without it, systemd ends the start
 		Leaving: func(ctx context.Context) {

@@ -15,12 +15,12 @@ import (
 
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/bridge"
-	"github.com/clusterd/clusterd/agent/network/proxy"
-	"github.com/clusterd/clusterd/agent/network/purge"
+	"github.com/clusterd/clusterd/agent/network/teardown"
 	"github.com/clusterd/clusterd/agent/network/unmanaged"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/service"
+	"github.com/clusterd/clusterd/agent/service/ipv6ports"
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/unit/lib/suggest"
 	"github.com/clusterd/clusterd/unit/publish"
@@ -246,7 +246,7 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 	case "reconcile":
 		return bridge.Reconcile(d, runtime.Alive)
 	case "purge":
-		return purge.Network(d, runtime.Alive)
+		return teardown.Network(d, runtime.Alive)
 	case "overlays":
 		return o.overlays(d, stderr)
 	case "repair":
@@ -261,7 +261,7 @@ func (o *options) do(verb string, stdout, stderr io.Writer) error {
 		}
 		return err
 	case "proxy":
-		return proxy.Run(d, runtime.Alive, stderr)
+		return ipv6ports.Run(d, runtime.Alive, stderr)
 	case "watch":
 		return bridge.Watch(d, runtime.Alive, stderr)
 	case "setup":

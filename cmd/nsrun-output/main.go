@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/output"
-	"github.com/clusterd/clusterd/agent/output/reader"
+	"github.com/clusterd/clusterd/agent/runtime/outputpipe"
 	"github.com/clusterd/clusterd/agent/service"
+	"github.com/clusterd/clusterd/agent/service/outputd"
 	"github.com/clusterd/clusterd/cmd/release"
 )
 
@@ -54,7 +54,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 func read(log io.Writer) error {
 	debug.SetGCPercent(25) // it keeps almost nothing
-	r, err := reader.New(log)
+	r, err := outputd.New(log)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ const installed = "/usr/bin/nsrun-output"
 // setUp gives this machine a reader, unless its socket is there.
 func setUp() error {
 	o := service.Options{Running: func() bool {
-		conn, err := output.Dial(output.Socket)
+		conn, err := outputpipe.Dial(outputpipe.Socket)
 		return err == nil && unix.Close(conn) == nil
 	}}
 	if _, err := os.Stat(installed); err == nil {

@@ -12,11 +12,11 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/healthcheck"
-	"github.com/clusterd/clusterd/agent/healthcheck/keeper"
-	"github.com/clusterd/clusterd/agent/healthcheck/orders"
-	"github.com/clusterd/clusterd/agent/healthcheck/prober"
 	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/agent/runtime/healthcheck"
+	"github.com/clusterd/clusterd/agent/runtime/healthcheck/orders"
+	"github.com/clusterd/clusterd/agent/service/healthd"
+	"github.com/clusterd/clusterd/agent/service/healthd/prober"
 	"github.com/clusterd/clusterd/unit/container/health"
 	docker "github.com/clusterd/clusterd/unit/run"
 )
@@ -200,6 +200,6 @@ func (a *app) serveChecks() error {
 	if os.Getenv("NSRUN_DIR") == "" { // a directory for trying things has no units
 		go probes.Run(ctx)
 	}
-	keeper.New(keeper.Config{Dir: a.dir, Nsrun: self, Log: log, TryProbe: probes.Try}).Run(ctx)
+	healthd.New(healthd.Config{Dir: a.dir, Nsrun: self, Log: log, TryProbe: probes.Try}).Run(ctx)
 	return nil
 }

@@ -152,17 +152,17 @@ func TestImports(t *testing.T) {
 	allowed := strings.Fields(`golang.org/x/sys/unix
 		golang.org/x/text/encoding golang.org/x/text/encoding/internal golang.org/x/text/encoding/internal/identifier golang.org/x/text/encoding/unicode
 		golang.org/x/text/internal/utf8internal golang.org/x/text/runes golang.org/x/text/transform
-		github.com/clusterd/clusterd/unit/lib/textfile github.com/clusterd/clusterd/agent/mounttable
+		github.com/clusterd/clusterd/unit/lib/textfile github.com/clusterd/clusterd/agent/linux/mounttable
 		github.com/clusterd/clusterd/agent/network github.com/clusterd/clusterd/unit/container/oneoff github.com/clusterd/clusterd/unit/publish github.com/clusterd/clusterd/unit/app/scope github.com/clusterd/clusterd/unit/run github.com/clusterd/clusterd/unit/lib/suggest github.com/clusterd/clusterd/unit/lib/textcheck github.com/clusterd/clusterd/unit/container/envfile github.com/clusterd/clusterd/unit/lib/textcheck
-		github.com/clusterd/clusterd/agent/image github.com/clusterd/clusterd/agent/runtime github.com/clusterd/clusterd/agent/healthcheck github.com/clusterd/clusterd/agent/healthcheck/keeper github.com/clusterd/clusterd/agent/healthcheck/watch github.com/clusterd/clusterd/unit/container/health github.com/clusterd/clusterd/unit/app/composed/prestop
+		github.com/clusterd/clusterd/agent/image github.com/clusterd/clusterd/agent/runtime github.com/clusterd/clusterd/agent/runtime/healthcheck github.com/clusterd/clusterd/agent/service/healthd github.com/clusterd/clusterd/agent/runtime/healthcheck/healthwatch github.com/clusterd/clusterd/unit/container/health github.com/clusterd/clusterd/unit/app/composed/prestop
 		github.com/clusterd/clusterd/agent/runtime/seccomp github.com/clusterd/clusterd/unit/lib/kvfile github.com/clusterd/clusterd/unit/lib/atomicfile github.com/clusterd/clusterd/agent/service
-		github.com/clusterd/clusterd/agent/runtime/startlimit github.com/clusterd/clusterd/agent/runtime/rawcall github.com/clusterd/clusterd/agent/network/overlay/drain github.com/clusterd/clusterd/agent/kernelwatch github.com/clusterd/clusterd/unit/lib/backoff
-		github.com/clusterd/clusterd/agent/healthcheck/extra github.com/clusterd/clusterd/agent/runtime/apparmor
-		github.com/clusterd/clusterd/agent/healthcheck/orders github.com/clusterd/clusterd/agent/healthcheck/prober
-		github.com/clusterd/clusterd/agent/thread github.com/clusterd/clusterd/agent/unitcgroup
-		github.com/clusterd/clusterd/agent/codepages github.com/clusterd/clusterd/agent/migrate
+		github.com/clusterd/clusterd/agent/runtime/startlimit github.com/clusterd/clusterd/agent/runtime/rawcall github.com/clusterd/clusterd/agent/network/overlay/drain github.com/clusterd/clusterd/agent/linux/kernelwatch github.com/clusterd/clusterd/unit/lib/backoff
+		github.com/clusterd/clusterd/agent/runtime/healthcheck/extra github.com/clusterd/clusterd/agent/runtime/apparmor
+		github.com/clusterd/clusterd/agent/runtime/healthcheck/orders github.com/clusterd/clusterd/agent/service/healthd/prober
+		github.com/clusterd/clusterd/agent/linux/thread github.com/clusterd/clusterd/agent/linux/unitcgroup
+		github.com/clusterd/clusterd/agent/linux/codepages github.com/clusterd/clusterd/agent/migrate
 		github.com/clusterd/clusterd/agent/runtime/continuity github.com/clusterd/clusterd/unit/volume/implicit
-		github.com/clusterd/clusterd/agent/runtime/store github.com/clusterd/clusterd/agent/runtime/cgroup github.com/clusterd/clusterd/agent/runtime/oom github.com/clusterd/clusterd/agent/output github.com/clusterd/clusterd/agent/image/starttimeout github.com/clusterd/clusterd/unit/lib/escape github.com/clusterd/clusterd/cmd/release github.com/clusterd/clusterd/cmd/nsrun`)
+		github.com/clusterd/clusterd/agent/runtime/store github.com/clusterd/clusterd/agent/runtime/cgroup github.com/clusterd/clusterd/agent/runtime/oom github.com/clusterd/clusterd/agent/runtime/outputpipe github.com/clusterd/clusterd/agent/image/starttimeout github.com/clusterd/clusterd/unit/lib/escape github.com/clusterd/clusterd/cmd/release github.com/clusterd/clusterd/cmd/nsrun`)
 	for _, dep := range strings.Fields(string(out)) {
 		if !slices.Contains(allowed, dep) {
 			t.Errorf("nsrun imports %s: it would be initialised at every start of a container; leave it to nsrun-image", dep)

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/output"
+	"github.com/clusterd/clusterd/agent/runtime/outputpipe"
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
@@ -18,12 +18,12 @@ import (
 const outputProgram = "nsrun-output"
 
 // readerLock is held while a container sets the reader up.
-const readerLock = output.Socket + ".lock"
+const readerLock = outputpipe.Socket + ".lock"
 
 // dialReader connects to this machine's reader. The first container after a boot
 // sets it up, unless a package has brought its units.
 func dialReader() (int, error) {
-	dial := func() (int, error) { return output.Dial(output.Socket) }
+	dial := func() (int, error) { return outputpipe.Dial(outputpipe.Socket) }
 	return dialOrSetUp(readerLock, dial, setUpReader)
 }
 
@@ -31,7 +31,7 @@ func dialReader() (int, error) {
 // wait for the first, instead of running a program each.
 func dialOrSetUp(lock string, dial func() (int, error), setUp func() error) (int, error) {
 	conn, err := dial()
-	if !errors.Is(err, output.ErrNoReader) {
+	if !errors.Is(err, outputpipe.ErrNoReader) {
 		return conn, err
 	}
 	// The set-up is safe without this lock, so its file can go while others still wait for it.
@@ -43,7 +43,7 @@ func dialOrSetUp(lock string, dial func() (int, error), setUp func() error) (int
 		unlock()
 	}
 	conn, err = dial()
-	if !errors.Is(err, output.ErrNoReader) {
+	if !errors.Is(err, outputpipe.ErrNoReader) {
 		return conn, err
 	}
 	if err := setUp(); err != nil {
@@ -57,7 +57,7 @@ func dialOrSetUp(lock string, dial func() (int, error), setUp func() error) (int
 
 func setUpReader() error {
 	if _, err := os.Stat(service.UnitDir); err != nil {
-		return output.ErrNoReader // nobody runs units here
+		return outputpipe.ErrNoReader // nobody runs units here
 	}
 	program, err := sibling(outputProgram)
 	if err != nil {

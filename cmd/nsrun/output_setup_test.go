@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/output"
+	"github.com/clusterd/clusterd/agent/runtime/outputpipe"
 	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 
@@ -35,7 +35,7 @@ func TestOnlyTheFirstContainerSetsTheReaderUp(t *testing.T) {
 				return 0, nil
 			}
 			noteRefusal()
-			return -1, output.ErrNoReader
+			return -1, outputpipe.ErrNoReader
 		}
 		done.Go(func() {
 			if _, err := dialOrSetUp(lock, dial, setUp); err != nil {
@@ -59,7 +59,7 @@ func TestContainersRepeatAFailedSetUpTogether(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dial := func() (int, error) { return -1, output.ErrNoReader }
+	dial := func() (int, error) { return -1, outputpipe.ErrNoReader }
 	begun := make(chan struct{}, waiters)
 	hang := func() error {
 		begun <- struct{}{}

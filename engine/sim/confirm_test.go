@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/service/replicator/host"
+	"github.com/clusterd/clusterd/agent/service/replicator/hostsim"
 	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
-	"github.com/clusterd/clusterd/agent/volume/replica/host"
-	"github.com/clusterd/clusterd/agent/volume/replica/hostsim"
 	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"

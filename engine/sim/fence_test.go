@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/fence"
+	"github.com/clusterd/clusterd/agent/machine/fence"
 	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/unit"
 )

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/ingress/proxy/visits"
+	"github.com/clusterd/clusterd/agent/service/proxy/visits"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/evidence"

@@ -15,10 +15,10 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/volumes/locks"
 	replicated "github.com/clusterd/clusterd/agent/hook/volumes/replica"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/service/replicator"
+	"github.com/clusterd/clusterd/agent/service/replicator/host"
+	"github.com/clusterd/clusterd/agent/service/replicator/hostsim"
 	"github.com/clusterd/clusterd/agent/volume"
-	"github.com/clusterd/clusterd/agent/volume/replica/host"
-	"github.com/clusterd/clusterd/agent/volume/replica/hostsim"
-	"github.com/clusterd/clusterd/agent/volume/replica/keeper"
 	"github.com/clusterd/clusterd/registry"
 )
 
@@ -106,7 +106,7 @@ func (m *machine) startKeeper() {
 		orders, calls := newSocket(ctx), newSocket(ctx)
 		p.orders, p.calls = orders, calls
 		log := (&link{machine: m, who: m.name + "'s keeper", killed: p.Killed}).log()
-		return func() { keeper.Serve(ctx, h, orders, calls, log) }
+		return func() { replicator.Serve(ctx, h, orders, calls, log) }
 	})
 }
 

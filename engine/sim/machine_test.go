@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
-	"github.com/clusterd/clusterd/agent/fence"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/depends"
 	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
+	"github.com/clusterd/clusterd/agent/machine/fence"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/version"

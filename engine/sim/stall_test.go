@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/volume/replica/hostsim"
+	"github.com/clusterd/clusterd/agent/service/replicator/hostsim"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"

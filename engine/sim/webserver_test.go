@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/healthcheck/extra"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/trial"
+	"github.com/clusterd/clusterd/agent/runtime/healthcheck/extra"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container/health"

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/volume/replica/hostsim"
+	"github.com/clusterd/clusterd/agent/service/replicator/hostsim"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/sim/exception"
 	"github.com/clusterd/clusterd/registry"

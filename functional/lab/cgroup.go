@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/mounttable"
-	"github.com/clusterd/clusterd/agent/thread"
+	"github.com/clusterd/clusterd/agent/linux/mounttable"
+	"github.com/clusterd/clusterd/agent/linux/thread"
 )
 
 // hierarchy is one cgroup tree of the host.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/mounttable"
+	"github.com/clusterd/clusterd/agent/linux/mounttable"
 )
 
 // diskMin is the least that ext4 and a cluster's files fit into.

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/thread"
+	"github.com/clusterd/clusterd/agent/linux/thread"
 )
 
 // A frozen file system stays frozen when its machine is gone, and its writers can't be killed. So

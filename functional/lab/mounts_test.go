@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/agent/mounttable"
+	"github.com/clusterd/clusterd/agent/linux/mounttable"
 )
 
 func TestHierarchies(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/thread"
+	"github.com/clusterd/clusterd/agent/linux/thread"
 )
 
 // The network is the same in every lab: each has a namespace to itself.

@@ -2,5 +2,5 @@
 // for, which units have an image, and from which machines another one gets it.
 //
 // It has no index: who has an image follows from the assignments and the keepers' reports. Package
-// engine/task/imagehosts chooses the keepers, and package agent/image/peers moves the bytes.
+// engine/task/imagehosts chooses the keepers, and package agent/imagecache/peers moves the bytes.
 package images

@@ -34,7 +34,7 @@ type peer struct {
 }
 
 // simulate returns when the last of some machines has an image that all need at once, and how
-// often the image registry sent it. It has the rules of agent/image/peers, without failures: a machine
+// often the image registry sent it. It has the rules of agent/imagecache/peers, without failures: a machine
 // waits until its first source has the whole image and a free slot, and takers share a giver's link.
 func simulate(t testing.TB, count int, sources func(Spread, registry.MachineID) []registry.MachineID) (took time.Duration, sent int) {
 	var spread Spread

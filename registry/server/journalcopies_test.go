@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/journalcopy"
+	"github.com/clusterd/clusterd/agent/machine/journalcopy"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/fences"

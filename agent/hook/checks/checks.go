@@ -12,9 +12,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/clusterd/clusterd/agent/healthcheck/orders"
-	"github.com/clusterd/clusterd/agent/healthcheck/watch"
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/runtime/healthcheck/healthwatch"
+	"github.com/clusterd/clusterd/agent/runtime/healthcheck/orders"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container/health"
@@ -184,5 +184,5 @@ func keepWorse(o *registry.Observed, status health.Status, why string) {
 
 // Run reports the units whose results change, until ctx ends.
 func (h *Hook) Run(ctx context.Context) {
-	watch.Names(ctx, h.dir.Results(), h.env.Log, func(name string) { h.env.Units.Report(ctx, unit.Name(name)) })
+	healthwatch.Names(ctx, h.dir.Results(), h.env.Log, func(name string) { h.env.Units.Report(ctx, unit.Name(name)) })
 }

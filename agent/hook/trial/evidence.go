@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/healthcheck/extra"
+	"github.com/clusterd/clusterd/agent/runtime/healthcheck/extra"
 	"github.com/clusterd/clusterd/registry"
 	routes "github.com/clusterd/clusterd/registry/ingress/evidence"
 )

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/healthcheck/extra"
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/runtime/healthcheck/extra"
 	"github.com/clusterd/clusterd/registry"
 	routes "github.com/clusterd/clusterd/registry/ingress/evidence"
 	"github.com/clusterd/clusterd/unit"

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/healthcheck/extra"
 	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/runtime/healthcheck/extra"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"

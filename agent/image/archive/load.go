@@ -13,10 +13,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/processor"
 	"github.com/clusterd/clusterd/agent/image/unpack"
+	"github.com/clusterd/clusterd/agent/linux/diskspace"
 )
 
 // Config is what a Loader works with. Store is required.
@@ -25,7 +25,7 @@ type Config struct {
 	Policy       *image.Policy  // nil: everything is allowed
 	Platform     image.Platform // zero: this machine's
 	Limits       unpack.Limits
-	Room         diskroom.Client
+	Room         diskspace.Client
 	LayersAtOnce int                // 0: 2; a disk gains nothing from more
 	Progress     io.Writer          // gets a line for anything unusual; nil: silence
 	Watch        func(image.Status) // told how far each layer is, from several goroutines at once; nil: nobody

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/program"
+	"github.com/clusterd/clusterd/agent/linux/subprocess"
 )
 
 // People compress images with bzip2 and xz, and docker load accepts that. Layers are
@@ -56,7 +56,7 @@ func openXZ(ctx context.Context, in io.Reader) (io.ReadCloser, error) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		err := program.Stream(ctx, xz, into)
+		err := subprocess.Stream(ctx, xz, into)
 		if err != nil {
 			err = fmt.Errorf("%w: %s", err, strings.TrimSpace(said.String()))
 		}

@@ -15,9 +15,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/unpack"
+	"github.com/clusterd/clusterd/agent/linux/diskspace"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 // Receiver stores parcels.
 type Receiver struct {
 	Store *image.Store
-	Room  diskroom.Client
+	Room  diskspace.Client
 	// Pushed says that this machine must be able to pass the image on.
 	Pushed bool
 	Watch  func(image.Status) // nil: nobody

@@ -12,11 +12,11 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/authn"
 
-	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/logins"
 	"github.com/clusterd/clusterd/agent/image/processor"
 	"github.com/clusterd/clusterd/agent/image/unpack"
+	"github.com/clusterd/clusterd/agent/linux/diskspace"
 )
 
 // Config is what a Puller works with. Store is required.
@@ -26,7 +26,7 @@ type Config struct {
 	Keychain     authn.Keychain    // nil: docker's and podman's files of logins
 	Policy       *image.Policy     // nil: everything is allowed
 	Socket       string            // at which clusterd helps; empty: there is none
-	Room         diskroom.Client
+	Room         diskspace.Client
 	Platform     image.Platform // zero: this machine's
 	Limits       unpack.Limits
 	LayersAtOnce int // 0: 4

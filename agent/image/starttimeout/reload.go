@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/kernelwatch"
+	"github.com/clusterd/clusterd/agent/linux/kernelwatch"
 )
 
 // onReload calls do while systemd reads its units again, until stop is called.

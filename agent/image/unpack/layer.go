@@ -15,8 +15,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/linux/diskspace"
 )
 
 var (
@@ -61,10 +61,10 @@ func (l Limits) withDefaults() Limits {
 type Want struct {
 	Blob      image.Digest // of the blob as it is sent; "" if unknown
 	BlobBytes int64
-	DiffID    image.Digest    // of the archive in it
-	Frame     io.Writer       // gets the archive's frame, see Join; nil: it isn't wanted
-	Room      *diskroom.Meter // is told of all that is written; nil: nobody
-	Busy      func() bool     // whether other layers keep all processors busy; nil: they don't
+	DiffID    image.Digest     // of the archive in it
+	Frame     io.Writer        // gets the archive's frame, see Join; nil: it isn't wanted
+	Room      *diskspace.Meter // is told of all that is written; nil: nobody
+	Busy      func() bool      // whether other layers keep all processors busy; nil: they don't
 }
 
 // Report is what Layer did.

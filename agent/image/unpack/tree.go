@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/diskroom"
+	"github.com/clusterd/clusterd/agent/linux/diskspace"
 )
 
 const (
@@ -35,7 +35,7 @@ const earlyBytesMin = 1 << 20
 
 // tree writes a layer below one directory handle.
 type tree struct {
-	room *diskroom.Meter
+	room *diskspace.Meter
 
 	root    int // the layer's directory
 	guard   *guard

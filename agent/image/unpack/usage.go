@@ -8,15 +8,15 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
+	"github.com/clusterd/clusterd/agent/linux/diskspace"
 )
 
 // DiskUsage estimates the room that a layer of the store takes, from the list of [WriteSums].
-func DiskUsage(store *image.Store, diffID image.Digest) (usage diskroom.Amount, _ error) {
+func DiskUsage(store *image.Store, diffID image.Digest) (usage diskspace.Amount, _ error) {
 	const blockBytes = 4096
 	add := func(bytes int64) {
-		usage = usage.Plus(diskroom.Amount{Bytes: (bytes + blockBytes - 1) / blockBytes * blockBytes, Inodes: 1})
+		usage = usage.Plus(diskspace.Amount{Bytes: (bytes + blockBytes - 1) / blockBytes * blockBytes, Inodes: 1})
 	}
 	f, err := os.Open(store.SumsPath(diffID))
 	if err != nil {

@@ -5,8 +5,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/clusterd/clusterd/agent/linux/thread"
 	"github.com/clusterd/clusterd/agent/network"
-	"github.com/clusterd/clusterd/agent/thread"
 )
 
 // Check says whether this machine can have a bridge and its rules: it makes them

@@ -15,8 +15,8 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/codepages"
-	"github.com/clusterd/clusterd/agent/kernelwatch"
+	"github.com/clusterd/clusterd/agent/linux/codepages"
+	"github.com/clusterd/clusterd/agent/linux/kernelwatch"
 	"github.com/clusterd/clusterd/agent/network"
 )
 

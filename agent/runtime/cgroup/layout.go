@@ -3,7 +3,7 @@ package cgroup
 import (
 	"strings"
 
-	"github.com/clusterd/clusterd/agent/mounttable"
+	"github.com/clusterd/clusterd/agent/linux/mounttable"
 	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )
 

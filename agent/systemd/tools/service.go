@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/systemd/relay"
+	"github.com/clusterd/clusterd/agent/systemd/pipedrun"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -28,7 +28,7 @@ type Service struct {
 }
 
 // Command returns a command that runs argv, byte for byte, in a new service, and ends with its exit
-// code. The service is stopped when ctx ends. The calling program must begin with [relay.Main].
+// code. The service is stopped when ctx ends. The calling program must begin with [pipedrun.Main].
 func (s Service) Command(ctx context.Context, argv ...string) *exec.Cmd {
 	name := s.Prefix + strings.ToLower(rand.Text()[:12]) + ".service"
 	literal := strings.NewReplacer("%", "%%").Replace
@@ -36,7 +36,7 @@ func (s Service) Command(ctx context.Context, argv ...string) *exec.Cmd {
 	if s.NoPipe {
 		flags = append(flags, "--property=SyslogIdentifier="+literal(filepath.Base(argv[0])))
 	}
-	cmd := relay.Job{Unit: name, Pipe: !s.NoPipe, Flags: slices.Concat(flags, s.Flags), Argv: argv}.Command(ctx, Env())
+	cmd := pipedrun.Job{Unit: name, Pipe: !s.NoPipe, Flags: slices.Concat(flags, s.Flags), Argv: argv}.Command(ctx, Env())
 	kill := cmd.Cancel
 	cmd.Cancel = func() error {
 		err := kill() // first, or it could start the service after the stop

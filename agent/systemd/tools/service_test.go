@@ -15,15 +15,15 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook/image/pull"
 	"github.com/clusterd/clusterd/agent/hook/image/trust"
-	"github.com/clusterd/clusterd/agent/image/peers"
-	"github.com/clusterd/clusterd/agent/systemd/relay"
+	"github.com/clusterd/clusterd/agent/imagecache/peers"
+	"github.com/clusterd/clusterd/agent/systemd/pipedrun"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
 func TestMain(m *testing.M) {
-	relay.Main()
+	pipedrun.Main()
 	m.Run()
 }
 

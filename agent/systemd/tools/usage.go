@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/past"
+	"github.com/clusterd/clusterd/agent/machine/usagehistory"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -50,19 +50,19 @@ func (t *Runner) Usage(ctx context.Context) (api.Usage, error) {
 	return u, err
 }
 
-// Readings is [past.Config.Read].
-func (t *Runner) Readings(ctx context.Context) (running map[unit.Name]past.Reading, hasUnits bool, err error) {
+// Readings is [usagehistory.Config.Read].
+func (t *Runner) Readings(ctx context.Context) (running map[unit.Name]usagehistory.Reading, hasUnits bool, err error) {
 	units, root := t.Restarts(), unifiedRoot()
 	if len(units) == 0 {
 		return nil, false, nil
 	}
-	running = map[unit.Name]past.Reading{}
+	running = map[unit.Name]usagehistory.Reading{}
 	err = walkUnits(ctx, root, units, func(name unit.Name, path string) {
 		var before, after syscall.Stat_t // the counter must be that of this cgroup, also during a restart
 		err := syscall.Stat(root+path, &before)
 		used, counted := cgroupUsage(root, path)
 		if err == nil && counted && syscall.Stat(root+path, &after) == nil && before.Ino == after.Ino {
-			running[name] = past.Reading{Cgroup: after.Ino, CPU: used.CPU, Memory: used.Memory}
+			running[name] = usagehistory.Reading{Cgroup: after.Ino, CPU: used.CPU, Memory: used.Memory}
 		}
 	})
 	return running, true, err

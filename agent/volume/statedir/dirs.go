@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/mounttable"
+	"github.com/clusterd/clusterd/agent/linux/mounttable"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )

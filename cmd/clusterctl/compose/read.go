@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"os/exec"
 
-	"github.com/clusterd/clusterd/agent/program"
+	"github.com/clusterd/clusterd/agent/linux/subprocess"
 )
 
 const converter = "clusterctl-compose"
@@ -18,7 +18,7 @@ func Read(ctx context.Context, r Request) (*Project, error) {
 	if len(r.Files) > 0 {
 		file = r.Files[0]
 	}
-	path, err := program.Find(converter)
+	path, err := subprocess.Find(converter)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: compose files need the program %s; install it beside clusterctl, from the same release", file, converter)
 	}

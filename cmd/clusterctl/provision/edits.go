@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/filetree"
+	"github.com/clusterd/clusterd/agent/linux/filetree"
 	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/paths"

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/diskroom"
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/parcel"
 	"github.com/clusterd/clusterd/agent/image/program"
-	"github.com/clusterd/clusterd/agent/image/room"
+	"github.com/clusterd/clusterd/agent/image/retention"
+	"github.com/clusterd/clusterd/agent/linux/diskspace"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
 
@@ -21,7 +21,7 @@ import (
 type Verbs struct {
 	Store  *image.Store
 	Policy *image.Policy
-	Room   diskroom.Client
+	Room   diskspace.Client
 	Admit  func(context.Context, *image.Image) error
 	Stdin  io.Reader
 	Stdout io.Writer
@@ -41,7 +41,7 @@ func (v Verbs) Run(ctx context.Context, args []string) error {
 	case verb == "keep":
 		return v.keep(ctx, args[1:])
 	case verb == "remove":
-		return room.Remove(ctx, v.Store, args[1:])
+		return retention.Remove(ctx, v.Store, args[1:])
 	case verb == "evict" && len(args) > 1:
 		return v.evict(ctx, args[1], args[2:])
 	case verb == "remove-programs":
@@ -73,7 +73,7 @@ func (v Verbs) evict(ctx context.Context, usedUntil string, refs []string) error
 	if err != nil {
 		return err
 	}
-	removed, err := room.Evict(ctx, v.Store, refs, until)
+	removed, err := retention.Evict(ctx, v.Store, refs, until)
 	fmt.Fprintln(v.Stdout, strings.Join(removed.Untagged, "\n"))
 	return err
 }
@@ -116,5 +116,5 @@ func (v Verbs) keep(ctx context.Context, args []string) error {
 		holder, ref, _ := strings.Cut(arg, "=")
 		held[holder] = ref
 	}
-	return room.Hold(ctx, v.Store, held)
+	return retention.Hold(ctx, v.Store, held)
 }

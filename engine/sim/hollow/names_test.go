@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/idle"
+	"github.com/clusterd/clusterd/agent/linux/idle"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/clusterd/clusterd/agent/idle"
+	"github.com/clusterd/clusterd/agent/linux/idle"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/registry"

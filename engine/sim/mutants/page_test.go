@@ -47,7 +47,7 @@ func TestReplicationPage(t *testing.T) {
 		}
 	}
 	for _, m := range mutants {
-		if strings.HasPrefix(m.file, "agent/volume/replica/protocol/") && !slices.Contains(named, m.what) {
+		if strings.HasPrefix(m.file, "agent/service/replicator/protocol/") && !slices.Contains(named, m.what) {
 			t.Errorf("no step names the mutant %q", m.what)
 		}
 	}

@@ -1,3 +1,3 @@
 // Package reach declares the calls with which a machine's network paths are measured, and their
-// results. Package agent/network/reach does the measuring.
+// results. Package agent/machine/reach does the measuring.
 package reach

@@ -3,5 +3,5 @@
 // [Limit] combines the DataMax= of a dataset's units. [Expendable] and [Thin] choose the snapshots
 // that a pool gives up when it runs out of room.
 //
-// Package agent/volume/replica/keeper measures, deletes and enforces.
+// Package agent/service/replicator measures, deletes and enforces.
 package space

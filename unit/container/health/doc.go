@@ -7,5 +7,5 @@
 //
 // A [Probe] is the check of HealthCheck=, which any service can have. The same rule judges it.
 //
-// The package is pure. Package agent/healthcheck runs what it says.
+// The package is pure. Package agent/runtime/healthcheck runs what it says.
 package health

@@ -2,5 +2,5 @@
 // beside it on other data: it has no network, no devices, nothing below /run, and no
 // writable directory of the machine.
 //
-// It is pure. Package agent/volume/replica/keeper runs the result to check a backup.
+// It is pure. Package agent/service/replicator runs the result to check a backup.
 package isolate

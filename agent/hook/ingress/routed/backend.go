@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/agent/ingress/backends"
-	"github.com/clusterd/clusterd/agent/ingress/closed"
+	"github.com/clusterd/clusterd/agent/service/backends"
+	"github.com/clusterd/clusterd/agent/service/closed"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/app/composed"

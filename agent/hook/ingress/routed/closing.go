@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/agent/ingress/closed"
+	"github.com/clusterd/clusterd/agent/service/closed"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/clusterd/clusterd/agent/hook"
-	"github.com/clusterd/clusterd/agent/ingress/closed"
+	"github.com/clusterd/clusterd/agent/service/closed"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )

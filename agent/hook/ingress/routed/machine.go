@@ -8,9 +8,9 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/agent/ingress"
+	"github.com/clusterd/clusterd/agent/linux/sockets"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/agent/sockets"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/publish"
 )

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/clusterd/clusterd/agent/ingress/backends"
+	"github.com/clusterd/clusterd/agent/service/backends"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

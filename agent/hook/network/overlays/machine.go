@@ -12,11 +12,11 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/agent/healthcheck/watch"
 	"github.com/clusterd/clusterd/agent/network"
 	"github.com/clusterd/clusterd/agent/network/dump"
 	"github.com/clusterd/clusterd/agent/network/overlay/drain"
-	"github.com/clusterd/clusterd/agent/network/overlay/probe"
+	"github.com/clusterd/clusterd/agent/network/overlay/tunnelprobe"
+	"github.com/clusterd/clusterd/agent/runtime/healthcheck/healthwatch"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container/hostname"
@@ -29,7 +29,7 @@ func OnThisMachine(named network.Definitions, follow Follow, log *slog.Logger) C
 		Follow:         follow,
 		Routes:         func() ([]Route, error) { return routesHere(named) },
 		Alive:          func(c Container) bool { return alive(c.PID, c.Start) },
-		AwaitWithdrawn: probe.AwaitWithdrawn,
+		AwaitWithdrawn: tunnelprobe.AwaitWithdrawn,
 		Drain:          drain.Await,
 		Containers: func() ([]Container, error) {
 			if err != nil {
@@ -39,7 +39,7 @@ func OnThisMachine(named network.Definitions, follow Follow, log *slog.Logger) C
 		},
 		Watch: func(ctx context.Context, changed func()) {
 			if err == nil {
-				watch.Changes(ctx, records.LiveDir(), log, changed)
+				healthwatch.Changes(ctx, records.LiveDir(), log, changed)
 			}
 		},
 		Defined: func(n unit.Network) netip.Prefix {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/clusterd/clusterd/agent/gossip"
+	"github.com/clusterd/clusterd/agent/machine/gossip"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/store/mem"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/systemd/tools"
-	"github.com/clusterd/clusterd/agent/volume/replica/restic"
+	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/offsite"
 	"github.com/clusterd/clusterd/cmd/release"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/doctor"
-	"github.com/clusterd/clusterd/agent/gossip"
+	"github.com/clusterd/clusterd/agent/machine/gossip"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/registry"

@@ -14,30 +14,30 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent"
-	"github.com/clusterd/clusterd/agent/diskroom"
-	"github.com/clusterd/clusterd/agent/fence"
-	"github.com/clusterd/clusterd/agent/gossip"
-	"github.com/clusterd/clusterd/agent/healthcheck/watch"
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/image/pull"
 	"github.com/clusterd/clusterd/agent/hook/image/trust"
 	"github.com/clusterd/clusterd/agent/hook/network/address"
 	"github.com/clusterd/clusterd/agent/hook/paths"
 	"github.com/clusterd/clusterd/agent/hook/probe"
-	"github.com/clusterd/clusterd/agent/idle"
 	"github.com/clusterd/clusterd/agent/image/neighbour"
-	"github.com/clusterd/clusterd/agent/image/peers"
+	"github.com/clusterd/clusterd/agent/imagecache/peers"
 	"github.com/clusterd/clusterd/agent/ingress"
-	"github.com/clusterd/clusterd/agent/ingress/divert"
 	"github.com/clusterd/clusterd/agent/ingress/installer"
-	"github.com/clusterd/clusterd/agent/journalcopy"
+	"github.com/clusterd/clusterd/agent/linux/diskspace"
+	"github.com/clusterd/clusterd/agent/linux/idle"
 	"github.com/clusterd/clusterd/agent/machine"
+	"github.com/clusterd/clusterd/agent/machine/fence"
+	"github.com/clusterd/clusterd/agent/machine/gossip"
+	"github.com/clusterd/clusterd/agent/machine/journalcopy"
+	"github.com/clusterd/clusterd/agent/machine/reach"
+	"github.com/clusterd/clusterd/agent/machine/reach/pathtest"
+	"github.com/clusterd/clusterd/agent/machine/usagehistory"
 	"github.com/clusterd/clusterd/agent/network/announced"
-	"github.com/clusterd/clusterd/agent/network/reach"
-	"github.com/clusterd/clusterd/agent/network/reach/trial"
-	"github.com/clusterd/clusterd/agent/past"
 	"github.com/clusterd/clusterd/agent/runtime"
+	"github.com/clusterd/clusterd/agent/runtime/healthcheck/healthwatch"
 	"github.com/clusterd/clusterd/agent/runtime/store"
+	"github.com/clusterd/clusterd/agent/service/divert"
 	"github.com/clusterd/clusterd/agent/systemd"
 	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/agent/volume/replica"
@@ -80,7 +80,7 @@ type daemon struct {
 	bootID       string
 	justBooted   bool // this is the first clusterd of this boot, and has not read the registry yet
 	driver       *systemd.Driver
-	past         *past.Recorder
+	past         *usagehistory.Recorder
 	fences       *fence.Reporter
 	events       *journalcopy.Archive
 	volumes      volume.Outside
@@ -247,7 +247,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 	}
 	d.driver = systemd.New(systemd.Config{Nsrun: d.NsrunPath, Log: log})
 	d.events = d.openArchive()
-	d.past = past.New(past.Config{Read: d.driver.Tools().Readings, Added: d.driver.Added(), Foreign: d.driver.Tools().HasOwn, Log: log})
+	d.past = usagehistory.New(usagehistory.Config{Read: d.driver.Tools().Readings, Added: d.driver.Added(), Foreign: d.driver.Tools().HasOwn, Log: log})
 	if d.bootID, err = d.incarnation(ctx); err != nil {
 		return nil, err
 	}
@@ -300,7 +300,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		},
 		TryTrust: trust.NewTrier(d.NsrunPath, d.containers),
 		Past:     d.past,
-		Paths:    reaches.Local{Measure: monitor.Measure, CallBack: trial.CallBack},
+		Paths:    reaches.Local{Measure: monitor.Measure, CallBack: pathtest.CallBack},
 		Metrics:  own,
 		Gather:   prometheus.DefaultGatherer, // etcd's metrics, Go's and this process's
 		Keep:     d.id.PKI,
@@ -411,7 +411,7 @@ func (d *daemon) updateMetadata() {
 
 // watchHealth tells an agent what the checks of units' containers say.
 func (d *daemon) watchHealth(ctx context.Context, listed chan<- struct{}, changed func(unit.Name, agent.Health)) {
-	watch.Units(ctx, d.containers, d.log, listed, func(u string, r watch.Report) {
+	healthwatch.Units(ctx, d.containers, d.log, listed, func(u string, r healthwatch.Report) {
 		changed(unit.Name(u), agent.Health{Status: string(r.Status), Why: r.Why})
 	})
 }
@@ -422,7 +422,7 @@ func (d *daemon) healthOf(container string) agent.Health {
 	if err != nil { // it has no check
 		return agent.Health{}
 	}
-	r := watch.ReportOf(d.containers, container, h)
+	r := healthwatch.ReportOf(d.containers, container, h)
 	return agent.Health{Status: string(r.Status), Why: r.Why}
 }
 
@@ -514,7 +514,7 @@ func Volumes() (volume.Outside, error) {
 	self, err := os.Executable()
 	volumes := volume.New(dir.Dir)
 	volumes.StateDirs = statedir.System()
-	volumes.Disks = diskroom.Client{Socket: diskroom.Socket}
+	volumes.Disks = diskspace.Client{Socket: diskspace.Socket}
 	return volume.Outside{Store: volumes, Program: []string{self, "volume"}}, err
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/journalcopy"
+	"github.com/clusterd/clusterd/agent/machine/journalcopy"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 )
 

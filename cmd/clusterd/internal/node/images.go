@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/clusterd/clusterd/agent/image"
-	"github.com/clusterd/clusterd/agent/image/peers"
+	"github.com/clusterd/clusterd/agent/imagecache/peers"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/clusterd/clusterd/agent/gossip"
-	"github.com/clusterd/clusterd/agent/journalcopy"
+	"github.com/clusterd/clusterd/agent/machine/gossip"
+	"github.com/clusterd/clusterd/agent/machine/journalcopy"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/journal"
 
-	"github.com/clusterd/clusterd/agent/journalcopy"
+	"github.com/clusterd/clusterd/agent/machine/journalcopy"
 )
 
 // NewLog writes to the journal with every attribute as a field of its own when

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	local "github.com/clusterd/clusterd/agent/network/overlay"
-	"github.com/clusterd/clusterd/agent/network/overlay/probe"
+	"github.com/clusterd/clusterd/agent/network/overlay/tunnelprobe"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -15,5 +15,5 @@ func probeNetwork(ctx context.Context, n unit.Network) ([]overlay.Path, error) {
 	if err != nil {
 		return nil, err
 	}
-	return probe.Check(ctx, state), nil
+	return tunnelprobe.Check(ctx, state), nil
 }

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/clusterd/clusterd/agent/machine/reach"
 	"github.com/clusterd/clusterd/agent/network/firewall"
-	"github.com/clusterd/clusterd/agent/network/reach"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	measured "github.com/clusterd/clusterd/registry/network/reach"

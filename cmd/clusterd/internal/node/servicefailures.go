@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/agent/service"
-	"github.com/clusterd/clusterd/agent/service/catalog"
-	"github.com/clusterd/clusterd/agent/service/failures"
+	"github.com/clusterd/clusterd/agent/systemd/failures"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/catalog"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/parcel"
-	"github.com/clusterd/clusterd/agent/volume/replica/restic"
+	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/store/backup"
 	"github.com/clusterd/clusterd/unit"

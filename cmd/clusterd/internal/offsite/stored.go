@@ -7,7 +7,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/clusterd/clusterd/agent/volume/replica/restic"
+	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry/store/backup"
 )
 

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/clusterd/clusterd/agent/volume/replica/restic"
+	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
 )

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/clusterd/clusterd/agent/volume/replica/restic"
+	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/status"

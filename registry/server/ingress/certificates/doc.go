@@ -6,7 +6,7 @@
 // proxy is to do next. The same judgement answers proxies and people.
 //
 // Control machines sign with the cluster's own authority, whose key never leaves them. They never
-// contact an ACME server: package agent/ingress/certs does that, in the proxies.
+// contact an ACME server: package agent/service/proxy/certs does that, in the proxies.
 //
 // A refused order is repeated after 2 minutes, then after 15, and at last every 4 hours. After a rate
 // limit, it waits until the time that the server names, or else an hour. An order that did not finish

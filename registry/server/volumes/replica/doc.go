@@ -2,5 +2,5 @@
 //
 // A change is only a wish in the dataset's record; package engine/controller/volume/replica decides what becomes of
 // it. Questions about a machine's copy are passed to that machine, and there to its service in
-// package agent/volume/replica/keeper, which answers the same calls.
+// package agent/service/replicator, which answers the same calls.
 package replica

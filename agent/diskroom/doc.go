@@ -1,8 +1,0 @@
-// Package diskroom lets whoever writes much to a machine's disk ask for room, in bytes and in inodes.
-//
-// A [Need] says how much must be free. A [Client] sends it to clusterd, which takes the room from
-// what is merely kept; package agent/image/reclaim decides from what. A [Meter] asks while a writer
-// of unknown size goes on, so that no more is given up than is used.
-//
-// Without clusterd nothing is taken, and a writer gets the room that is free.
-package diskroom

@@ -1,3 +1,0 @@
-// Package watch follows the health of containers through the files that store.Dir
-// keeps of it, whichever process writes them.
-package watch

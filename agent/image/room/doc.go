@@ -1,5 +1,0 @@
-// Package room holds and removes the images on a machine of a cluster.
-//
-// An image stays while a container has it, while the cluster holds it ([Hold]), or while a unit
-// file of the machine names it. Package agent/image/reclaim chooses which of the others go ([Evict]).
-package room

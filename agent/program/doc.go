@@ -1,4 +1,0 @@
-// Package program finds our other programs, and runs programs whose output must arrive whole.
-//
-// Building their commands and explaining their errors are left to the callers.
-package program

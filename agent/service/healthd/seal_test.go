@@ -1,0 +1,13 @@
+package healthd
+
+import (
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/seal"
+)
+
+// TestMain seals the tests, because they run nsrun, which calls the host's sockets.
+func TestMain(m *testing.M) {
+	seal.Process()
+	m.Run()
+}

@@ -1,0 +1,53 @@
+package replicator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/clusterd/clusterd/agent/volume/restic"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/credential"
+)
+
+// listBackups runs in this service, because clusterd's sandbox has another view of directories. It
+// needs no pool.
+func (k *keeper) listBackups(ctx context.Context, in backuplist.Repository) (list backuplist.List, err error) {
+	repo, err := restic.Parse(in.Secret)
+	if err != nil {
+		return list, api.Conflict("%v", err)
+	}
+	repo.CacheDir, repo.Urgent = k.listCacheDir(), true
+	silence := fmt.Errorf("%w; check its address, and try again", errNoAnswerIn(backuplist.ListMax))
+	ctx, cancel := context.WithTimeoutCause(ctx, backuplist.ListMax, silence)
+	defer cancel()
+	all, err := repo.Snapshots(ctx, "")
+	if err != nil {
+		return list, api.Conflict("%s", oneLine(err))
+	}
+	for _, s := range all {
+		size, _ := s.Size() // 0 for a snapshot without a size
+		list.Backups = append(list.Backups, backuplist.Backup{
+			Volume: s.Volume(), ID: s.ID, Time: s.Time, Instant: s.Instant(), Bytes: size, Cluster: s.Cluster(), History: s.History(), Tags: s.Tags,
+		})
+	}
+	return list, nil
+}
+
+// tryRepository runs in this service for the same reason.
+func tryRepository(r *http.Request, in backuplist.Repository) (credential.Result, error) {
+	repo, err := restic.Parse(in.Secret)
+	if err == nil {
+		repo.Urgent = true
+		err = repo.Try(r.Context(), credential.ServiceWait)
+	}
+	if errors.Is(err, restic.ErrNoBucket) {
+		return credential.Result{NoBucket: true}, nil
+	}
+	return credential.ResultOf(err), nil
+}
+
+// listCacheDir is restic's cache for lists of backups. It is outside the pool.
+func (k *keeper) listCacheDir() string { return k.store.Path("backup-list-cache") }

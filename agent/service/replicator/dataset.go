@@ -1,0 +1,408 @@
+package replicator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/clusterd/clusterd/agent/hook"
+	"github.com/clusterd/clusterd/agent/service/replicator/host"
+	"github.com/clusterd/clusterd/agent/service/replicator/protocol"
+	"github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/unit"
+)
+
+// order is what the cluster wants of a dataset here. Its Dataset is nil if it has said nothing.
+type order struct {
+	*registry.Dataset
+	inUse    bool
+	attempt  int64       // as in replica.Order
+	starting []string    // likewise
+	starters []string    // likewise
+	fresh    []string    // likewise
+	users    []unit.Name // likewise
+	// sentSecrets has the values of the repositories' secrets by name, if a call has brought them.
+	sentSecrets map[string][]byte
+
+	clusterID string
+	epoch     uint64 // the registry's
+}
+
+// isRestored says that the order comes from a backup of the registry, and may be older than the copy.
+func (o order) isRestored() bool {
+	return o.Dataset != nil && (o.Term.GetEpoch() < o.epoch || o.Phase == registry.DatasetPhase_DATASET_RECOVERING)
+}
+
+// dataset is this machine's copy of one dataset.
+type dataset struct {
+	keeper *keeper
+	name   string
+	next   atomic.Pointer[order]
+	wake   chan struct{}
+
+	history historyState
+	promise promise // on a standby
+	granted granted // on the holder
+	stall   stallState
+
+	mu sync.Mutex
+	disk
+	order     order // that was carried out last
+	failed    error // why that is not complete
+	serves    bool  // it is the holder, and all volumes are in place
+	descent   descent
+	age       ageState
+	streams   *streams
+	barriers  barriers
+	joins     joinState
+	backups   backups
+	holds     holds
+	limit     limitState
+	share     shareState
+	flushing  flushState
+	backingUp slowCall[api.VolumeBackups]
+	restoring slowCall[volumeop.Downloaded]
+	download  *download // the last one; nil: there was none
+	checking  slowCall[api.BackupChecked]
+
+	confirmations confirmations
+	setBackups    setBackups
+	lastBackups   lastBackups
+	sending       atomic.Pointer[api.BackupProgress] // nil: no backup is being sent
+
+	abortReceiving func()    // on a standby, while a stream arrives
+	askedAt        time.Time // on a standby: when the holder last made a request
+
+	standbys  map[string]*standby   // on the holder
+	inherited []registry.SnapshotID // on the holder: those from before, which a standby may have
+	takenAt   time.Time             // when the newest snapshot was last known to be current
+	final     registry.SnapshotID   // the last one before a hand-over
+
+	// lastOffered is the holder's newest snapshot when the standbys last changed. No former standby has a later one.
+	lastOffered registry.SnapshotID
+}
+
+// streams are the transfers under one order. Another order ends them first.
+type streams struct {
+	ctx    context.Context
+	cancel context.CancelFunc
+	ended  sync.WaitGroup
+}
+
+func newDataset(k *keeper, name string) *dataset {
+	d := &dataset{keeper: k, name: name, wake: make(chan struct{}, 1), disk: disk{host: k.host, dir: k.store.Path("pool", name)}}
+	d.next.Store(&order{})
+	d.promise.timer = time.AfterFunc(math.MaxInt64, func() { hook.Signal(d.wake) })
+	return d
+}
+
+// run carries out orders, and reports, until ctx ends or nothing is left of the dataset.
+func (d *dataset) run(ctx context.Context) {
+	defer d.promise.timer.Stop()
+	defer d.endStreams()
+	defer d.endBackupJob()
+	for {
+		select {
+		case <-ctx.Done():
+			d.sendLast(ctx)
+			return
+		case <-d.wake:
+		case <-time.After(untilRound()):
+		}
+		d.host.Yield(d.name)
+		o := *d.next.Load()
+		d.noteRunningVolumes(o)
+		d.follow(ctx, o)
+		d.tendHolds(ctx, o)
+		d.tendBarrier()
+		d.tendAge()
+		d.tendHistory(time.Now())
+		d.tendFollowers()
+		d.tendScrub(ctx)
+		d.tendBackups(ctx)
+		d.tendLimit(ctx)
+		d.tendShare()
+		if report, empty := d.report(); !d.keeper.publish(d, report, empty) {
+			return
+		}
+	}
+}
+
+// untilRound makes all datasets wake at the same moments. Waking the process costs more than
+// looking at an idle dataset.
+func untilRound() time.Duration {
+	now := time.Now()
+	return now.Truncate(roundEvery).Add(roundEvery).Sub(now)
+}
+
+// ownCopy describes the disk to package protocol. The lock is held.
+func (d *dataset) ownCopy() protocol.Copy {
+	return protocol.Copy{
+		Machine:  d.keeper.machine,
+		Term:     d.state.GetTerm(),
+		HeldIn:   d.state.GetLive(),
+		Writable: d.hasLive,
+		Newest:   d.newest(),
+	}
+}
+
+// follow makes the disk match an order. Only run calls it, and only it changes d.order.
+func (d *dataset) follow(ctx context.Context, o order) {
+	same := o.inUse == d.order.inUse && o.attempt == d.order.attempt && proto.Equal(o.Dataset, d.order.Dataset)
+	if done := d.loaded && d.failed == nil && d.joins.isDone(); done && same {
+		return
+	}
+	d.look(ctx, o)
+	if !d.isHolder(o) {
+		d.endBackupJob()
+	}
+	if !protocol.RoundsGoOn(d.order.Dataset, o.Dataset) {
+		d.endStreams()
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	was := d.failed
+	d.order = o
+	d.failed = d.despiteLimit(func() error { return d.carryOut(o) })
+	if d.failed != nil && (was == nil || was.Error() != d.failed.Error()) {
+		d.keeper.log.Warn("order not carried out", "dataset", d.name, "error", d.failed)
+	}
+	d.regroup(o)
+	d.noteStoredTerm()
+	d.followConfirmations()
+	if d.streams == nil && d.failed == nil && protocol.AllowsRounds(o.Dataset) {
+		d.streams = &streams{}
+		d.streams.ctx, d.streams.cancel = context.WithCancel(context.WithoutCancel(ctx))
+		d.startSenders()
+	}
+	d.wakeSenders()
+}
+
+func (d *dataset) endStreams() {
+	d.mu.Lock()
+	s := d.streams
+	d.streams = nil
+	d.mu.Unlock()
+	if s != nil {
+		s.cancel()
+		s.ended.Wait()
+	}
+}
+
+// carryOut is follow without the transfers. The lock is held.
+func (d *dataset) carryOut(o order) error {
+	d.serves = false
+	p, err := d.keeper.openPool()
+	if err == nil {
+		err = d.load()
+	}
+	if err != nil || o.Dataset == nil {
+		return err
+	}
+	if o.Term.Compare(d.state.Term) > 0 {
+		d.final = registry.SnapshotID{}
+	}
+	switch d.ownCopy().RoleIn(o.Dataset) {
+	case protocol.Refuse:
+		return fmt.Errorf("its copy is of term %d, which is later than the registry's %d",
+			d.state.Term.Count, o.Term.GetCount())
+	case protocol.Drop:
+		return d.drop(o)
+	case protocol.CloseTerm:
+		return d.remember(o)
+	case protocol.Hold:
+		d.flushing.ensure(p)
+		err = d.hold(o, p)
+		d.serves = err == nil || errors.Is(err, errStaysPlain) // but it is neither replicated nor moved
+		return err
+	}
+	return d.standBy(o)
+}
+
+// remember stores the order's term, before anything is done under it.
+func (d *dataset) remember(o order) error {
+	next := protocol.NextState(d.state, o.Dataset, d.keeper.machine)
+	if o.Term.Compare(d.state.Term) != 0 {
+		d.noteAge(o, next)
+	}
+	if o.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && o.Holder == d.keeper.machine {
+		next.SeenBoot = d.host.BootID // it will be a listed standby before its first round
+	}
+	return d.save(next)
+}
+
+// hold makes the dataset writable.
+func (d *dataset) hold(o order, p host.Pool) error {
+	if err := d.checkNotSetBack(o, d.descent.seen...); err != nil {
+		return err
+	}
+	if err := d.remember(o); err != nil {
+		return err
+	}
+	var err error
+	switch d.ownCopy().SourceFor(o.Dataset) {
+	case protocol.WritableCopy:
+	case protocol.NewestSnapshot:
+		err = d.host.Clone(d.path(d.newest()), d.live())
+	case protocol.NewVolumes:
+		if err = d.beginWithDownload(o); err == nil {
+			err = d.createLive()
+		}
+	default:
+		err = errors.New("it is to hold the volume, but lacks the data")
+	}
+	if err != nil {
+		return err
+	}
+	d.hasLive = true
+	if err := d.finishReplacement(); err != nil {
+		return err
+	}
+	if err := d.mark(o); err != nil {
+		return err
+	}
+	var plain error
+	for _, volume := range o.Volumes {
+		if err := d.adopt(volume, p); errors.Is(err, errStaysPlain) {
+			plain = fmt.Errorf("volume %s: %w", volume, err)
+		} else if err != nil {
+			return fmt.Errorf("volume %s: %w", volume, err)
+		}
+	}
+	return plain
+}
+
+// standBy makes the dataset ready for the holder's streams.
+func (d *dataset) standBy(o order) error {
+	if err := errors.Join(d.remember(o), d.demote(o)); err != nil {
+		return err
+	}
+	for _, volume := range o.Volumes {
+		if err := d.link(volume); err != nil {
+			return fmt.Errorf("volume %s: %w", volume, err)
+		}
+	}
+	return nil
+}
+
+// demote turns a former holder's writable copy into its newest snapshot.
+func (d *dataset) demote(o order) error {
+	if !d.hasLive {
+		return nil
+	}
+	if err := d.checkUnused(o); err != nil {
+		return err
+	}
+	if err := d.flatten(); err != nil {
+		return err
+	}
+	d.leftOut = leftOut{}                        // the last snapshot has the long paths, too
+	if err := d.host.SyncFS(d.dir); err != nil { // or writes in the page cache would not count as changes
+		return err
+	}
+	if d.changed() {
+		if _, err := d.snapshot(); err != nil {
+			return err
+		}
+	}
+	err := d.host.Delete(d.live())
+	d.hasLive, d.takenAt = err != nil, time.Time{}
+	return err
+}
+
+// checkUnused returns an error while something may write to the dataset.
+func (d *dataset) checkUnused(o order) error {
+	if o.inUse {
+		return errors.New("a unit here still uses it")
+	}
+	return d.keeper.checkNoContainer(o.Volumes...)
+}
+
+// drop deletes the copy. Unless the volume is removed, writes that only this machine has are kept.
+func (d *dataset) drop(o order) error {
+	if err := d.demote(o); err != nil {
+		return err
+	}
+	newest := d.newest()
+	beganAnew := o.Origin == "" && d.state.Holder != "" && d.state.Holder != o.Holder // from backups, and not from a copy
+	isUnique := beganAnew || protocol.IsBeyondOrigin(newest, d.state.Live, o.Origin) || d.holderLacksCopy(o)
+	if isUnique && !o.Removed {
+		if err := d.keep(newest); err != nil {
+			return err
+		}
+	}
+	for _, volume := range o.Volumes {
+		if err := d.unlink(volume); err != nil {
+			return err
+		}
+	}
+	if err := d.eraseBackupDir(); err != nil {
+		return err
+	}
+	return d.erase(o.Removed, &registry.DatasetCopy{Term: o.Term, Volumes: o.Volumes})
+}
+
+// report describes the copy, and says whether nothing of it is on the disk.
+func (d *dataset) report() (_ replica.Report, empty bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	r := &registry.DatasetCopy{}
+	if d.loaded {
+		r = proto.CloneOf(d.state)
+		r.Complete, r.Kept, r.Newest = len(d.snapshots) > 0, d.keptNow(), ""
+	}
+	if !d.hasLive {
+		r.Live = nil
+	}
+	r.OnlyHistory = !r.HasData() && d.hasHistory()
+	if err := cmp.Or(d.failed, d.keeper.problem(), d.history.problem()); err != nil {
+		r.Problem = err.Error()
+	}
+	if d.order.InElection() {
+		r.Newest = d.newest().String()
+		r.Partial = r.Complete && !d.hasLive && slices.ContainsFunc(d.order.Volumes, func(v string) bool { return !exists(filepath.Join(d.path(d.newest()), v)) })
+	}
+	r.Backup = d.backups.report(d.order)
+	if d.serves {
+		d.reportStandbys(r)
+		d.reportFollowers(r)
+		r.Holds = d.holds.report
+	}
+	d.reportScrub(r)
+	d.reportJoins(r)
+	d.reportBarrier(r)
+	d.reportConfirmations(r)
+	d.reportLine(r)
+	d.reportAge(r)
+	d.reportSpace(r)
+	d.reportShare(r)
+	d.reportFlush(r)
+	d.reportLeftOut(r)
+	d.reportBroken(r)
+	d.reportStall(r)
+	d.reportPromise(r)
+	if d.isHolder(d.order) {
+		r.GrantNumber = d.granted.publishedNumber()
+	}
+	report := replica.Report{Record: registry.Encode(r), Attempt: d.order.attempt, Serves: d.serves && r.SetBack == nil, InSyncUntil: d.inSyncUntil(r.InSync)}
+	if r.HearsHolder {
+		report.InSyncUntil = vouchesUntil()
+	}
+	report.CanHold = true
+	report.Starters = d.holds.starters
+	report.Blockers = d.blockers()
+	report.JoinBlockers = d.joins.blockers
+	return report, d.loaded && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
+}

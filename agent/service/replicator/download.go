@@ -1,0 +1,260 @@
+package replicator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/volume/restic"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/unit/run"
+)
+
+// Backups are unpacked inside the writable copy, so that a rename puts them into place: a copy of many
+// small files takes half as long as restic itself. Without a writable copy, or beside one with a limit,
+// they get a subvolume of their own.
+
+const (
+	// downloadName is the directory, in either subvolume, with the volumes' new directories.
+	downloadName = ".download"
+	// downloadsMax bounds the memory that a machine's runs of restic take after the loss of a site.
+	downloadsMax = 4
+	// progressEvery is how long a call waits for a download before it says how far that is.
+	progressEvery = 2 * time.Second
+)
+
+func (k *disk) downloadSubvolume() string { return filepath.Join(k.dir, "download") }
+
+// download is backups that are unpacked beside their volumes. A dataset has one at a time.
+type download struct {
+	volumeop.Download // Backups is complete once unpacked is closed
+	volumes           []string
+	bytes, sizeBytes  atomic.Int64
+	cancel            context.CancelFunc
+	canceled          <-chan struct{}
+	unpacked, removed chan struct{}
+	err               error
+	using             sync.Mutex // held while the files are moved into place, or removed
+
+	// The dataset's lock guards these.
+	dir  string
+	term *registry.Term // in which dir is in the writable copy; nil: it is outside
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+func errInterrupted() error { return api.NoAnswer("the download was interrupted; try again") }
+
+// isIntact is false once the files may be incomplete. The dataset's lock is held.
+func (l *download) isIntact(term *registry.Term) bool {
+	return !isClosed(l.canceled) && (l.term == nil || l.term.Compare(term) == 0)
+}
+
+func (l *download) isFor(in volumeop.Download) bool {
+	operation := operationOf(in.Attempt)
+	sameOperation := operation != "" && operation == operationOf(l.Attempt)
+	return l.Attempt == in.Attempt || sameOperation && slices.Equal(l.volumes, volumesOf(in))
+}
+
+func volumesOf(in volumeop.Download) (volumes []string) {
+	for _, b := range in.Backups {
+		volumes = append(volumes, b.Volume)
+	}
+	return volumes
+}
+
+// checkDownload keeps paths and options out of what restic gets.
+func checkDownload(in volumeop.Download) error {
+	isWrong := func(b volumeop.Backup) bool {
+		badID := !b.Time.IsZero() && strings.Trim(b.ID, "0123456789abcdef") != ""
+		return !run.IsName(b.Volume) || !run.IsName(b.Of) || badID
+	}
+	if len(in.Backups) == 0 || slices.ContainsFunc(in.Backups, isWrong) {
+		return api.BadRequest("a restore needs names of volumes, and restic's IDs of their backups")
+	}
+	return nil
+}
+
+func (d *dataset) downloadForCaller(ctx context.Context, in volumeop.Download) (volumeop.Downloaded, error) {
+	if err := checkDownload(in); err != nil {
+		return volumeop.Downloaded{}, err
+	}
+	l, out := d.beginDownload(ctx, in), volumeop.Downloaded{UnderWay: true}
+	select {
+	case <-ctx.Done():
+	case <-time.After(progressEvery):
+	case <-l.unpacked:
+		if l.err != nil {
+			l.cancel()
+			return volumeop.Downloaded{}, l.err
+		}
+		out = volumeop.Downloaded{Backups: l.Backups}
+	}
+	out.Bytes, out.Of = l.bytes.Load(), l.sizeBytes.Load()
+	return out, nil
+}
+
+// beginDownload returns the download for a request, which displaces any other.
+func (d *dataset) beginDownload(ctx context.Context, in volumeop.Download) *download {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	former := d.download
+	if former != nil && former.isFor(in) && former.isIntact(d.order.GetTerm()) {
+		return former
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	l := &download{Download: in, volumes: volumesOf(in), cancel: cancel, canceled: ctx.Done(), unpacked: make(chan struct{}), removed: make(chan struct{})}
+	d.download, l.Backups = l, slices.Clone(in.Backups)
+	d.keeper.workers.Go(func() { d.expireDownload(l) })
+	d.keeper.workers.Go(func() {
+		defer close(l.removed)
+		if former != nil {
+			former.cancel()
+			<-former.removed
+		}
+		if err := d.unpackAll(ctx, l); ctx.Err() != nil {
+			l.err = errInterrupted()
+		} else if err != nil {
+			l.err = api.Conflict("%s", oneLine(err))
+		}
+		l.Secrets = nil
+		close(l.unpacked)
+		<-ctx.Done()
+		l.using.Lock()
+		defer l.using.Unlock()
+		if err := d.removeDownload(); err != nil {
+			d.keeper.log.Warn("rest of a restore not removed", "dataset", d.name, "error", err)
+		}
+	})
+	return l
+}
+
+// expireDownload cancels a download once its operation has no lock here, however that has ended.
+func (d *dataset) expireDownload(l *download) {
+	defer l.cancel()
+	operation, locks := operationOf(l.Attempt), d.keeper.store
+	for operation == "" || locks.LockedBy(operation, operation) || locks.LockedBy(operation, l.volumes[0]) {
+		select {
+		case <-l.canceled:
+			return
+		case <-d.keeper.stopping:
+			return
+		case <-time.After(roundEvery):
+		}
+	}
+}
+
+func (k *disk) removeDownload() (err error) {
+	if exists(k.downloadSubvolume()) {
+		err = k.host.Delete(k.downloadSubvolume())
+	}
+	return errors.Join(err, os.RemoveAll(filepath.Join(k.live(), downloadName)))
+}
+
+// removeAbandonedDownload deletes what a crash or a former holder has left. The lock is held.
+func (d *dataset) removeAbandonedDownload() error {
+	if d.download != nil && !isClosed(d.download.removed) {
+		return nil
+	}
+	return d.removeDownload()
+}
+
+// placeDownload makes a download's directory.
+func (d *dataset) placeDownload(l *download) (dir string, err error) {
+	if err := d.removeDownload(); err != nil {
+		return "", err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.checkWritable() == nil && d.order.DataMaxBytes == 0 {
+		l.dir, l.term = filepath.Join(d.live(), downloadName), d.order.Term
+	} else {
+		l.dir, err = filepath.Join(d.downloadSubvolume(), downloadName), d.host.Create(d.downloadSubvolume())
+	}
+	if err != nil {
+		return "", err
+	}
+	return l.dir, os.Mkdir(l.dir, 0o700)
+}
+
+// beginWithDownload makes a new writable copy of a complete download's subvolume. The lock is held.
+func (d *dataset) beginWithDownload(o order) error {
+	l := d.download
+	isComplete := l != nil && isClosed(l.unpacked) && l.err == nil
+	if !isComplete || isClosed(l.canceled) || exists(d.live()) {
+		return nil
+	}
+	if err := d.host.Clone(d.downloadSubvolume(), d.live()); err != nil {
+		return err
+	}
+	l.dir, l.term = filepath.Join(d.live(), downloadName), o.Term
+	return nil
+}
+
+func (d *dataset) unpackAll(ctx context.Context, l *download) error {
+	if err := d.checkEmpty(l.Download); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, backupJobMax, errBackupTooLong)
+	defer cancel()
+	select {
+	case d.keeper.downloading <- struct{}{}:
+		defer func() { <-d.keeper.downloading }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	repos := make([]*restic.Repository, len(l.Backups))
+	for i, b := range l.Backups {
+		repo, err := restic.Parse(l.Secrets[b.Volume])
+		if err == nil {
+			repo.CacheDir, repo.Urgent, repos[i] = d.backupPath("cache"), true, repo
+			l.Backups[i], err = resolveBackup(ctx, repo, b)
+		}
+		if err != nil {
+			return fmt.Errorf("read the backups of volume %s: %w", b.Of, err)
+		}
+		l.sizeBytes.Add(l.Backups[i].Bytes)
+	}
+	dir, err := d.placeDownload(l)
+	if err != nil {
+		return err
+	}
+	return d.unpackInto(ctx, l, repos, dir)
+}
+
+// unpackInto also counts the room that the machine's other downloads have yet to fill.
+func (d *dataset) unpackInto(ctx context.Context, l *download, repos []*restic.Repository, dir string) error {
+	size, promised := l.sizeBytes.Load(), &d.keeper.promisedBytes
+	if limit := d.next.Load().GetDataMaxBytes(); limit > 0 && size > 2*limit { // sizes count whole blocks, and no compression
+		return fmt.Errorf("the backups take %d MiB, far more than DataMax= allows; raise that first", size>>20)
+	}
+	advance := func(to int64) { promised.Add(l.bytes.Swap(to) - to) }
+	defer advance(size)
+	if err := d.keeper.makeRoom(promised.Add(size)); err != nil {
+		return err
+	}
+	for i, b := range l.Backups {
+		before := l.bytes.Load()
+		if err := d.unpack(ctx, repos[i], b, dir, func(bytes int64) { advance(before + min(bytes, b.Bytes)) }); err != nil {
+			return err
+		}
+		advance(before + b.Bytes)
+	}
+	return d.host.SyncFS(dir) // now, while the units run; a full disk may only show here
+}

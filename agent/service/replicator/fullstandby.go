@@ -1,0 +1,57 @@
+package replicator
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/clusterd/clusterd/agent/volume/pool"
+	"github.com/clusterd/clusterd/registry/volume/space"
+)
+
+// A full standby takes no streams, and so would never learn that the data which fills it is
+// deleted. The holder therefore says when an increment frees more than it takes.
+const (
+	freesParameter = "frees"
+	// advanceBytes is how much such an increment may take before it frees anything.
+	advanceBytes = 128 << 20
+)
+
+// checkFrees decides what the next round tells a standby. Only its sender calls it.
+func (d *dataset) checkFrees(ctx context.Context, s *standby) {
+	if s.peer.frees = false; !s.peer.isFull.Load() || time.Now().Before(s.peer.measureNext) {
+		return
+	}
+	d.mu.Lock()
+	parent := s.has
+	if parent.String() == "" && len(d.snapshots) > 0 { // it has been full since this service started
+		parent = d.snapshots[0]
+	}
+	d.mu.Unlock()
+	if parent.String() == "" {
+		return
+	}
+	began := time.Now()
+	if found, err := d.host.Measure(ctx, d.live(), d.path(parent)); err == nil { // else it stays full, and is reported
+		takes, frees := found[0].OwnBytes, found[1].OwnBytes
+		s.peer.frees = takes <= advanceBytes && frees >= takes+space.WorthBytes
+	}
+	s.peer.measureNext = began.Add(max(tidyEvery, measuringShare*time.Since(began)))
+}
+
+// advanceFor is how much of a request's stream is taken without a check for room.
+func advanceFor(r *http.Request) int {
+	if r.URL.Query().Has(freesParameter) {
+		return advanceBytes
+	}
+	return 0
+}
+
+// refusalOf says why a standby takes no stream from the sender of a request.
+func (k *keeper) refusalOf(r *http.Request) error {
+	if err := k.problem(); !errors.Is(err, pool.ErrFull) || advanceFor(r) == 0 {
+		return err
+	}
+	return nil
+}

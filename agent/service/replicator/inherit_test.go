@@ -1,0 +1,35 @@
+package replicator
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+)
+
+// A former holder sets its last writes aside when the next holder's first snapshot arrives. After
+// a merge, none arrives.
+func TestMergeKeepsAFormerHoldersWrites(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.apart()
+		wal, origin := r.orders["wal"], r.b.keeper.find("wal").newest().String()
+		r.a.cut.Store(true)
+		r.a.write("wal", "only on a")
+		wal.Term.Count, wal.Holder, wal.Standbys, wal.Origin = 3, "b", []string{"a"}, origin
+		r.elect(r.b)
+		r.until("a stands by", func() bool { return r.a.report("wal").Live == nil })
+		r.tell(orderJoin)
+		r.await(r.b, "the volumes are staged", func(c *registry.DatasetCopy) bool { return len(c.Staged) == 2 })
+		must(r.T, r.a.Store.RemoveVolume("notes"))
+		r.tell(r.commitJoin)
+		r.a.cut.Store(false)
+		r.finishJoin()
+		if texts := slices.Collect(maps.Values(r.a.Files("file"))); !slices.Contains(texts, "only on a") {
+			r.Errorf("a has only %q", texts)
+		}
+		if kept := r.b.report("data").Kept; len(kept) > 0 {
+			r.Errorf("the holder keeps %v", kept)
+		}
+	})
+}

@@ -1,0 +1,43 @@
+package replicator
+
+import (
+	"context"
+	"errors"
+	"os"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/version"
+)
+
+// reportRelease is for a leader of 0.5. Without the number, that leader would give the holder no
+// grantors, and pass its barriers unanswered.
+func reportRelease(r *registry.DatasetCopy) { r.Release = uint32(version.Current) }
+
+// restoreBackupForCaller is swapForCaller for a control machine of 0.5, which makes this call without
+// an operation. The secret is the unit's.
+func (d *dataset) restoreBackupForCaller(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
+	out, done, err := d.restoring.await(ctx, d.keeper, in.Attempt, func(
+		ctx context.Context,
+	) (out volumeop.Downloaded, err error) {
+		_, job, err := d.awaitBackupJob(ctx, in.Volume) // it waits for the secret
+		if err != nil {
+			return out, err
+		}
+		d.finishBackupJob(job)
+		o := job.backupOf(in.Volume)
+		secret, _ := os.ReadFile(d.secretFile(o)) // repository explains an error
+		_, err = d.repository(o)
+		if err := errors.Join(d.keeper.checkNoContainer(in.Volume), err); err != nil {
+			return out, api.Conflict("%s", oneLine(err))
+		}
+		return d.swapIn(ctx, volumeop.Download{Attempt: in.Attempt, Replace: in.Replace,
+			Backups: []volumeop.Backup{{Volume: in.Volume, Of: in.Volume, ID: in.ID}},
+			Secrets: map[string][]byte{in.Volume: secret}})
+	})
+	if !done || err != nil {
+		return api.VolumeBackup{UnderWay: !done}, err
+	}
+	return api.VolumeBackup{Volume: in.Volume, ID: out.Backups[0].ID, Time: out.Backups[0].Time}, nil
+}

@@ -1,0 +1,35 @@
+package replicator
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/volume/space"
+)
+
+func TestRoomIsReservedOnHolderAndStandby(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.tell()
+		r.replicate("rows")
+		want := space.Demand{Share: true, FreeBytes: []int64{20 << 30}}
+		r.tell(func(o *registry.Dataset) { o.DataFreeBytes = want.FreeBytes[0] })
+		for _, m := range []*rigMachine{r.a, r.b} {
+			r.await(m, "it has the room", func(c *registry.DatasetCopy) bool { return c.DataFreeBytes > 0 })
+			if got := *m.Demand.Load(); !reflect.DeepEqual(got, want) {
+				t.Errorf("at its report, %s has asked its pool for %+v", m.ID, got)
+			}
+		}
+		r.b.Resize(10 << 30)
+		r.await(r.b, "a lack is reported", (*registry.DatasetCopy).GetLacksFree)
+		r.b.Resize(30 << 30)
+		r.await(r.b, "and ends", func(c *registry.DatasetCopy) bool { return !c.LacksFree })
+		r.tell(func(o *registry.Dataset) {
+			o.Standbys = nil
+			o.Dropped = []string{"b"}
+		})
+		r.until("a pool without copies asks for nothing", func() bool {
+			return reflect.DeepEqual(*r.b.Demand.Load(), space.Demand{})
+		})
+	})
+}
