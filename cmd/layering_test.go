@@ -84,7 +84,7 @@ func bans() []ban {
 		{of: "cmd/clusterctl/...", banned: []string{"registry/server/..."}, reason: "what a list says comes from registry/status, also of a saved cluster"},
 		{of: "cmd/clusterctl/...", banned: []string{"registry/calls"}, reason: "only machines make these calls"},
 		{of: "cmd/clusterctl/internal/cli", banned: commands, reason: "commands import what they share, and never the other way"},
-		{of: "cmd/clusterctl/internal/output", banned: commands, reason: "commands import what they share, and never the other way"},
+		{of: "cmd/clusterctl/internal/cli/output", banned: commands, reason: "commands import what they share, and never the other way"},
 		{of: "registry/apps/deploy", banned: []string{"cmd/..."}, reason: "any client can plan a deployment"},
 		{of: "registry/apps/deploy", banned: []string{"os/...", "net/...", "context"}, direct: true, reason: "a deployment is planned and judged without any I/O"},
 		{of: "cmd/clusterd/...", except: []string{"cmd/clusterd", "cmd/clusterd/internal/node"}, banned: []string{"cmd/clusterd/internal/node", "engine/...", "registry/server/...", "agent/systemd/..."}, reason: "only package node wires clusterd's parts together"},

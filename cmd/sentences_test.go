@@ -19,12 +19,12 @@ import (
 var textReaders = map[string][]string{
 	"systemd and the kernel say it only in words": {
 		"agent/systemd/driver.go", "agent/systemd/tools/verify.go", "registry/server/apply/verify.go",
-		"cmd/clusterctl/internal/await/wait.go", "cmd/clusterctl/internal/await/rollback.go",
-		"cmd/clusterctl/internal/remote/order.go", "agent/volume/pool/check.go",
+		"cmd/clusterctl/internal/deploy/await/wait.go", "cmd/clusterctl/internal/deploy/await/rollback.go",
+		"cmd/clusterctl/internal/command/remote/order.go", "agent/volume/pool/check.go",
 	},
 	"restic, btrfs, nft, ssh and sudo have one exit code for many causes": {
 		"agent/volume/restic/*.go", "agent/volume/pool/subvolume.go", "agent/network/bridge/saved.go",
-		"registry/api/ssh.go", "cmd/clusterctl/internal/sshhost/dialer.go", "cmd/clusterctl/internal/sshmux/tunnel.go",
+		"registry/api/ssh.go", "cmd/clusterctl/internal/ssh/sshhost/dialer.go", "cmd/clusterctl/internal/ssh/sshmux/tunnel.go",
 	},
 	"etcd passes on only the text of a crash, of a log entry, and of the gate's refusal of a watch": {
 		"registry/store/etcd/*.go", "registry/store/membership/fault.go",
@@ -32,12 +32,12 @@ var textReaders = map[string][]string{
 	"a server says only in words that it lacks a path": {"registry/api/unknownpath.go"},
 	"a library has no typed error for it": {
 		"agent/machine/gossip/delegates.go", "agent/service/proxy/certs/issuer.go", "agent/service/proxy/server.go",
-		"cmd/clusterctl-compose/model/*.go", "cmd/clusterctl/unitdir/layers.go", "cmd/clusterd-notify/failure.go",
+		"cmd/clusterctl-compose/model/*.go", "cmd/internal/unitdir/layers.go", "cmd/clusterd-notify/failure.go",
 	},
 	"earlier releases have stored it only in words": {"registry/migrate/*.go"},
 	"the result only changes the wording of a message": {
-		"cmd/clusterctl/internal/cli/projectflags.go", "cmd/clusterctl/internal/journalcmd/events.go",
-		"cmd/clusterctl/internal/remote/exec.go", "cmd/clusterctl/internal/unitfile/refusals.go",
+		"cmd/clusterctl/internal/cli/projectflags.go", "cmd/clusterctl/internal/command/journalcmd/events.go",
+		"cmd/clusterctl/internal/command/remote/exec.go", "cmd/clusterctl/internal/deploy/unitfile/refusals.go",
 		"registry/status/attention/group.go", "registry/status/volumebackups.go",
 	},
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/convert"
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/outline"
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry/api"
 )
 

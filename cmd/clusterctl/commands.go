@@ -5,26 +5,26 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/accesscmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/backupcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/composecmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/contextcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/grantcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/imagecmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ingresscmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/inspect"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/labcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/machinecmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/networkcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/notifycmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/remote"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/secretcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/setcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/volumecmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/webcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/accesscmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/appcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/backupcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/composecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/contextcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/grantcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/imagecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/ingresscmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/inspect"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/journalcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/labcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/machinecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/networkcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/notifycmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/remote"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/secretcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/unitcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/volumecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/webcmd"
 	"github.com/clusterd/clusterd/cmd/manual"
 	"github.com/clusterd/clusterd/registry/api"
 )
@@ -71,7 +71,7 @@ func commands() []command {
 
 		{"list-units", "look", inspect.NewListUnits, 0},
 		{"list-unit-files", "look", inspect.NewListUnitFiles, 0},
-		{"list-sets", "look", setcmd.NewListSets, 0},
+		{"list-sets", "look", appcmd.NewListSets, 0},
 		{"list-machines", "look", machinecmd.NewListMachines, 0},
 		{"list-timers", "look", inspect.NewListTimers, 0},
 		{"names", "look", inspect.NewNames, 0},

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/unitcmd"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )

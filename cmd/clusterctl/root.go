@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/composecmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/contextcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/composecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/contextcmd"
 	"github.com/clusterd/clusterd/cmd/manual"
 	"github.com/clusterd/clusterd/cmd/release"
 )

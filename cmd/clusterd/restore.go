@@ -12,10 +12,10 @@ import (
 	"golang.org/x/term"
 
 	"github.com/clusterd/clusterd/agent/imagecache/peers"
-	"github.com/clusterd/clusterd/cmd/backupkey"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/restore"
-	"github.com/clusterd/clusterd/cmd/prompt"
-	"github.com/clusterd/clusterd/cmd/siterestore"
+	"github.com/clusterd/clusterd/cmd/internal/backupkey"
+	"github.com/clusterd/clusterd/cmd/internal/prompt"
+	"github.com/clusterd/clusterd/cmd/internal/siterestore"
 )
 
 func restoreCommand(o *options, stdout, stderr io.Writer) *cobra.Command {

@@ -13,7 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/model"
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry/calls/declare"
 )
 

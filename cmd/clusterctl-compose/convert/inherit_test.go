@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 )
 
 // inherited returns the errors of a service with two volumes, or else its values of a key.

@@ -11,7 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 )
 
 // mountOwned takes care of files that only their owner may read, since files travel as root's. It

@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/model"
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/unit/app/scope"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/replaced"
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 

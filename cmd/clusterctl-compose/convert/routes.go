@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/ingress/routes"
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/replaced"
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )

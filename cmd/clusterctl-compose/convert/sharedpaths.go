@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 )
 
 // pathUser is a service that mounts a path beside the file.

@@ -13,7 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/compose-spec/compose-go/v2/dotenv"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/unit/container/envfile"
 	"github.com/clusterd/clusterd/unit/lib/textfile"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/consts"
 	"github.com/sirupsen/logrus"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 )
 
 // Find completes a request with the files, env files and directory that docker compose would use

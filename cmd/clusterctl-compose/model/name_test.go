@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 )
 
 func TestProjectName(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/model"
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/replaced"
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 )
 
 // Project answers a request that has a query.

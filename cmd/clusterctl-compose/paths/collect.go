@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
-	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
+	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/lib/suggest"
 )

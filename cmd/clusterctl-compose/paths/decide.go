@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/compose"
 	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 

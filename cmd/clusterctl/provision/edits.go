@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/linux/filetree"
-	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
+	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/paths"
 	"github.com/clusterd/clusterd/registry/volume/edits"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status/overview"
 	"github.com/clusterd/clusterd/unit"

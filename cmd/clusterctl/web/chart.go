@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status/overview"
 	"github.com/clusterd/clusterd/unit/lib/phrase"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/journalcmd"
 	"github.com/clusterd/clusterd/registry/api"
 )
 

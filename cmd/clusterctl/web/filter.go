@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/journalcmd"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit/lib/lazy"
 )

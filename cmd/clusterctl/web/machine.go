@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/machinecmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/journalcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/machinecmd"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status/attention"

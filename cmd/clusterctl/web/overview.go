@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/journalcmd"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/survival"

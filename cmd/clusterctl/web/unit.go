@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/unitcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/unitcmd"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/registry/status/overview"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/journalcmd"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/volumecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/journalcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/volumecmd"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 )

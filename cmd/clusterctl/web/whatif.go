@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/whatif"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/whatif"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/survival"

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
-	"github.com/clusterd/clusterd/cmd/prompt"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/internal/prompt"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/lastbackup"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/contexts"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/contexts"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/logins"

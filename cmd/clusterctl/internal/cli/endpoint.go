@@ -19,7 +19,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/contexts"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/contexts"
 	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"

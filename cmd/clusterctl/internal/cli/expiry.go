@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/contexts"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/keptbackup"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/contexts"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/keptbackup"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status/expiry"
 )

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/unitdir"
+	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/suggest"

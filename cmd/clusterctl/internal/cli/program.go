@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshmux"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/sshmux"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit/lib/escape"

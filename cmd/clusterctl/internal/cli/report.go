@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/contexts"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/contexts"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/logins"

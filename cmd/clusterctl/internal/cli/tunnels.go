@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/sshmux"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/sshmux"
 	"github.com/clusterd/clusterd/registry/api"
 )
 

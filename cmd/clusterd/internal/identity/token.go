@@ -5,7 +5,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/clusterd/clusterd/cmd/prompt"
+	"github.com/clusterd/clusterd/cmd/internal/prompt"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 

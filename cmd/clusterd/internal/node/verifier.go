@@ -3,15 +3,15 @@ package node
 import (
 	"context"
 
-	"github.com/clusterd/clusterd/cmd/clusterd/internal/verifier"
+	"github.com/clusterd/clusterd/cmd/clusterd/internal/backupverifier"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-func (c *controller) backupVerifier(copied *registry.Copy, leader registry.Guard) verifier.Verifier {
-	return verifier.Verifier{
+func (c *controller) backupVerifier(copied *registry.Copy, leader registry.Guard) backupverifier.Verifier {
+	return backupverifier.Verifier{
 		Copy: copied, Store: c.store, Leader: leader, Log: c.log, Ask: c.askToVerify,
 		Secret: func(p *status.Snapshot, name string) ([]byte, error) {
 			authority, err := c.id.PKI.Authority()

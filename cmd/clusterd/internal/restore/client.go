@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
-	"github.com/clusterd/clusterd/cmd/siterestore"
+	"github.com/clusterd/clusterd/cmd/internal/siterestore"
 	"github.com/clusterd/clusterd/registry/store/backup"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/offsite"
-	"github.com/clusterd/clusterd/cmd/prompt"
+	"github.com/clusterd/clusterd/cmd/internal/prompt"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/store/backup"

@@ -1,0 +1,390 @@
+package unitcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/appcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/remote"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
+	"github.com/clusterd/clusterd/cmd/release"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/backoff"
+)
+
+// NewStop builds the command stop.
+func NewStop(p *cli.Program) *cobra.Command {
+	return newChange(p, &cobra.Command{
+		Use:     "stop UNIT...",
+		Short:   "Stop units; they stay loaded on their machines",
+		Example: "  clusterctl stop 'web@*'",
+	}, func(u api.Unit) (api.Change, string) {
+		if u.Target == "inactive" && !isInRun(u) {
+			return api.Change{}, "Unit %s inactive"
+		}
+		return api.Change{Name: u.Name, Target: "loaded", Existing: true}, ""
+	})
+}
+
+// isInRun says that a job is at work. If its timer has started it, its target is still inactive.
+func isInRun(u api.Unit) bool {
+	works := func(s api.UnitState) bool { return s.Assigned == api.TargetLoaded && s.Active == "activating" }
+	return slices.ContainsFunc(u.States, works) || deploy.AwaitsRun(u)
+}
+
+// NewRestart builds the command restart.
+func NewRestart(p *cli.Program) *cobra.Command {
+	return newChange(p, &cobra.Command{
+		Use:     "restart UNIT...",
+		Short:   "Stop and start units on their machines",
+		Long:    "Stop and start units on their machines. An instance takes the newest text of its\ntemplate, unless it has one of its own. A pattern restarts only units that are launched. A\nunit that you name is launched in any case. A local file is not deployed: use apply.",
+		Example: "  clusterctl restart busybox\n  clusterctl restart 'web@*'",
+	}, func(u api.Unit) (api.Change, string) {
+		return api.Change{Name: u.Name, Target: "launched", Restart: true, Existing: true}, ""
+	})
+}
+
+// NewRecreate builds the restart for compose up --force-recreate, which discards the containers' own files.
+func NewRecreate(p *cli.Program) *cobra.Command {
+	return newChange(p, &cobra.Command{Use: "restart UNIT..."}, func(u api.Unit) (api.Change, string) {
+		return api.Change{Name: u.Name, Target: "launched", Restart: true, Recreate: true, Existing: true}, ""
+	})
+}
+
+// NewTryRestart builds the command try-restart.
+func NewTryRestart(p *cli.Program) *cobra.Command {
+	return newChange(p, &cobra.Command{
+		Use:     "try-restart UNIT...",
+		Short:   "Restart units that are running, and skip the others",
+		Example: "  clusterctl try-restart 'web@*'",
+	}, func(u api.Unit) (api.Change, string) {
+		if state := deploy.ActiveState(u); state == "inactive" || state == "failed" {
+			return api.Change{}, "Unit %s doesn't run, and stays so"
+		}
+		return api.Change{Name: u.Name, Target: "launched", Restart: true, Existing: true}, ""
+	})
+}
+
+// NewReloadOrRestart restarts what can't reload.
+func NewReloadOrRestart(p *cli.Program) *cobra.Command {
+	cmd := NewRestart(p)
+	cmd.Use, cmd.Short, cmd.Long = "reload-or-restart UNIT...", "Reload units that have an ExecReload=, and restart the others", ""
+	cmd.Example = "  clusterctl reload-or-restart web"
+	cmd.Flags().Lookup("dry-run").Hidden = true
+	restart := cmd.RunE
+	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+		if cmd.Flags().Changed("dry-run") {
+			return cli.UsageError("reload-or-restart: it has no --dry-run; use restart --dry-run")
+		}
+		units, err := cli.ResolveUnits(cmd.Context(), client, cmd.Name(), args)
+		if err != nil {
+			return err
+		}
+		var rest []string
+		for _, u := range units {
+			can, err := canReload(cmd, client, u)
+			if err != nil {
+				return err
+			}
+			if len(can) == 0 {
+				rest = append(rest, string(u.Name))
+			} else if err := remote.SendOrder(cmd.Context(), p, client, can, api.Order{Verb: "reload"}, "reloaded"); err != nil {
+				return err
+			}
+		}
+		if len(rest) == 0 {
+			return nil
+		}
+		return restart(cmd, rest)
+	})
+	return cmd
+}
+
+// canReload returns the places of a unit if it can reload in all of them, else none.
+func canReload(cmd *cobra.Command, client *api.Client, u api.Unit) ([]remote.Target, error) {
+	if deploy.ActiveState(u) != "active" {
+		return nil, nil
+	}
+	all, err := remote.FindTargets(cmd, client, []string{string(u.Name)}, "")
+	for _, t := range all {
+		var said strings.Builder
+		if _, err := client.Order(cmd.Context(), t.Name, t.Machine, api.Order{Verb: "show", Properties: []string{"CanReload"}}, &said); err != nil {
+			return nil, fmt.Errorf("%s %s: %w", cmd.Name(), t, err)
+		}
+		if strings.TrimSpace(said.String()) != "CanReload=yes" {
+			return nil, nil
+		}
+	}
+	return all, err
+}
+
+// NewUnload builds the command unload.
+func NewUnload(p *cli.Program) *cobra.Command {
+	return newChange(p, &cobra.Command{
+		Use:     "unload UNIT...",
+		Short:   "Stop units and take them off their machines; the cluster still knows them",
+		Example: "  clusterctl unload busybox",
+	}, func(u api.Unit) (api.Change, string) {
+		return api.Change{Name: u.Name, Target: "inactive", Existing: true}, ""
+	})
+}
+
+// NewDestroy builds the command destroy.
+func NewDestroy(p *cli.Program) *cobra.Command {
+	return newChange(p, &cobra.Command{
+		Use:        "destroy UNIT...",
+		SuggestFor: []string{"rm", "delete"},
+		Short:      "Stop units and remove them from the cluster",
+		Long:       "Stop units and remove them from the cluster, and wait until they are gone. This also removes units\nthat a machine has and the cluster doesn't know.\n\n" + purgeHelp,
+		Example:    "  clusterctl destroy busybox 'web@*'\n  clusterctl destroy --set shop\n  clusterctl destroy --set pr-42 --purge",
+	}, func(u api.Unit) (api.Change, string) {
+		return api.Change{Name: u.Name, Target: "gone"}, ""
+	})
+}
+
+const purgeHelp = `With --set and --purge, the set's data goes too, after a question. What other sets use stays,
+and so do backups. Volumes that have backups get a last one, and no data is deleted if that fails.
+The cluster finishes a purge by itself. See clusterctl help sets.`
+
+// newChange completes the command of a verb for units the cluster knows. The
+// change of a unit is empty when there is nothing to do, which is then said.
+func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Change, string)) *cobra.Command {
+	wait := await.AddFlags(cmd)
+	why := cli.AddMessageFlag(cmd)
+	dry := new(bool)
+	if verb := cmd.Name(); verb != "try-restart" {
+		dry = addPlan(cmd)
+	}
+	asks, guard := func(context.Context, string, []string, []api.Unit) error { return nil }, cli.Guard{}
+	if verb := cmd.Name(); verb == "stop" || verb == "unload" || verb == "destroy" {
+		guard = p.AddGuard(cmd)
+		asks = guard.Units
+	}
+	cmd.Args = cli.UnitArgs
+	verb := cmd.Name()[strings.LastIndexByte(cmd.Name(), '-')+1:] // try-restart promises what restart does
+	cmd.RunE = wait.Checked(verb, p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
+		units, err := cli.ResolveUnits(cmd.Context(), client, verb, args)
+		if err != nil {
+			return err
+		}
+		if verb == "restart" {
+			warnOfEditedFiles(cmd.Context(), p, client, args, units)
+		}
+		request := api.Apply{Why: *why}
+		var names []unit.Name
+		for _, u := range units {
+			c, nothing := change(u)
+			if verb == "restart" && nothing == "" && u.Target != api.TargetLaunched && !isNamed(args, u.Name) {
+				nothing = "Unit %s is not launched, and stays so"
+			}
+			if nothing != "" {
+				fmt.Fprintf(p.Stdout, nothing+"\n", u.Name)
+				unitreport.PlanOf(p).Unchanged++
+				continue
+			}
+			request.Changes = append(request.Changes, c)
+			names = append(names, u.Name)
+		}
+		if *dry {
+			return plan(cmd.Context(), p, client, verb, request)
+		}
+		if err := asks(cmd.Context(), verb, args, units); err != nil {
+			return err
+		}
+		return Apply(cmd.Context(), p, client, verb, request, names, nil, wait)
+	}))
+	if verb == "destroy" {
+		interrupt := await.AddInterruptFlag(cmd)
+		purge := cmd.Flags().Bool("purge", false, "with --set: also delete its volumes, secrets, images and certificates")
+		allowNoBackup := cli.AddAllowNoBackup(cmd)
+		unitArgs := cmd.Args
+		cmd.Args = func(cmd *cobra.Command, args []string) error {
+			if *purge {
+				return cli.UsageError("destroy: --purge removes a whole set; name it with --set NAME")
+			}
+			return unitArgs(cmd, args)
+		}
+		appcmd.AddFlag(p, cmd, "destroy all units of this set, and list the volumes and secrets that stay", 0, func(client *api.Client, set string, _ []uint64) error {
+			ask := func(names []string) error { return guard.Check(cmd.Context(), verb, "unit", true, names) }
+			change := appcmd.Change{Program: p, Client: client, Set: set, Why: *why, DryRun: *dry, Wait: wait}
+			change.Interrupt = *interrupt
+			if *purge {
+				change.Yes = *guard.Yes
+				change.AllowNoBackup = *allowNoBackup
+				return change.Purge(cmd.Context())
+			}
+			return change.Destroy(cmd.Context(), ask)
+		})
+	}
+	return cmd
+}
+
+// isNamed says whether a unit is among the arguments itself, and not only by a pattern.
+func isNamed(args []string, name unit.Name) bool {
+	return slices.ContainsFunc(args, func(arg string) bool {
+		named, err := cli.ParseName(filepath.Base(arg))
+		return !cli.IsGlob(arg) && err == nil && named == name
+	})
+}
+
+// Apply sends a request and, unless wait says otherwise, waits until the units of
+// the names have reached what the verb promises; those without a name in names
+// are submitted only. Notes about a unit's text name its file, if it has one in
+// files.
+func Apply(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply, names []unit.Name, files map[unit.Name]string, wait *await.Flags) error {
+	if len(request.Changes) == 0 {
+		unitreport.ConcludeUnchanged(p)
+		return nil
+	}
+	u, err := newUpdate(ctx, p, client, verb, request, wait)
+	if err != nil {
+		return err
+	}
+	u.accepted = func(applied api.Applied) []deploy.Goal {
+		noteApplied(p, applied, files)
+		if verb == "start" {
+			noteOutdated(p, applied.Units, false)
+		}
+		for _, c := range request.Changes {
+			if c.Name.IsTemplate() && c.File != "" && c.Replace {
+				noteInstances(ctx, p, client, verb, c, files[c.Name])
+			}
+		}
+		return u.goalsOf(request.Changes, names, applied)
+	}
+	return u.send(ctx, request)
+}
+
+// goalsOf returns the goals for [Apply], and prints the units that are not waited for.
+func (u update) goalsOf(changes []api.Change, names []unit.Name, applied api.Applied) (goals []deploy.Goal) {
+	for i, name := range names {
+		g := deploy.Goal{Verb: deploy.Verb(u.verb), Name: changes[i].Name}
+		target := api.TargetInactive
+		isUpdated := false
+		if i < len(applied.Units) {
+			after := applied.Units[i]
+			g.Generation = after.Generation
+			target = cmp.Or(after.Target, target)
+			isUpdated = u.replaced[g.Name] != "" && after.Rollout != nil
+		}
+		switch {
+		case u.wait != nil && isUpdated: // whatever the verb promises, the new version may be rolled back
+			g.Verb = deploy.VerbStart
+			g.Typed = u.verb
+			goals = append(goals, g)
+		case name == "":
+			fmt.Fprintf(u.p.Stdout, "Unit %s submitted\n", g.Name)
+		case u.wait == nil:
+			fmt.Fprintf(u.p.Stdout, "Unit %s %s\n", name, target)
+		default:
+			goals = append(goals, g)
+		}
+	}
+	return goals
+}
+
+// noteApplied prints the notes about units' texts.
+func noteApplied(p *cli.Program, applied api.Applied, files map[unit.Name]string) {
+	for _, n := range applied.Notes {
+		name, rest, _ := strings.Cut(n, ":")
+		if file, ok := files[unit.Name(name)]; ok {
+			n = file + ":" + rest
+		}
+		p.Note("clusterctl: note: %s", n)
+	}
+}
+
+// explainVersionSkew adds the likely cause when a half-upgraded cluster refuses texts that
+// passed the checks here.
+func explainVersionSkew(ctx context.Context, client *api.Client, err error) error {
+	if api.ExitCode(err) != api.ExitUsage {
+		return err
+	}
+	list, unknown := client.MachinesUncounted(ctx)
+	if unknown != nil {
+		return err
+	}
+	return errors.Join(err, otherRelease(list.Machines, release.Version()))
+}
+
+// otherRelease says that the leading control machine has a different release from this
+// program.
+func otherRelease(machines []api.Machine, here string) error {
+	for _, m := range machines {
+		if m.Leader && m.Software != "" && m.Software != here {
+			return cli.Failure(api.ExitUsage, "%s has clusterd %s, and this is clusterctl %s: if clusterd is older, upgrade the control machines first", output.MachineName(m), m.Software, here)
+		}
+	}
+	return nil
+}
+
+// How long the cluster may take to say how far a request got: a person who interrupts a
+// command wants it to end, and a clusterd that was killed is back after some seconds.
+const (
+	interruptedMax = 2 * time.Second
+	restartedMax   = 10 * time.Second
+)
+
+// ExplainCutOff says how far the changes got when their answer is lost, because the command
+// was interrupted or clusterd ended. Other errors are returned unchanged.
+func ExplainCutOff(ctx context.Context, client *api.Client, request api.Apply, err error) error {
+	interrupted := ctx.Err() != nil
+	var dial *net.OpError
+	unsent := errors.As(err, &dial) && dial.Op == "dial"
+	if len(request.Changes) < 2 || unsent || !interrupted && api.IDOf(err) != api.NotReached {
+		return err
+	}
+	limit := restartedMax
+	if interrupted {
+		limit = interruptedMax
+		cli.AllowCleanup(ctx)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	defer cancel()
+	far := fmt.Sprintf("some of %d units may be changed", len(request.Changes))
+	countable := !slices.ContainsFunc(request.Changes, func(c api.Change) bool { return c.Restart }) // a restart leaves no visible change to count
+	for countable && ctx.Err() == nil {
+		if n, err := countApplied(ctx, client, request.Changes); err == nil {
+			far = fmt.Sprintf("at least %d of %d units are changed", n, len(request.Changes))
+			break
+		}
+		backoff.Sleep(ctx, time.Second/2)
+	}
+	if interrupted {
+		return cli.Failure(api.ExitCanceled, "interrupted; %s; run the same command again to finish", far)
+	}
+	return cli.Failure(api.ExitNoAnswer, "%v\n%s; run the same command again to finish", err, far)
+}
+
+// countApplied counts the changes that the cluster has.
+func countApplied(ctx context.Context, client *api.Client, changes []api.Change) (n int, err error) {
+	found, err := cli.Lookup(ctx, client, changedNames(changes))
+	if err != nil {
+		return 0, err
+	}
+	for _, c := range changes {
+		u, gone := found[c.Name], c.Target == api.TargetGone
+		if gone == !u.Known && (gone || (c.File == "" || u.Hash == c.File) && (c.Target == "" || u.Target == c.Target)) {
+			n++
+		}
+	}
+	return n, nil
+}
+
+func changedNames(changes []api.Change) []unit.Name {
+	return output.Map(changes, func(c api.Change) unit.Name { return c.Name })
+}

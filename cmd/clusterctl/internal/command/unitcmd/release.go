@@ -1,0 +1,138 @@
+package unitcmd
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
+)
+
+// releaser is the part of an apply that makes a release of a set.
+type releaser struct {
+	set        *api.Set // nil: the files belong to no set
+	jobTimeout time.Duration
+	basis      string         // of the plan, once the user has confirmed it
+	origin     *api.SetOrigin // that the release records
+	isSetNamed bool           // by --set
+
+	otherSetFlag string // that chooses another set, if the origin can't show whether this one is meant
+
+	interrupt     bool
+	needsSnapshot bool
+	checked       *api.DryRun // nil: the cluster was not asked about data, or refuses the plan
+}
+
+// readSet asks for the set's releases. It comes before the units are read, so that a release which
+// begins in between is not taken for one that has ended.
+func (a *application) readSet(ctx context.Context, name string) error {
+	if a.jobTimeout <= 0 {
+		return cli.UsageError("apply: --job-timeout %v leaves a job no time; give a time such as 2h", a.jobTimeout)
+	}
+	if name == "" {
+		return nil
+	}
+	set, err := api.SetCall.At(name).Do(ctx, a.client, api.None{})
+	if err != nil {
+		return fmt.Errorf("apply: %w", err)
+	}
+	a.set = &set
+	return nil
+}
+
+// hasWork says that the plan changes something, or may do so after a release under way.
+func (a *application) hasWork() bool {
+	return len(a.request.Changes) > 0 || a.set != nil && (a.set.Latest().UnderWay() || a.interrupt && a.plan.AwaitsRun())
+}
+
+// noteRelease says what is unusual about the way in which the plan would be carried out.
+func (a *application) noteRelease() {
+	switch {
+	case a.set == nil || !a.set.Latest().UnderWay():
+	case a.interrupt:
+		a.p.Note("clusterctl: note: this interrupts %s", await.Ahead(*a.set, 0))
+	default:
+		a.p.Note("clusterctl: note: this plan waits for %s; it is checked again then, or joins a release with the same files", await.Ahead(*a.set, 0))
+	}
+}
+
+// pin makes the state from which the plan was made a condition of its request.
+func (a *application) pin() {
+	if a.set != nil {
+		a.basis = a.plan.Basis(a.set.Latest().ID)
+	} else {
+		a.request.Since = a.plan.Revision()
+	}
+}
+
+func (a *application) releaseRequest() api.ReleaseRequest {
+	return api.ReleaseRequest{Units: a.releaseUnits(), Files: a.request.Files, Why: a.request.Why, AllowUnknown: a.request.AllowUnknown, LeftOut: a.env.LeftOut,
+		Images: a.images, JobTimeout: a.jobTimeout, Basis: a.basis, AssumeSecrets: a.request.AssumeSecrets,
+		NeedsSnapshot: a.needsSnapshot, Interrupt: a.interrupt, Shown: a.shown(), Origin: a.origin,
+		DroppedGuards: a.droppedGuards(), AllowStatusChange: a.request.AllowStatusChange}
+}
+
+// shown returns the limits for a second plan, which the cluster makes if the release has to wait.
+func (a *application) shown() *api.ShownPlan {
+	shown := &api.ShownPlan{KeepsOthers: a.selection != nil}
+	for _, s := range a.plan {
+		if s.Action == deploy.Remove {
+			shown.Removes = append(shown.Removes, s.Name)
+		}
+	}
+	if a.checked != nil {
+		shown.Data = a.checked.Data
+		shown.Routes = a.checked.Routes
+	}
+	return shown
+}
+
+// joins reports whether the release that is under way is the plan's own, so that there is nothing
+// to confirm. The request is then refused if it would do anything else.
+func (a *application) joins(ctx context.Context) bool {
+	if a.set == nil || !a.set.Latest().UnderWay() {
+		return false
+	}
+	result, err := api.DryRunReleaseCall.At(a.set.Name).Do(ctx, a.client, a.releaseRequest())
+	if err == nil && result.Joins {
+		a.basis = a.set.Latest().ID
+	}
+	return err == nil && result.Joins
+}
+
+// check has the cluster make its checks of the plan, and returns its notes.
+func (a *application) check(ctx context.Context) (api.DryRun, error) {
+	if a.checked != nil {
+		return *a.checked, nil
+	}
+	request := a.releaseRequest()
+	if a.set == nil || len(request.Split()) > 0 { // a dry run stores no files
+		return dryRun(ctx, a.client, "apply", a.request)
+	}
+	result, err := api.DryRunReleaseCall.At(a.set.Name).Do(ctx, a.client, request)
+	if err != nil {
+		return result, fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, err))
+	}
+	return result, nil
+}
+
+// release begins the set's next release, and waits for its end.
+func (a *application) release(ctx context.Context, wait *await.Flags) error {
+	request := a.releaseRequest()
+	request.ComposeFile = a.composeFile()
+	hasBegun := false
+	u := a.update(wait)
+	u.accepted = func(applied api.Applied) []deploy.Goal {
+		hasBegun = true
+		a.noteUnplanned(applied)
+		return a.plan.Awaited()
+	}
+	err := u.release(ctx, request, await.Release{Set: a.set.Name})
+	if exit := cli.ExitCode(err); hasBegun && (exit == api.ExitFailed || exit == api.ExitWentBack) {
+		a.noteKeptPulls(ctx, exit == api.ExitWentBack)
+	}
+	return err
+}

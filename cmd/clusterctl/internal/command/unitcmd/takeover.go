@@ -1,0 +1,139 @@
+package unitcmd
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/apporigin"
+	"github.com/clusterd/clusterd/cmd/internal/unitdir"
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/unit"
+	"github.com/clusterd/clusterd/unit/lib/phrase"
+)
+
+// A set is named after its directory, so shop/deploy and blog/deploy mean the same set, and the plan
+// for one of them removes or replaces the units of the other. The set's origin tells them apart.
+
+// checkTakeover stops a plan that changes a set from another origin, and chooses the
+// origin that the release records. A set keeps its origin until the user names the set.
+func (a *application) checkTakeover(ctx context.Context, set deploy.Set, args []string) error {
+	if a.set == nil || !a.hasWork() {
+		return nil
+	}
+	var here apporigin.Checkout
+	if dir := a.originDirectory(args); dir != "" {
+		here = apporigin.Find(ctx, dir)
+	}
+	recorded := apporigin.Recorded(*a.set)
+	other, same := a.setAdvice(set)
+	isEmpty := len(a.members) == 0 // it is new, or its units were destroyed one by one
+	switch {
+	case isEmpty:
+		a.origin = &here.Origin
+		return a.checkRenamedSet(ctx, set, here)
+	case set.Named && here.Origin.Path == "" && a.hasOnlyUnitFiles(args): // the set's directory has not moved
+		a.origin = &recorded
+		return nil
+	case set.Named:
+		a.origin = &here.Origin
+		return nil
+	case !here.Differs(ctx, set.Name, recorded):
+		a.origin = new(here.Completed(recorded))
+		if here.Origin == (api.SetOrigin{}) || recorded == (api.SetOrigin{}) {
+			a.otherSetFlag = other
+		}
+		return nil
+	}
+	difference := fmt.Sprintf("the set %s came from %s, but these files come from %s",
+		set.Name, apporigin.Describe(recorded), apporigin.Describe(here.Origin))
+	if removed := a.unitsWith(deploy.Remove); len(removed) > 0 {
+		difference += ", and would remove " + phrase.SomeOf(removed)
+	} else if replaced := a.unitsWith(deploy.Replace); len(replaced) > 0 {
+		difference += ", and would replace " + phrase.SomeOf(replaced)
+	}
+	const format = "apply: %s; nothing was changed; give them a set of their own: %s; to replace that set: %s"
+	return cli.Failure(api.ExitRefused, format, difference, other, same)
+}
+
+// adviseOnSet adds to a refusal for lost protections that the files may be meant for another set. Its own
+// advice, --unprotect, would then destroy the other application.
+func (a *application) adviseOnSet(err error) error {
+	if a.otherSetFlag == "" || api.IDOf(err) != api.Unprotects {
+		return err
+	}
+	const format = "%s; but if these files are another application, give them a set of their own: %s"
+	return api.Unprotects.Errorf(format, err, a.otherSetFlag)
+}
+
+// setAdvice returns the flags that choose another set, and those that name this one.
+func (a *application) setAdvice(set deploy.Set) (other, same string) {
+	name := phrase.ShellWord(set.Name)
+	switch {
+	case a.selection != nil:
+		return "-p NAME", "-p " + name
+	case set.Renamed:
+		return "--as NAME", "--as " + name + " --set " + name
+	}
+	return "--set NAME", "--set " + name
+}
+
+// originDirectory returns the directory that is the origin; empty for standard input.
+func (a *application) originDirectory(args []string) string {
+	if a.env.Compose.IsFound() {
+		args = a.env.Compose.Request.Files[:1]
+	}
+	directories := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !unitdir.IsDirectory(arg) })
+	switch {
+	case len(directories) > 0 && a.env.As != "": // the others are overlays
+		return directories[0]
+	case len(directories) > 0: // their order has no meaning
+		return slices.Min(directories)
+	case args[0] == "-":
+		return ""
+	}
+	return filepath.Dir(args[0])
+}
+
+func (a *application) hasOnlyUnitFiles(args []string) bool {
+	return !a.env.Compose.IsFound() && !slices.ContainsFunc(args, unitdir.IsDirectory)
+}
+
+func (a *application) unitsWith(action deploy.Action) (names []unit.Name) {
+	for _, s := range a.plan {
+		if s.Action == action {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// warnOfRemovals warns if the plan removes at least half of the set. A template and its instances
+// count once, so fewer instances are no reason.
+func (a *application) warnOfRemovals() {
+	removed := a.unitsWith(deploy.Remove)
+	goes := make(map[unit.Name]bool, len(removed))
+	for _, name := range removed {
+		goes[name] = true
+	}
+	families := map[unit.Name]bool{}
+	staying := map[unit.Name]bool{}
+	for _, u := range a.members {
+		family := u.Name
+		if template, isInstance := u.Name.Template(); isInstance {
+			family = template
+		}
+		families[family] = true
+		if !goes[u.Name] {
+			staying[family] = true
+		}
+	}
+	if len(removed) == 0 || 2*len(staying) > len(families) {
+		return
+	}
+	const format = "this removes %d of the %d units of the set %s: %s; check that these are the files of that set"
+	a.p.Warn(fmt.Sprintf(format, len(removed), len(a.members), a.members[0].Set, phrase.SomeOf(removed)))
+}
