@@ -110,16 +110,16 @@ bin/oauth2-proxy:
 	micromamba create -q -y -p $(CURDIR)/$@ -c conda-forge oauth2-proxy
 
 # The layers of the applications' images that Debian has no package for.
-app-layers: $(patsubst functional/apps/images/%/conda,bin/apps/%.tar,$(wildcard functional/apps/images/*/conda))
-bin/apps/%.tar: functional/apps/images/%/conda
-	@functional/apps/images/conda.sh $@ $(file <$<)
+app-layers: $(patsubst functional/harness/apps/images/%/conda,bin/apps/%.tar,$(wildcard functional/harness/apps/images/*/conda))
+bin/apps/%.tar: functional/harness/apps/images/%/conda
+	@functional/harness/apps/images/conda.sh $@ $(file <$<)
 
 # docker and Compose, which run only in lab machines. A finished build of Compose is preferred;
 # its go.mod rules out go install. Neither build knows its version, so a file beside it has that.
 COMPOSE_VERSION := 5.5.1
 COMPOSE := github.com/docker/compose/v5@v$(COMPOSE_VERSION)
 bin/docker:
-	@MIRROR='$(MIRROR)' functional/oracle/fetch-docker.sh $@
+	@MIRROR='$(MIRROR)' functional/harness/oracle/fetch-docker.sh $@
 bin/docker/docker-compose: | bin/docker
 	@new=$$(mktemp -d "$$PWD/bin/new.XXXXXX"); trap 'rm -rf $$new' EXIT; set -e; \
 	if command -v micromamba >/dev/null && micromamba create -q -y -p $$new/env -c conda-forge docker-compose=$(COMPOSE_VERSION); then cp $$new/env/bin/docker-compose $@; \
@@ -254,7 +254,7 @@ ON_MACHINES := ./agent/systemd ./agent/systemd/tools ./unit
 lint: export GOGC ?= 400
 lint: export GOMEMLIMIT ?= 3GiB
 lint: format ## all static checks: formatting, density, vet, staticcheck, other platforms, generated code
-	$(GO) run ./functional/density $(RELEASE)
+	$(GO) run ./functional/testutil/density $(RELEASE)
 	$(GO) vet ./...
 	$(GO) vet -tags machine $(ON_MACHINES)
 	$(GO) run $(STATICCHECK) -checks inherit,-ST1005 ./...
@@ -276,9 +276,9 @@ lab-helpers: $(DEPS_FOR_ROOT)
 	@gcc -static -o bin/helpers/resolver-glibc functional/testdata/musl/resolver.c
 	@musl-gcc -static -o bin/helpers/resolver-musl functional/testdata/musl/resolver.c
 
-# For the test of three years: the programs with a date that functional/calendar sets.
+# For the test of three years: the programs with a date that functional/harness/calendar sets.
 shifted-programs:
-	@GO='$(GO)' functional/calendar/link.sh bin/shifted -ldflags '$(LDFLAGS)' $(addprefix ./cmd/,$(BINARIES))
+	@GO='$(GO)' functional/harness/calendar/link.sh bin/shifted -ldflags '$(LDFLAGS)' $(addprefix ./cmd/,$(BINARIES))
 	@cp cmd/clusterd/clusterd*.{service,socket} bin/shifted
 
 # What most lab tests ask for, so that plain go test can run them.
@@ -311,10 +311,10 @@ bin/systems/%:
 	@mv $@.new $@
 
 # The same with its own kernel, as a virtual machine.
-bin/guests/%: functional/kernel/packages | deps
-	@MIRROR='$(MIRROR)' functional/kernel/guest.sh make $* $@
+bin/guests/%: functional/e2e/kernel/packages | deps
+	@MIRROR='$(MIRROR)' functional/e2e/kernel/guest.sh make $* $@
 
-bin/guests-arm64/bookworm: functional/kernel/arm64.sh | deps
+bin/guests-arm64/bookworm: functional/e2e/kernel/arm64.sh | deps
 	@MIRROR='$(MIRROR)' $< $(@F) $@
 
 clean: ## remove what was built

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/state"
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

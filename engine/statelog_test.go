@@ -3,7 +3,7 @@ package engine
 import (
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 	"github.com/clusterd/clusterd/registry"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/nextstep"
+	"github.com/clusterd/clusterd/functional/harness/nextstep"
 )
 
 // awaitAdvice waits until status reports a problem with the words, whose next step has the commands.

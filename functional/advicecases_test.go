@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/harness/pebble"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/pebble"
 )
 
 // TestAdviceOnRealMachines has the cases of cmd/clusterctl/testdata/advice that need a journal, a

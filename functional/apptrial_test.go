@@ -19,9 +19,9 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/clusterd/clusterd/functional/apps"
+	"github.com/clusterd/clusterd/functional/harness/apps"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 var appSteps = flag.String("app-steps", "", "a regular expression for the steps of TestApp… besides the deployment with copies")
@@ -116,7 +116,7 @@ func (app application) boot(t *testing.T) *appTrial {
 	a.servers = machines[:count]
 	a.witness = machines[count]
 	a.project = filepath.Join(t.TempDir(), app.name)
-	a.check(os.CopyFS(a.project, os.DirFS(filepath.Join("apps", app.name))))
+	a.check(os.CopyFS(a.project, os.DirFS(filepath.Join("harness/apps", app.name))))
 	a.ctl("machine", "cordon", a.witness)
 	if app.unit != "" {
 		return a
@@ -145,7 +145,7 @@ func (a *appTrial) writeFile(name, text string) {
 
 func (a *appTrial) image(reference string) v1.Image {
 	if a.images[reference] == nil {
-		image, err := apps.Image(a.Context(), "apps/images", needs.Built(a, "../bin/apps", "app-layers"), reference)
+		image, err := apps.Image(a.Context(), "harness/apps/images", needs.Built(a, "../bin/apps", "app-layers"), reference)
 		a.check(err)
 		a.images[reference] = image
 	}
@@ -178,7 +178,7 @@ func (a *appTrial) giveJudgeFiles(dir string) {
 
 // giveJudgeFile brings a file below apps/ to the witness, under a name.
 func (a *appTrial) giveJudgeFile(name, file string) {
-	text, err := os.ReadFile("apps/" + file)
+	text, err := os.ReadFile("harness/apps/" + file)
 	a.check(err)
 	a.giveJudge(name, string(text))
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/goal"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 // BenchmarkFloatingAddress is how long a neighbour gets no answer at a floating address: in a drain,

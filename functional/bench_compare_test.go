@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/figures"
-	"github.com/clusterd/clusterd/functional/goal"
+	"github.com/clusterd/clusterd/functional/harness/figures"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 var (

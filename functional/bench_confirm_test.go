@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/customers"
 	"github.com/clusterd/clusterd/functional/demoshop"
-	"github.com/clusterd/clusterd/functional/goal"
+	"github.com/clusterd/clusterd/functional/harness/customers"
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 var (

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/goal"
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 // BenchmarkOverlay measures an overlay network beside bare tunnels of the same kind, and beside a

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/figures"
+	"github.com/clusterd/clusterd/functional/harness/figures"
+	"github.com/clusterd/clusterd/functional/harness/oracle"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
-	"github.com/clusterd/clusterd/functional/oracle"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // benchProduct is what differs between the products in a trial. Its commands are for m1.

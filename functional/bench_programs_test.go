@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/goal"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 // timedProgram is the service of a copy of bash, which notes when it has started.

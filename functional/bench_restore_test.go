@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/goal"
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 // BenchmarkRestore compares the whole command restore, less the unit's own stop and start, with plain

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/goal"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 var (

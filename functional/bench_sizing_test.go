@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/census"
-	"github.com/clusterd/clusterd/functional/customers"
-	"github.com/clusterd/clusterd/functional/goal"
+	"github.com/clusterd/clusterd/functional/harness/census"
+	"github.com/clusterd/clusterd/functional/harness/customers"
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 var sizingSample = flag.Duration("sizing-sample", time.Minute, "how long BenchmarkSizing watches each load")

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/goal"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 // startTimed starts a unit by its file or name, and destroys it again. It returns how long the

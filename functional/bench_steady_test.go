@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/census"
-	"github.com/clusterd/clusterd/functional/goal"
+	"github.com/clusterd/clusterd/functional/harness/census"
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 var steadyFor = flag.Duration("steady-for", 2*time.Hour, "how long BenchmarkSteadyUse runs")

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/goal"
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 // BenchmarkThreeCommands times the way from three fresh servers to an HTTPS answer from each, with

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/figures"
+	"github.com/clusterd/clusterd/functional/harness/figures"
 )
 
 // trial measures the rows of package figures that begin with its name.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/goal"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 // BenchmarkWeb measures the web page in Chromium, with 1,000 running units on three machines.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // TestBuild takes images from a .build file and from buildah to running units, and back.

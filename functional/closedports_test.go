@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // TestPortsStayClosed changes what surrounds running containers: the firewall, clusterd, and their addresses.

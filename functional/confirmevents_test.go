@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/customers"
+	"github.com/clusterd/clusterd/functional/harness/customers"
 )
 
 var confirmEvents = flag.Bool("confirm-events", false, "also log the volumes' events after each fault")

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/customers"
+	"github.com/clusterd/clusterd/functional/harness/customers"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 

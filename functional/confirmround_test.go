@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/customers"
+	"github.com/clusterd/clusterd/functional/harness/customers"
 )
 
 // watchedStore is a store with all that its customers have seen.

@@ -11,19 +11,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/goal"
-	"github.com/clusterd/clusterd/functional/images"
+	"github.com/clusterd/clusterd/functional/e2e/popularimages"
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 var dataRounds = flag.Int("data-rounds", 4, "how many faults BenchmarkReplicatedFaults makes")
 
 // databasesImage is pgshop's with pgbench, amcheck, streaming replication and SQLite.
-var databasesImage = images.Recipe{Name: "databases", Only: "/only", Steps: strings.NewReplacer(
+var databasesImage = popularimages.Recipe{Name: "databases", Only: "/only", Steps: strings.NewReplacer(
 	"packages php-cli", "packages sqlite3 php-cli",
 	"psql pg_isready;", "psql pg_isready pgbench pg_basebackup;",
 	`programs="/bin/sh `, `programs="/bin/sh /usr/bin/sqlite3 $pg/lib/amcheck.so $pg/lib/libpqwalreceiver.so `,
-).Replace(images.PGShop().Steps)}
+).Replace(popularimages.PGShop().Steps)}
 
 // databasesScript runs PostgreSQL. With an argument, two clients also add numbered rows to it and
 // to SQLite, and log each acknowledged one, with the time, in a directory of the machine.

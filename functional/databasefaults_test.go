@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/acks"
+	"github.com/clusterd/clusterd/functional/harness/acks"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 

@@ -11,12 +11,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/acks"
-	"github.com/clusterd/clusterd/functional/images"
+	"github.com/clusterd/clusterd/functional/e2e/popularimages"
+	"github.com/clusterd/clusterd/functional/harness/acks"
 )
 
 // threeDatabases is databasesImage with MariaDB.
-var threeDatabases = images.Recipe{Name: "three-databases", Only: "/only", Steps: strings.NewReplacer(
+var threeDatabases = popularimages.Recipe{Name: "three-databases", Only: "/only", Steps: strings.NewReplacer(
 	"packages sqlite3", "packages mariadb-server-core mariadb-client-core sqlite3",
 	`programs="/bin/sh `, `programs="/bin/sh /usr/sbin/mariadbd /usr/bin/mariadb `,
 	"/usr/share/postgresql ", "/usr/share/postgresql /usr/share/m*/english ",

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/functional/demoshop"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // TestDemoShop holds the demo's goals with the database on each machine.

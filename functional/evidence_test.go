@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/evidence"
+	"github.com/clusterd/clusterd/functional/harness/failurelogs"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
@@ -29,7 +29,7 @@ func TestFailedTestKeepsItsEvidence(t *testing.T) {
 	c := ownCluster(t, lab.Options{Name: "evidence", Machines: 2})
 	failed := &failedTest{TB: t}
 	defer os.RemoveAll(filepath.Join(bin, "failures", failed.Name()))
-	evidence.Keep(failed, c.lab.Name(), bin)
+	failurelogs.Keep(failed, c.lab.Name(), bin)
 	c.ctl("start", c.file("witness.service", sleeper("")))
 	c.eventually("the start is an event", soon, func() (string, bool) {
 		seen := c.ctl("events", "--lines=-1")

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/customers"
+	"github.com/clusterd/clusterd/functional/harness/customers"
 )
 
 // flooredSite is the cluster of TestFloorRisesWithTheFirstNewDefinition. Its third machine lags behind.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/harness/pebble"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
-	"github.com/clusterd/clusterd/functional/pebble"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // fresh is a lab of servers as a provider hands them over, and of their owner's laptop.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // emulated is how long anything may take on a guest, whose processor is emulated.
@@ -67,7 +67,7 @@ func (f *fresh) bootGuest(server, guest string) {
 	tap := "guest-" + server
 	f.beside(fmt.Sprintf("ip tuntap add %s mode tap && ip link set %[1]s master lab0 up", tap))
 	var output bytes.Buffer
-	cmd := exec.Command("nsenter", "--net="+f.lab.Netns(), "kernel/guest.sh", "serve", guest, files)
+	cmd := exec.Command("nsenter", "--net="+f.lab.Netns(), "e2e/kernel/guest.sh", "serve", guest, files)
 	cmd.Env = append(os.Environ(), "TAP="+tap, "MAC="+hardware)
 	cmd.Stdout = &output
 	cmd.Stderr = &output

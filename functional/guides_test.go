@@ -6,9 +6,9 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/clusterd/clusterd/functional/apps"
+	"github.com/clusterd/clusterd/functional/harness/apps"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // The guides that a reader follows on a laptop, with real applications. In the first two lists,

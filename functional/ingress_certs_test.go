@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/harness/pebble"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/pebble"
 )
 
 // served returns the certificate that a machine has for a host; nil if the handshake fails.

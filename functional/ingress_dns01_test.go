@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/bind"
+	"github.com/clusterd/clusterd/functional/harness/bind"
+	"github.com/clusterd/clusterd/functional/harness/pebble"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/pebble"
 )
 
 // dnsLab is two ingress machines with an ACME server and BIND. No site has an address there, so the

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/harness/pebble"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/pebble"
 )
 
 const frontedHost = "wiki.example.org"

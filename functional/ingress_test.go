@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/websocket"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 const (

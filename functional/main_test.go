@@ -15,11 +15,11 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/evidence"
+	"github.com/clusterd/clusterd/functional/harness/failurelogs"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
-	"github.com/clusterd/clusterd/functional/seal"
-	"github.com/clusterd/clusterd/functional/seal/decoy"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
+	"github.com/clusterd/clusterd/functional/testutil/seal"
+	"github.com/clusterd/clusterd/functional/testutil/seal/decoy"
 )
 
 // bin is where make build puts the programs, or where the environment says.
@@ -86,7 +86,7 @@ func (s *pool) cluster(t *testing.T) *cluster {
 		defer s.mu.Unlock()
 		s.free = append(s.free, l)
 	})
-	evidence.Keep(t, l.Name(), bin)
+	failurelogs.Keep(t, l.Name(), bin)
 	return newCluster(t, l)
 }
 
@@ -156,7 +156,7 @@ func ownCluster(t testing.TB, o lab.Options) *cluster {
 			t.Errorf("take the lab down: %v", err)
 		}
 	})
-	evidence.Keep(t, o.Name, bin)
+	failurelogs.Keep(t, o.Name, bin)
 	o.Keep = true // after a failed boot, too
 	l, err := up(t.Context(), o)
 	if err != nil {

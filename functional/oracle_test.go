@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/harness/oracle"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
-	"github.com/clusterd/clusterd/functional/oracle"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // TestComposeBehavesAsUnderDocker compares our projects with docker's recorded reports.
@@ -57,7 +57,7 @@ func oracleBatch(t *testing.T, o lab.Options, projects []*oracle.Project) oracle
 	return oracle.Batch{Lab: ownCluster(t, o).lab, Probe: probe, Projects: projects, Quiet: soon, Timeout: 3 * time.Minute, Log: func(line string) { t.Log(line) }}
 }
 
-func dockerReport(p *oracle.Project) string { return "oracle/testdata/" + p.Name + ".docker" }
+func dockerReport(p *oracle.Project) string { return "harness/oracle/testdata/" + p.Name + ".docker" }
 
 func readHistory(t *testing.T, file string) oracle.History {
 	text, err := os.ReadFile(file)

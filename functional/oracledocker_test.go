@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/functional/harness/oracle"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
-	"github.com/clusterd/clusterd/functional/oracle"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // sampleCorpus keeps the measurement working between runs on the files of strangers.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/apps"
+	"github.com/clusterd/clusterd/functional/harness/apps"
 )
 
 // overviewEvery is how often the web page is sampled. A drawing costs the cluster as much as a status.

@@ -12,7 +12,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/clusterd/clusterd/functional/images"
+	"github.com/clusterd/clusterd/functional/e2e/popularimages"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
@@ -37,11 +37,11 @@ var (
 func TestPostgres(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "postgres", Machines: 3}))
-	c.push(images.Recipe{
+	c.push(popularimages.Recipe{
 		Name: "nginx", Steps: nginxSteps, Only: "/only",
 		Config: v1.Config{StopSignal: "SIGQUIT", Cmd: []string{"nginx", "-e", "stderr", "-g", "daemon off;"}},
 	})
-	c.push(images.PGShop())
+	c.push(popularimages.PGShop())
 	c.forbidClearText("FROM books")
 	dir := filepath.Join(t.TempDir(), "shop")
 	if err := os.CopyFS(dir, os.DirFS("testdata/pgshop")); err != nil {

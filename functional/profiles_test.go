@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/functional/demoshop"
-	"github.com/clusterd/clusterd/functional/goal"
 	"github.com/clusterd/clusterd/functional/lab"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 var allProfiles = []lab.Profile{lab.UFW, lab.Nftables, lab.Firewalld, lab.Docker}

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // monitoring has the files that a user copies.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // queue lets as many tests run at once as -parallel says, and those with a lab of their own

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/faults"
+	"github.com/clusterd/clusterd/functional/harness/faults"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 

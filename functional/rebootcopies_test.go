@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/customers"
+	"github.com/clusterd/clusterd/functional/harness/customers"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // baseSystem stands in rpm's database for what the machine has. The modes are those of Red Hat's

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // scanner calls TCP ports from one place, and returns what knock prints.

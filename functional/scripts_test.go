@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // TestScriptsOfTheManual runs the deployment script of the page "scripts" through each outcome, and

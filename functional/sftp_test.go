@@ -1,6 +1,6 @@
 package functional
 
-import "github.com/clusterd/clusterd/functional/needs"
+import "github.com/clusterd/clusterd/functional/testutil/needs"
 
 // serveSFTP runs OpenSSH's server on a machine until that stops, and lets root on all running
 // machines log in as "backups". It returns the text of a secret for the repository /var/backups/repo there.

@@ -18,9 +18,9 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
-	"github.com/clusterd/clusterd/functional/images"
+	"github.com/clusterd/clusterd/functional/e2e/popularimages"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // shop is a directory of unit files that changes as one in git does, and the
@@ -322,26 +322,26 @@ cp -L --parents /etc/passwd /etc/group /usr/sbin/haproxy $(ldd /usr/sbin/haproxy
 // pushProxy makes an image of HAProxy that is started as the official one is.
 func (c *cluster) pushProxy() {
 	c.Helper()
-	c.push(images.Recipe{
+	c.push(popularimages.Recipe{
 		Name: "haproxy", Steps: proxySteps, Only: "/only",
 		Config: v1.Config{User: "haproxy", StopSignal: "SIGUSR1", Cmd: []string{"haproxy", "-W", "-db", "-f", "/usr/local/etc/haproxy/haproxy.cfg"}},
 	})
 }
 
 // push makes an image, puts it into the lab's registry, and pulls it on each machine.
-func (c *cluster) push(recipe images.Recipe) {
+func (c *cluster) push(recipe popularimages.Recipe) {
 	c.Helper()
 	c.pushAs(recipe.Name, c.imageOf(recipe))
 }
 
-func (c *cluster) imageOf(recipe images.Recipe) v1.Image {
+func (c *cluster) imageOf(recipe popularimages.Recipe) v1.Image {
 	c.Helper()
 	needs.Program(c, "debootstrap", "debootstrap")
 	path := filepath.Join(c.TempDir(), recipe.Name+".tar")
 	f, err := os.Create(path)
 	c.check(err)
 	defer f.Close()
-	c.check(images.DefaultCache().Write(c.Context(), recipe, f))
+	c.check(popularimages.DefaultCache().Write(c.Context(), recipe, f))
 	image, err := tarball.ImageFromPath(path, nil)
 	c.check(err)
 	return image

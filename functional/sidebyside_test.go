@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/apps"
+	"github.com/clusterd/clusterd/functional/harness/apps"
 )
 
 const sampleEvery = 2 * time.Second

@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
-	"github.com/clusterd/clusterd/functional/customers"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/harness/customers"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // storeScript runs testdata/store on the kind of storage that its argument names.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/apps"
+	"github.com/clusterd/clusterd/functional/harness/apps"
 )
 
 var tcpFaultCount = flag.Int("tcp-faults", len(tcpFaults), "how many faults TestNoWriteThroughATCPRouteIsLost makes")

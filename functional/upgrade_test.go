@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // lastRelease has the programs that clusters out there run; see the Makefile. With packagingSuffix,

@@ -3,7 +3,7 @@ package functional
 import (
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/customers"
+	"github.com/clusterd/clusterd/functional/harness/customers"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 

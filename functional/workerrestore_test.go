@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/functional/harness/pebble"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/pebble"
 )
 
 // m2 is first an ordinary machine, and then returns as a worker.

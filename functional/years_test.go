@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/calendar"
-	"github.com/clusterd/clusterd/functional/census"
-	"github.com/clusterd/clusterd/functional/customers"
+	"github.com/clusterd/clusterd/functional/harness/calendar"
+	"github.com/clusterd/clusterd/functional/harness/census"
+	"github.com/clusterd/clusterd/functional/harness/customers"
 	"github.com/clusterd/clusterd/functional/lab"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 var yearsReleases = flag.Int("years-releases", 500, "the releases of TestThreeYears, a multiple of 20; a tenth as many previews")

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/apps"
+	"github.com/clusterd/clusterd/functional/harness/apps"
 )
 
 // takeCare does what status asks for, until it has no problem but those that the test is causing.

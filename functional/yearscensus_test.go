@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/calendar"
-	"github.com/clusterd/clusterd/functional/census"
+	"github.com/clusterd/clusterd/functional/harness/calendar"
+	"github.com/clusterd/clusterd/functional/harness/census"
 )
 
 // yearsReasons are all the differences that a cluster may have between its 18th and its 36th month.

@@ -3,7 +3,7 @@ package unit_test
 import (
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 	"github.com/clusterd/clusterd/unit"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 // badFile is a file of testdata/bad and what is to be said about it.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 // newStore returns an empty store and a function that puts an image with the

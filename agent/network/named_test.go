@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 func TestHosts(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/agent/linux/mounttable"
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 // A volume is judged by what it is, not by the name it is given.

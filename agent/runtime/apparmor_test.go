@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The kernel's side is tested in functional/kernel.
+// The kernel's side is tested in functional/e2e/kernel.
 func TestChooseAppArmor(t *testing.T) {
 	const strict = "nsrun-default"
 	const permissive = "nsrun-permissive"

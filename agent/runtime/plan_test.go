@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/agent/runtime/cgroup"
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 	"github.com/clusterd/clusterd/unit/run"
 )
 

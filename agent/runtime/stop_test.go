@@ -12,7 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/runtime/rawcall"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 // TestDeaf: a program that waits for a signal, by a handler or by sigwait, is not deaf,

@@ -22,8 +22,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/linux/filetree"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/functional/golden"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 	"github.com/clusterd/clusterd/registry/api"
 )
 

@@ -26,7 +26,7 @@ import (
 	"github.com/clusterd/clusterd/agent/service/replicator/hostsim"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/engine/sim/seeds"
-	"github.com/clusterd/clusterd/functional/nextstep"
+	"github.com/clusterd/clusterd/functional/harness/nextstep"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 )

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/nextstep"
+	"github.com/clusterd/clusterd/functional/harness/nextstep"
 )
 
 // remoteAdvice are the functions whose sentences reach a problem's next step through a record.

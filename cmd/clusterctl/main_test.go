@@ -22,8 +22,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/functional/golden/script"
-	"github.com/clusterd/clusterd/functional/seal"
+	"github.com/clusterd/clusterd/functional/testutil/golden/script"
+	"github.com/clusterd/clusterd/functional/testutil/seal"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/usage"

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/seal/decoy"
+	"github.com/clusterd/clusterd/functional/testutil/seal/decoy"
 )
 
 func TestHostIsLeftAlone(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/clusterd/clusterd/functional/goal"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 

@@ -3,8 +3,8 @@ package main
 import (
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/seal"
-	"github.com/clusterd/clusterd/functional/seal/decoy"
+	"github.com/clusterd/clusterd/functional/testutil/seal"
+	"github.com/clusterd/clusterd/functional/testutil/seal/decoy"
 )
 
 // TestMain seals the tests, because clusterd reads the host's configuration and CLUSTERD_* variables.

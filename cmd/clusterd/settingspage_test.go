@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 const settingsPage = "../manual/pages/reference/settings.md"

@@ -17,9 +17,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/clusterd/clusterd/functional/golden/script"
 	"github.com/clusterd/clusterd/functional/lab/ociregistry"
-	"github.com/clusterd/clusterd/functional/seal"
+	"github.com/clusterd/clusterd/functional/testutil/golden/script"
+	"github.com/clusterd/clusterd/functional/testutil/seal"
 )
 
 // raceExit keeps the race detector, when it is in, from sleeping for a second at

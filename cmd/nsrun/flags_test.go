@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/agent/image"
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 	docker "github.com/clusterd/clusterd/unit/run"
 )
 

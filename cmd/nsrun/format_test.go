@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 func TestTemplates(t *testing.T) {

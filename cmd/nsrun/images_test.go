@@ -10,7 +10,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/clusterd/clusterd/agent/image"
-	"github.com/clusterd/clusterd/functional/golden/script"
+	"github.com/clusterd/clusterd/functional/testutil/golden/script"
 )
 
 func TestWorkDir(t *testing.T) {

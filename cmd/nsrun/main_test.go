@@ -13,9 +13,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/clusterd/clusterd/functional/golden/script"
-	"github.com/clusterd/clusterd/functional/needs"
-	"github.com/clusterd/clusterd/functional/seal"
+	"github.com/clusterd/clusterd/functional/testutil/golden/script"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
+	"github.com/clusterd/clusterd/functional/testutil/seal"
 )
 
 func TestMain(m *testing.M) {

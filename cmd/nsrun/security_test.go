@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 // TestAppArmorOption: a profile is taken where the kernel has AppArmor, which

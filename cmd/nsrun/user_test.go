@@ -25,8 +25,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/clusterd/clusterd/functional/golden/script"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/golden/script"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // ordinaryID is a user that has nothing to do with this machine.

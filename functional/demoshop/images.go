@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
-	"github.com/clusterd/clusterd/functional/images"
+	"github.com/clusterd/clusterd/functional/e2e/popularimages"
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
@@ -30,7 +30,7 @@ func pushImages(ctx context.Context, l *lab.Lab, versions int) error {
 	}
 	defer os.Remove(archive.Name())
 	defer archive.Close()
-	if err := images.DefaultCache().Write(ctx, images.PGShop(), archive); err != nil {
+	if err := popularimages.DefaultCache().Write(ctx, popularimages.PGShop(), archive); err != nil {
 		return err
 	}
 	base, err := tarball.ImageFromPath(archive.Name(), nil)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/customers"
+	"github.com/clusterd/clusterd/functional/harness/customers"
 )
 
 // OutageMax is how long a test lets a power cut of the database's machine stop the orders. It leaves

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/customers"
+	"github.com/clusterd/clusterd/functional/harness/customers"
 )
 
 var cut = time.Unix(1000, 0)

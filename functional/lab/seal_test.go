@@ -3,7 +3,7 @@ package lab
 import (
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/seal"
+	"github.com/clusterd/clusterd/functional/testutil/seal"
 )
 
 // TestMain seals the tests, because they run clusterctl on the host.

@@ -7,9 +7,9 @@ import (
 	"os"
 	"strings"
 
-	"github.com/clusterd/clusterd/functional/goal"
 	"github.com/clusterd/clusterd/functional/suite/listing"
 	"github.com/clusterd/clusterd/functional/suite/plan"
+	"github.com/clusterd/clusterd/functional/testutil/goal"
 )
 
 // causeLines is how much of a failed or skipped benchmark's output the summary repeats.

@@ -3,7 +3,7 @@ package publish
 import (
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 func TestParse(t *testing.T) {

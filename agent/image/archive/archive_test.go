@@ -25,8 +25,8 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/image/unpack"
-	"github.com/clusterd/clusterd/functional/golden"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // tarOf makes a tar file of name, content pairs; a name may be "link NAME -> TARGET".

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/image"
-	"github.com/clusterd/clusterd/functional/golden"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // trick is one malicious layer. It is either refused, with an error that contains

@@ -13,7 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/linux/kernelwatch"
 	"github.com/clusterd/clusterd/agent/machine/reach/pathtest"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 func must(t *testing.T, err error) {

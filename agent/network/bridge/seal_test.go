@@ -3,7 +3,7 @@ package bridge
 import (
 	"testing"
 
-	hostseal "github.com/clusterd/clusterd/functional/seal"
+	hostseal "github.com/clusterd/clusterd/functional/testutil/seal"
 )
 
 // TestMain seals the tests, because bridges read and write the name server's files in /run/clusterd.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 var here = Target{Has: func(c string) bool { return c == "CAP_SYS_CHROOT" }, Kernel: "6.1.0-44-amd64"}

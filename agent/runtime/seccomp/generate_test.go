@@ -19,7 +19,7 @@ import (
 	moby "github.com/moby/profiles/seccomp"
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 // capNumbers are the capabilities that rules of moby's profile ask for.

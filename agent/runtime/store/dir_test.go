@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 	"github.com/clusterd/clusterd/unit/lib/kvfile"
 )

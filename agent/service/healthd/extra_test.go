@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/runtime/healthcheck/extra"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 func TestExtraChecksHaveNoEffect(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/runtime"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 // bench is a machine's worth of containers.

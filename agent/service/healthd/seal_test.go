@@ -3,7 +3,7 @@ package healthd
 import (
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/seal"
+	"github.com/clusterd/clusterd/functional/testutil/seal"
 )
 
 // TestMain seals the tests, because they run nsrun, which calls the host's sockets.

@@ -26,7 +26,7 @@ import (
 
 	local "github.com/clusterd/clusterd/agent/network/overlay"
 	"github.com/clusterd/clusterd/agent/network/overlay/tunnelprobe"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 )

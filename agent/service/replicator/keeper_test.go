@@ -20,7 +20,7 @@ import (
 	"github.com/clusterd/clusterd/agent/service/replicator/host"
 	"github.com/clusterd/clusterd/agent/volume/pool"
 	"github.com/clusterd/clusterd/agent/volume/replica"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/store/storetest"

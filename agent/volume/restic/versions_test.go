@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
 func useNewest(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"sigs.k8s.io/yaml"
 
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 const schemaFile = "../x-cluster.schema.json"
@@ -125,7 +125,7 @@ func TestSchemaAgreesWithThePlan(t *testing.T) {
 			t.Errorf("%s: want valid: %v; the schema says %v, and the plan:\n%s", text, want, err, messages(p))
 		}
 	}
-	files, _ := filepath.Glob("../../../functional/apps/*/compose*.yaml") // the pattern is valid
+	files, _ := filepath.Glob("../../../functional/harness/apps/*/compose*.yaml") // the pattern is valid
 	if len(files) == 0 {
 		t.Fatal("the applications' files are missing")
 	}

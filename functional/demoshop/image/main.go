@@ -10,12 +10,12 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/clusterd/clusterd/functional/images"
+	"github.com/clusterd/clusterd/functional/e2e/popularimages"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := images.DefaultCache().Write(ctx, images.PGShop(), io.Discard)
+	err := popularimages.DefaultCache().Write(ctx, popularimages.PGShop(), io.Discard)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -115,9 +115,9 @@ func (s scope) noteNeed(d *declaration, call *ast.CallExpr) {
 	}
 	asked := strings.Fields(stringOf(call.Args[len(call.Args)-1]))
 	switch s.resolve(call.Fun) {
-	case symbol{"functional/needs", "Built"}:
+	case symbol{"functional/testutil/needs", "Built"}:
 		d.targets = append(d.targets, asked...)
-	case symbol{"functional/needs", "Program"}:
+	case symbol{"functional/testutil/needs", "Program"}:
 		d.debianPackages = append(d.debianPackages, asked...)
 	}
 }

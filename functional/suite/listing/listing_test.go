@@ -9,8 +9,8 @@ import (
 
 const imports = `import (
 	"github.com/clusterd/clusterd/engine/sim/seeds"
-	"github.com/clusterd/clusterd/functional/needs"
-	"github.com/clusterd/clusterd/functional/pebble"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
+	"github.com/clusterd/clusterd/functional/harness/pebble"
 )
 `
 
@@ -37,9 +37,9 @@ func TestRead(t *testing.T) {
 		{"a promise without a lab", "", "//test:promise why\nfunc TestA() {}", "error: a TestA: the marks"},
 	} {
 		tests, err := Read(fstest.MapFS{
-			"a/a_test.go":            {Data: []byte(tt.header + "package a\n" + imports + tt.code)},
-			"a/testdata/b_test.go":   {Data: []byte("no Go")},
-			"functional/pebble/p.go": {Data: []byte("package pebble\n" + imports + `func Start() { needs.Built(t, p, "bin/pebble") }`)},
+			"a/a_test.go":                    {Data: []byte(tt.header + "package a\n" + imports + tt.code)},
+			"a/testdata/b_test.go":           {Data: []byte("no Go")},
+			"functional/harness/pebble/p.go": {Data: []byte("package pebble\n" + imports + `func Start() { needs.Built(t, p, "bin/pebble") }`)},
 		})
 		if err != nil {
 			if !strings.HasPrefix("error: "+err.Error(), tt.want) {

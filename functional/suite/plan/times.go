@@ -70,7 +70,7 @@ func (t Times) cost(j Job) float64 {
 	switch {
 	case j.Has(listing.Heavy):
 		return measuredOr(900)
-	case j.Package == "functional/images":
+	case j.Package == "functional/e2e/popularimages":
 		return measuredOr(300)
 	case j.Mode == Seeds:
 		return measuredOr(30)

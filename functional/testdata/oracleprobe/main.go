@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/clusterd/clusterd/functional/oracle/probe"
+	"github.com/clusterd/clusterd/functional/harness/oracle/containerview"
 )
 
 func main() {

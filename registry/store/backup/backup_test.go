@@ -10,7 +10,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/store/snapshot"
 )

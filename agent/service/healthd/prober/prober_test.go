@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/runtime/healthcheck/orders"
-	"github.com/clusterd/clusterd/functional/needs"
+	"github.com/clusterd/clusterd/functional/testutil/needs"
 	"github.com/clusterd/clusterd/unit/container/health"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/service/proxy/dns01"
-	"github.com/clusterd/clusterd/functional/bind"
-	"github.com/clusterd/clusterd/functional/pebble"
+	"github.com/clusterd/clusterd/functional/harness/bind"
+	"github.com/clusterd/clusterd/functional/harness/pebble"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/secret"

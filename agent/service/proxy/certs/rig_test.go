@@ -21,7 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/functional/pebble"
+	"github.com/clusterd/clusterd/functional/harness/pebble"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"

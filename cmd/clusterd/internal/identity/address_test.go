@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 func TestNoMachineChangesItsVersionOfIPAlone(t *testing.T) {

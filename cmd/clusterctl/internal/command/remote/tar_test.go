@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/golden"
+	"github.com/clusterd/clusterd/functional/testutil/golden"
 )
 
 // TestUnpackStaysInItsPlace: the archive comes from the unit's own program, which may send

@@ -3,7 +3,7 @@ package unitcmd
 import (
 	"testing"
 
-	"github.com/clusterd/clusterd/functional/seal"
+	"github.com/clusterd/clusterd/functional/testutil/seal"
 )
 
 // TestMain seals the tests, because a client reads the host's clusterctl.conf.
