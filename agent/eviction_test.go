@@ -53,7 +53,7 @@ func TestEvictionFollowsAssignedVolumes(t *testing.T) {
 				w.put(registry.AssignmentKey(me, web), a)
 				w.settle()
 			}
-			order := &registry.Dataset{Volumes: []string{"data"}, Holder: "m2", Term: &registry.Term{Epoch: 1}}
+			order := &registry.Dataset{Volumes: []string{"data"}, Primary: "m2", Term: &registry.Term{Epoch: 1}}
 			w.put(registry.CopyOrdersOf(me)+"data", order)
 
 			f := w.running.presence.fence

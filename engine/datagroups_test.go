@@ -20,7 +20,7 @@ type groupWorld struct {
 	*world
 	x       *index
 	now     time.Time
-	stopped bool // no container runs, so holders stage what is to join
+	stopped bool // no container runs, so primaries stage what is to join
 	lagging bool // standbys don't get the volumes that have joined
 	// edit changes a report before it is written.
 	edit func(dataset string, r *registry.DatasetCopy)
@@ -47,8 +47,8 @@ func (w *groupWorld) install(id string) {
 	w.put(registry.MachineKey(registry.MachineID(id)), version.Current.MarkMachine(m))
 }
 
-func (w *groupWorld) has(name, holder, standby string, volumes ...string) {
-	w.commit((&registry.Dataset{Volumes: append(volumes, name), Holder: holder, Standbys: []string{standby}, Copies: 2, Started: true, Term: &registry.Term{Epoch: 1, Count: 1}}).Puts(name)...)
+func (w *groupWorld) has(name, primary, standby string, volumes ...string) {
+	w.commit((&registry.Dataset{Volumes: append(volumes, name), Primary: primary, Standbys: []string{standby}, Copies: 2, Started: true, Term: &registry.Term{Epoch: 1, Count: 1}}).Puts(name)...)
 }
 
 func (w *groupWorld) datasets() map[string]*registry.Dataset {
@@ -68,13 +68,13 @@ func (w *groupWorld) ask(name string, change func(*registry.Dataset)) {
 }
 
 func (w *groupWorld) report(id string, d *registry.Dataset) *registry.DatasetCopy {
-	r := &registry.DatasetCopy{Term: d.Term, HolderTerm: d.Term, Holder: d.Holder, Volumes: d.Volumes, Missing: d.Erased, Inherited: state.SortedKeys(d.Sources)}
+	r := &registry.DatasetCopy{Term: d.Term, PrimaryTerm: d.Term, Primary: d.Primary, Volumes: d.Volumes, Missing: d.Erased, Inherited: state.SortedKeys(d.Sources)}
 	if d.Removed || slices.Contains(d.Dropped, id) {
-		r.HolderTerm = nil
+		r.PrimaryTerm = nil
 		return r
 	}
 	r.Complete, r.Newest, r.BehindMs = true, "1.1.1.00000001", 1
-	if id != d.Holder {
+	if id != d.Primary {
 		if w.lagging && len(d.Sources) > 0 {
 			r.Missing, r.Partial, r.Complete = r.Inherited, true, len(d.Volumes) > len(d.Sources)
 		}
@@ -129,7 +129,7 @@ func (w *groupWorld) becomes(want string) {
 	var lines []string
 	for _, name := range state.SortedKeys(w.datasets()) {
 		d := w.datasets()[name]
-		line := fmt.Sprint(d.Volumes, " on ", d.Holder)
+		line := fmt.Sprint(d.Volumes, " on ", d.Primary)
 		if d.InElection() {
 			line = fmt.Sprint(d.Volumes, " waits")
 		}
@@ -166,10 +166,10 @@ const (
 		`
 )
 
-func unmerged(t *testing.T, walHolder, walStandby string) *groupWorld {
+func unmerged(t *testing.T, walPrimary, walStandby string) *groupWorld {
 	w := newGroupWorld(t, twoFiles)
 	w.has("base", "m1", "m2")
-	w.has("wal", walHolder, walStandby)
+	w.has("wal", walPrimary, walStandby)
 	return w
 }
 
@@ -325,11 +325,11 @@ func TestDataGroupAfterARestore(t *testing.T) {
 		w.has("logs", "m1", "m2", "base")
 		w.say("restored")
 		term := &registry.Term{Epoch: 1, Count: 9}
-		w.put(registry.CopyReportsOf("m3")+"logs-2", &registry.DatasetCopy{Volumes: []string{"logs"}, Holder: "m3", Term: term, Live: term})
+		w.put(registry.CopyReportsOf("m3")+"logs-2", &registry.DatasetCopy{Volumes: []string{"logs"}, Primary: "m3", Term: term, Live: term})
 		w.edit = func(dataset string, r *registry.DatasetCopy) {
 			if dataset == "logs" {
 				r.Missing = []string{"logs"}
-			} else if r.Live != nil && r.Holder == "m1" {
+			} else if r.Live != nil && r.Primary == "m1" {
 				r.Live, r.Complete = nil, false
 			}
 		}
@@ -354,9 +354,9 @@ func TestDataGroupNeverStartsANewVolumePlain(t *testing.T) {
 
 // The sample has the records of TestUpgradeMergesDatasets, before its upgrade.
 func TestDataGroupOfReleasedRecords(t *testing.T) {
-	const holder, standby = "c83a9183d722461f1808d310f92f8a8c", "c556013995849eb0fa64f8b2a7360745"
-	w := newGroupWorld(t, "machine "+holder+"\nmachine "+standby)
-	w.install(holder)
+	const primary, standby = "c83a9183d722461f1808d310f92f8a8c", "c556013995849eb0fa64f8b2a7360745"
+	w := newGroupWorld(t, "machine "+primary+"\nmachine "+standby)
+	w.install(primary)
 	w.install(standby)
 	text, err := os.ReadFile("testdata/11b9379f-datasets.txt")
 	must(t, err)
@@ -366,12 +366,12 @@ func TestDataGroupOfReleasedRecords(t *testing.T) {
 		must(t, err)
 		w.commit(registry.Op{Key: key, Value: []byte(value)})
 	}
-	w.becomes("[rows] on " + holder + " joining[notes wal]; [wal] on " + holder)
-	if a := w.assignment(holder, "ledger.service"); a.Generation != 1 || a.RestartGeneration != 0 || !a.Fenced {
+	w.becomes("[rows] on " + primary + " joining[notes wal]; [wal] on " + primary)
+	if a := w.assignment(primary, "ledger.service"); a.Generation != 1 || a.RestartGeneration != 0 || !a.Fenced {
 		t.Errorf("want it fenced, and not restarted: %v", a)
 	}
 	w.stopped = true
-	w.becomes("[notes rows wal] on " + holder)
+	w.becomes("[notes rows wal] on " + primary)
 	if d := w.datasets()["rows"]; d.Backup.GetUnit() != "wal-volume.service" || !slices.Equal(d.Standbys, []string{standby}) {
 		t.Errorf("want the same backups and standby: %v", d)
 	}
@@ -398,6 +398,6 @@ func TestDataGroupWithAMount(t *testing.T) {
 		w.becomes("[base] on m1")
 		w.say("dies m1")
 		w.becomes(want)
-		w.assignment(registry.MachineID(w.datasets()["base"].Holder), "db.service")
+		w.assignment(registry.MachineID(w.datasets()["base"].Primary), "db.service")
 	}
 }

@@ -23,7 +23,7 @@ func whereAfter(w *world, x *index) (where string) {
 	return strings.TrimSpace(where)
 }
 
-func TestUnitsReturnToTheirHolderAfterAFailedHandOver(t *testing.T) {
+func TestUnitsReturnToTheirPrimaryAfterAFailedHandOver(t *testing.T) {
 	for _, closed := range []string{"drained", "cordoned"} {
 		for _, c := range []struct{ units, want string }{
 			{"unit db.service launched Volume=books Copies=2", "m1/db.service"},
@@ -34,7 +34,7 @@ func TestUnitsReturnToTheirHolderAfterAFailedHandOver(t *testing.T) {
 			w := newWorld(t, "machine m1 fences volume-pool=btrfs "+closed+"\nmachine m2 fences volume-pool=btrfs dead\nvolume m1 books db.service\n"+c.units)
 			term := &registry.Term{Epoch: 1, Count: 1}
 			w.put(registry.DatasetKey("books"), &registry.Dataset{Volumes: []string{"books"}, Units: []string{"db.service"}, Copies: 2, Term: term, Started: true,
-				Holder: "m1", Standbys: []string{"m2"}, Successor: "m2", Phase: registry.DatasetPhase_DATASET_HANDING_OVER})
+				Primary: "m1", Standbys: []string{"m2"}, Successor: "m2", Phase: registry.DatasetPhase_DATASET_HANDING_OVER})
 			if got := whereAfter(w, w.index(nil)); got != c.want {
 				t.Errorf("%s, with\n%s\ngot %q, want %q", closed, c.units, got, c.want)
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// rebootAfter runs the engine for a while, and returns a machine's phase and the holders of base and up.
+// rebootAfter runs the engine for a while, and returns a machine's phase and the primaries of base and up.
 // The news hold from when db.service has come to m2.
 func (w *groupWorld) rebootAfter(id registry.MachineID, news string) string {
 	for range 20 {
@@ -22,7 +22,7 @@ func (w *groupWorld) rebootAfter(id registry.MachineID, news string) string {
 		w.feed(w.x, w.now)
 		w.carryOut(w.x.decided(w.now))
 	}
-	return fmt.Sprintf("%s %s %s", w.phaseOfReboot(id), w.datasets()["base"].Holder, w.datasets()["up"].Holder)
+	return fmt.Sprintf("%s %s %s", w.phaseOfReboot(id), w.datasets()["base"].Primary, w.datasets()["up"].Primary)
 }
 
 // twoDatasets has both on m1, with standbys on m2.
@@ -38,7 +38,7 @@ func unreachedStandby(r *registry.DatasetCopy) {
 	r.InSync, r.CaughtUp, r.StandbyProblems = nil, "", map[string]string{"m2": "no route"}
 }
 
-// spoil changes the holder's reports about the dataset up.
+// spoil changes the primary's reports about the dataset up.
 func (w *groupWorld) spoil(fault func(*registry.DatasetCopy)) {
 	w.edit = func(name string, r *registry.DatasetCopy) {
 		if name == "up" && r.Live != nil && fault != nil {
@@ -49,7 +49,7 @@ func (w *groupWorld) spoil(fault func(*registry.DatasetCopy)) {
 
 //test:norace it computes in one goroutine
 func TestRebootWaitsForReplicatedVolumes(t *testing.T) {
-	const holder, standbyBack = "reboot m1 waiting", "reboot m2 down\nreturns m2 boot2"
+	const primary, standbyBack = "reboot m1 waiting", "reboot m2 down\nreturns m2 boot2"
 	behind := func(r *registry.DatasetCopy) { r.InSync, r.CaughtUp = nil, "" }
 	for name, row := range map[string]struct {
 		machine       registry.MachineID
@@ -57,21 +57,21 @@ func TestRebootWaitsForReplicatedVolumes(t *testing.T) {
 		fault         func(*registry.DatasetCopy)
 		during, after string
 	}{
-		"the standby is not reached yet": {"m1", holder, "", unreachedStandby, "leaving m2 m1", "down m2 m2"},
-		"on two machines":                {"m1", "dies m3\nremoved m3\n" + holder, "", unreachedStandby, "leaving m2 m1", "down m2 m2"},
-		"the standby is behind":          {"m1", holder, "", behind, "leaving m2 m1", "down m2 m2"},
-		"the holder's service restarts": {"m1", holder, "", func(r *registry.DatasetCopy) { behind(r); r.Problem = "no answer" },
+		"the standby is not reached yet": {"m1", primary, "", unreachedStandby, "leaving m2 m1", "down m2 m2"},
+		"on two machines":                {"m1", "dies m3\nremoved m3\n" + primary, "", unreachedStandby, "leaving m2 m1", "down m2 m2"},
+		"the standby is behind":          {"m1", primary, "", behind, "leaving m2 m1", "down m2 m2"},
+		"the holder's service restarts": {"m1", primary, "", func(r *registry.DatasetCopy) { behind(r); r.Problem = "no answer" },
 			"leaving m2 m1", "down m2 m2"},
-		"an unloaded unit's last writes": {"m1", "unit web.service inactive g2 set:shop Copies=2 Volume=up\n" + holder, "", behind, "leaving m2 m1", "down m2 m1"},
-		"the new holder is late": {"m1", holder, "", func(r *registry.DatasetCopy) {
-			if r.Holder == "m2" {
+		"an unloaded unit's last writes": {"m1", "unit web.service inactive g2 set:shop Copies=2 Volume=up\n" + primary, "", behind, "leaving m2 m1", "down m2 m1"},
+		"the new holder is late": {"m1", primary, "", func(r *registry.DatasetCopy) {
+			if r.Primary == "m2" {
 				r.Live = nil
 			}
 		}, "leaving m2 m2", "down m2 m2"},
-		"the unit still starts":         {"m1", holder, "observed m2 db.service activating", nil, "leaving m2 m2", "down m2 m2"},
+		"the unit still starts":         {"m1", primary, "observed m2 db.service activating", nil, "leaving m2 m2", "down m2 m2"},
 		"a returned standby, unreached": {"m2", standbyBack, "", unreachedStandby, "back m1 m1", " m1 m1"},
 		"a returned standby, behind":    {"m2", standbyBack, "", behind, "back m1 m1", " m1 m1"},
-		"not for a drained standby":     {"m1", "drain m2\ndrain m3\n" + holder, "", nil, "down m1 m1", "down m1 m1"},
+		"not for a drained standby":     {"m1", "drain m2\ndrain m3\n" + primary, "", nil, "down m1 m1", "down m1 m1"},
 		"not to reboot a bad standby":   {"m2", "reboot m2 waiting", "", unreachedStandby, "down m1 m1", "down m1 m1"},
 		"not on a third machine":        {"m3", "reboot m3 waiting", "", unreachedStandby, "down m1 m1", "down m1 m1"},
 	} {
@@ -88,7 +88,7 @@ func TestRebootWaitsForReplicatedVolumes(t *testing.T) {
 	}
 }
 
-func TestRebootOfAHolderFailsWithItsStandbysProblem(t *testing.T) {
+func TestRebootOfAPrimaryFailsWithItsStandbysProblem(t *testing.T) {
 	w := twoDatasets(t, "")
 	w.say("drain m3\nreboot m1 waiting")
 	w.spoil(unreachedStandby)

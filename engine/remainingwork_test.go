@@ -12,7 +12,7 @@ func TestReleaseAsksABarrierForAMigrationThatRemains(t *testing.T) {
 		s := newBenchSet(t)
 		const text = "[Container]\nImage=app\nVolume=rows%i:/rows\n[Service]\n"
 		s.release(1, text)
-		rows := &registry.Dataset{Volumes: []string{"rows0"}, Holder: string(s.x.Cluster.PlacedOn("load@0.service")[0]), Copies: 1, Started: true, Term: &registry.Term{Epoch: s.x.Identity.Epoch, Count: 1}}
+		rows := &registry.Dataset{Volumes: []string{"rows0"}, Primary: string(s.x.Cluster.PlacedOn("load@0.service")[0]), Copies: 1, Started: true, Term: &registry.Term{Epoch: s.x.Identity.Epoch, Count: 1}}
 		s.write(rows.Puts("rows0"))
 		s.propose(1, text+service)
 		for range 100 {

@@ -28,7 +28,7 @@ func newReplicated(t *testing.T) *replicated {
 	d := r.pass(time.Minute)
 	r.say("observed m1 db.service active")
 	r.put(registry.CopyReportsOf("m1")+"data", &registry.DatasetCopy{Volumes: d.Volumes, Term: d.Term, Live: d.Term, InSync: []string{"m2"}})
-	if d = r.pass(time.Minute); d.Holder != "m1" || !slices.Equal(d.Standbys, []string{"m2"}) {
+	if d = r.pass(time.Minute); d.Primary != "m1" || !slices.Equal(d.Standbys, []string{"m2"}) {
 		t.Fatal(d)
 	}
 	return r
@@ -93,14 +93,14 @@ func TestVolumeStandbyNeedsTheImage(t *testing.T) {
 	}
 }
 
-// The ingress asks the holder for confirmations. A stored record may lack the address.
-func TestOrderHasTheHoldersAddress(t *testing.T) {
+// The ingress asks the primary for confirmations. A stored record may lack the address.
+func TestOrderHasThePrimariesAddress(t *testing.T) {
 	r := newReplicated(t)
 	d := r.pass(time.Minute)
-	delete(d.Addresses, d.Holder)
+	delete(d.Addresses, d.Primary)
 	r.commit(d.Puts("data")...)
 	d = r.pass(time.Minute)
-	if _, has := d.Addresses[d.Holder]; !has {
+	if _, has := d.Addresses[d.Primary]; !has {
 		t.Error(d)
 	}
 }

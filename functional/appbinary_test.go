@@ -94,10 +94,10 @@ func (a *appTrial) drain() {
 }
 
 // hasCopies is inSync for any application: the binary's unit has three copies, and the projects have two.
-func (a *appTrial) hasCopies(volume string) (holder, standby string) {
+func (a *appTrial) hasCopies(volume string) (primary, standby string) {
 	if a.unit == "" {
 		return a.inSync(volume)
 	}
-	holder, standbys := a.allInSync(volume, 3)
-	return holder, standbys[0]
+	primary, standbys := a.allInSync(volume, 3)
+	return primary, standbys[0]
 }

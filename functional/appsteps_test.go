@@ -237,17 +237,17 @@ func (a *appTrial) powerCut() {
 	a.powerOn(victim)
 	a.awaitRejoined()
 	a.awaitStandbys()
-	a.formerHolder = victim
+	a.formerPrimary = victim
 }
 
 var deleteKept = regexp.MustCompile(`volume snapshot \S+ --delete kept-\S+$`)
 
-// discardLeftWrites follows the advice for the writes that a former holder never sent. They are a
+// discardLeftWrites follows the advice for the writes that a former primary never sent. They are a
 // true problem, which only a person can end. It can appear after the standbys are complete, because
 // a confirming application has not waited for that machine.
 func (a *appTrial) discardLeftWrites(problems []apps.Problem) {
 	for _, p := range problems {
-		isExpected := strings.HasPrefix(p.What, "has writes on "+a.formerHolder+" ")
+		isExpected := strings.HasPrefix(p.What, "has writes on "+a.formerPrimary+" ")
 		if command := deleteKept.FindString(p.Next); command != "" && isExpected {
 			a.runs(0, strings.Fields(command)...)
 		}
@@ -308,7 +308,7 @@ func (a *appTrial) goesBackTo(instant time.Time, args ...string) {
 	a.agrees(a.works, a.startedUnits)
 }
 
-// restoreAfterMove restores when a new holder has made a backup unasked.
+// restoreAfterMove restores when a new primary has made a backup unasked.
 func (a *appTrial) restoreAfterMove() {
 	begun := time.Now()
 	a.runs(0, "volume", "backup", "--all")

@@ -63,8 +63,8 @@ type appTrial struct {
 	// lastWrite is the result of the client that writes through all steps.
 	lastWrite atomic.Pointer[error]
 
-	admitted     []int  // the ports that the test has opened in the servers' firewalls
-	formerHolder string // the machine that is back from the power cut
+	admitted      []int  // the ports that the test has opened in the servers' firewalls
+	formerPrimary string // the machine that is back from the power cut
 }
 
 func (app application) goesThrough(t *testing.T, steps []appStep) {

@@ -8,7 +8,7 @@ import (
 )
 
 // TestMigrationIsNotLostInAFailover: a release waits until the standby has a job's work, and runs the
-// job again if the holder is lost before that.
+// job again if the primary is lost before that.
 func TestMigrationIsNotLostInAFailover(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "barrier", Machines: 2}))
@@ -27,14 +27,14 @@ func TestMigrationIsNotLostInAFailover(t *testing.T) {
 		})
 	}
 	c.ctl(apply("one", "2")...)
-	holder, standby := c.inSync("rows")
+	primary, standby := c.inSync("rows")
 	prints("data      rows keeps no standby: the copy on "+standby+" is deleted", apply("one", "1", "--dry-run")...)
 
 	c.ctl(apply("two", "2")...)
 	c.must(standby, "nft", "add table inet test; add chain inet test in { type filter hook input priority 0; }; add rule inet test in tcp dport 7427 reject with tcp reset")
 	c.ctl(apply("three", "2", "--no-block")...)
 	prints(`"syncing": true`, "list-unit-files", "-o", "json", "migrate")
-	c.cutPower(holder)
+	c.cutPower(primary)
 	c.refused(1, []string{"volume rows has no snapshot", "--allow-no-snapshot"}, apply("four", "2", "--interrupt")...)
 
 	prints("rolled back", "history", "--set", "shop")

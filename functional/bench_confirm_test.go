@@ -64,7 +64,7 @@ func (c *cluster) shopFailsOver(copies int, partition, leads bool) demoshop.Powe
 	if leaders := []string{victim, etcdLeader}; !leads {
 		victim = slices.DeleteFunc(c.running(), func(m string) bool { return slices.Contains(leaders, m) })[0]
 	}
-	if holder, _ := c.allInSync(demoshop.Volume, copies); holder != victim {
+	if primary, _ := c.allInSync(demoshop.Volume, copies); primary != victim {
 		c.ctl("volume", "move", demoshop.Volume, victim)
 	}
 	_, standbys := c.allInSync(demoshop.Volume, copies)
@@ -87,27 +87,27 @@ func (c *cluster) shopFailsOver(copies int, partition, leads bool) demoshop.Powe
 }
 
 // confirmedPostgres boots a cluster with PostgreSQL behind a route that confirms.
-func confirmedPostgres(b *testing.B, value string) (s orderStore, holder, standby string) {
+func confirmedPostgres(b *testing.B, value string) (s orderStore, primary, standby string) {
 	c := ownCluster(b, servers(lab.Options{Name: "confirmbench"}))
 	c.pushStore(c.imageOf(databasesImage))
 	c.ctl("ingress", "enable")
 	s = c.openStore("postgres", "confirm="+value+", postgres.example.test/unconfirmed confirm=no", 2)
-	holder, standby = c.inSync(s.volume())
+	primary, standby = c.inSync(s.volume())
 	for _, m := range c.running() {
 		s.stored(m, "")
 	}
-	return s, holder, standby
+	return s, primary, standby
 }
 
 // BenchmarkConfirmedBurst measures for how long a burst of writes into the volume pauses the orders.
 func BenchmarkConfirmedBurst(b *testing.B) {
 	for _, written := range bursts {
 		b.Run(strings.ReplaceAll(written.name, " ", "-"), func(b *testing.B) {
-			s, holder, standby := confirmedPostgres(b, always)
-			crowd := s.admit(thirdMachine(holder, standby), demoshop.Load())
+			s, primary, standby := confirmedPostgres(b, always)
+			crowd := s.admit(thirdMachine(primary, standby), demoshop.Load())
 			s.awaitOrders(8, crowd)
 			begun := time.Now()
-			s.writeBurst(holder, written)
+			s.writeBurst(primary, written)
 			s.awaitOrders(1, crowd)
 			took := time.Since(begun)
 			orders := crowd.Stop()
@@ -133,7 +133,7 @@ func (s orderStore) under(machine string, load customers.Load, work func()) []cu
 }
 
 // bareRoundsOf replicates a volume between its own pools, beside the cluster's rounds.
-func (c *cluster) bareRoundsOf(volume, holder, standby string) *bareRounds {
+func (c *cluster) bareRoundsOf(volume, primary, standby string) *bareRounds {
 	machines, err := c.lab.Status()
 	c.check(err)
 	dir := func(name string) btrfsDir {
@@ -141,8 +141,8 @@ func (c *cluster) bareRoundsOf(volume, holder, standby string) *bareRounds {
 		c.must(name, "mkdir", path)
 		return btrfsDir{machines[slices.IndexFunc(machines, func(m lab.Machine) bool { return m.Name == name })].PID, path}
 	}
-	live := filepath.Dir(c.must(holder, "sh", "-c", "ls -d /var/lib/nsrun/pool/*/live/"+volume))
-	r := &bareRounds{TB: c.TB, live: live, from: dir(holder), to: dir(standby)}
+	live := filepath.Dir(c.must(primary, "sh", "-c", "ls -d /var/lib/nsrun/pool/*/live/"+volume))
+	r := &bareRounds{TB: c.TB, live: live, from: dir(primary), to: dir(standby)}
 	r.round()
 	return r
 }
@@ -157,18 +157,18 @@ func (c *cluster) cleanPools(machines ...string) {
 // BenchmarkConfirmedAnswers compares answers with bare rounds. Those run at the shop's load, on a
 // route that doesn't wait. An answer's wait is its time beyond that of such a route.
 func BenchmarkConfirmedAnswers(b *testing.B) {
-	s, holder, standby := confirmedPostgres(b, always)
-	ingress, plain := thirdMachine(holder, standby), s
+	s, primary, standby := confirmedPostgres(b, always)
+	ingress, plain := thirdMachine(primary, standby), s
 	plain.url += "unconfirmed"
-	bare := s.bareRoundsOf(s.volume(), holder, standby)
+	bare := s.bareRoundsOf(s.volume(), primary, standby)
 	sample := func() { pause(s.cluster, *confirmSample) }
 	var rounds []time.Duration
 	var direct, held, crowded []customers.Order
 	for range confirmSamples {
 		direct = append(direct, plain.under(ingress, demoshop.Load(), sample)...)
-		s.cleanPools(holder, standby)
+		s.cleanPools(primary, standby)
 		plain.under(ingress, demoshop.Load(), func() { rounds = append(rounds, bare.during(*confirmSample, func() {})...) })
-		s.cleanPools(holder, standby)
+		s.cleanPools(primary, standby)
 		held = append(held, s.under(ingress, demoshop.Load(), sample)...)
 		crowded = append(crowded, s.under(ingress, customers.Load{Customers: 32}, sample)...)
 	}
@@ -203,13 +203,13 @@ func reportFigures(b *testing.B, figures map[string]float64) {
 func BenchmarkConfirmedStandbyDeath(b *testing.B) {
 	for _, role := range []string{"follower", "leader"} {
 		b.Run(role, func(b *testing.B) {
-			s, holder, standby := confirmedPostgres(b, "replicated")
+			s, primary, standby := confirmedPostgres(b, "replicated")
 			hasRole := func() bool { return (s.etcdLeader(s.running()...) == standby) == (role == "leader") }
 			moveTo := func(next string) {
 				s.ctl("volume", "move", s.volume(), next)
-				holder, standby = s.inSync(s.volume())
+				primary, standby = s.inSync(s.volume())
 			}
-			if third := thirdMachine(holder, standby); role == "leader" && s.etcdLeader(s.running()...) == third {
+			if third := thirdMachine(primary, standby); role == "leader" && s.etcdLeader(s.running()...) == third {
 				moveTo(third)
 			}
 			if !hasRole() {
@@ -218,12 +218,12 @@ func BenchmarkConfirmedStandbyDeath(b *testing.B) {
 			if !hasRole() {
 				b.Fatalf("the standby %s is no %s", standby, role)
 			}
-			s.stored(holder, "")
-			crowd := s.admit(holder, demoshop.Load())
+			s.stored(primary, "")
+			crowd := s.admit(primary, demoshop.Load())
 			s.awaitOrders(8, crowd)
 			s.cutPower(standby)
 			s.awaitOrders(8, crowd)
-			s.at = holder
+			s.at = primary
 			s.powerOn(standby) // answers also wait when it returns
 			s.awaitRejoined()
 			s.inSync(s.volume())
@@ -235,14 +235,14 @@ func BenchmarkConfirmedStandbyDeath(b *testing.B) {
 	}
 }
 
-// BenchmarkConfirmedWithoutQuorum hangs clusterd beside the holder of the demo's shop. Customers
+// BenchmarkConfirmedWithoutQuorum hangs clusterd beside the primary of the demo's shop. Customers
 // call a machine's own address, since a floating one needs the quorum.
 func BenchmarkConfirmedWithoutQuorum(b *testing.B) {
 	c := ownCluster(b, servers(lab.Options{Name: "noquorum"}))
 	shop := c.openShopAt(publicAddress("m1"), 1)
-	holder, standby := c.inSync(demoshop.Volume)
-	others := []string{standby, thirdMachine(holder, standby)}
-	process := c.identity(holder, "shop-db.service")
+	primary, standby := c.inSync(demoshop.Volume)
+	others := []string{standby, thirdMachine(primary, standby)}
+	process := c.identity(primary, "shop-db.service")
 	c.becomeActive("shop-db", "shop-web@*")
 	crowd := shop.Customers(b.Context())
 	defer crowd.Abort()
@@ -254,7 +254,7 @@ func BenchmarkConfirmedWithoutQuorum(b *testing.B) {
 	c.inSync(demoshop.Volume)
 	c.awaitOrders(8, crowd)
 	orders := c.allConfirmed("without a quorum or at its return", crowd)
-	if now := c.identity(holder, "shop-db.service"); now != process {
+	if now := c.identity(primary, "shop-db.service"); now != process {
 		b.Errorf("the database was process %s, and is now %s", process, now)
 	}
 	reportFigures(b, map[string]float64{
@@ -280,14 +280,14 @@ func (c *cluster) pgbench(name, label string, args ...string) float64 {
 // pause. One customer always waits for the next round while another's is under way.
 func BenchmarkConfirmedPgbench(b *testing.B) {
 	const name = "postgres-store"
-	s, holder, _ := confirmedPostgres(b, always)
+	s, primary, _ := confirmedPostgres(b, always)
 	s.ctl("exec", name, "pgbench", "-iq", "-s", "10")
 	var ordinary, busy []float64
 	var orders []customers.Order
 	for range confirmSamples {
 		s.inSync(s.volume())
 		ordinary = append(ordinary, s.pgbench(name, "tps"))
-		orders = append(orders, s.under(holder, customers.Load{Customers: 2}, func() { busy = append(busy, s.pgbench(name, "tps")) })...)
+		orders = append(orders, s.under(primary, customers.Load{Customers: 2}, func() { busy = append(busy, s.pgbench(name, "tps")) })...)
 	}
 	reportFigures(b, map[string]float64{
 		"ordinary-tps": middle(ordinary), "no-pause-tps": middle(busy), "no-pause/ordinary": middle(busy) / middle(ordinary),

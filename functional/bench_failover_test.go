@@ -101,7 +101,7 @@ func BenchmarkCalm(b *testing.B) {
 	t.print(b)
 }
 
-// BenchmarkCalmReplicated has the same faults hit the holder of a replicated volume, whose
+// BenchmarkCalmReplicated has the same faults hit the primary of a replicated volume, whose
 // deadline is shorter. A unit that restarts in place counts, too.
 func BenchmarkCalmReplicated(b *testing.B) {
 	c := ownCluster(b, lab.Options{Name: "calmcopies"})
@@ -109,12 +109,12 @@ func BenchmarkCalmReplicated(b *testing.B) {
 	c.startDatabases("db", "write", "Copies=2\nMaxLoss=1min")
 	restarts := func(fault func(machine string) error) (n int) {
 		for range 3 {
-			holder, _ := c.inSync("db-pg")
-			before := c.identity(holder, "db.service")
-			c.check(errors.Join(fault(holder), c.lab.Heal()))
+			primary, _ := c.inSync("db-pg")
+			before := c.identity(primary, "db.service")
+			c.check(errors.Join(fault(primary), c.lab.Heal()))
 			pause(c, 3*time.Second) // a move that is decided meanwhile
 			c.eventually("all machines alive", time.Minute, c.allAlive)
-			if c.answers("db", "") != holder || c.identity(holder, "db.service") != before {
+			if c.answers("db", "") != primary || c.identity(primary, "db.service") != before {
 				n++
 			}
 		}

@@ -189,11 +189,11 @@ func BenchmarkBareRounds(b *testing.B) {
 		cpu := r.hostCPU()
 		times := r.during(*roundsFor/intervals, change)
 		cpu = (r.hostCPU() - cpu) / time.Duration(len(times))
-		holder, standby := r.usedMiB(r.from), r.usedMiB(r.to)
-		medians, used = append(medians, inMilliseconds(middle(times))), append(used, max(holder, standby))
+		primary, standby := r.usedMiB(r.from), r.usedMiB(r.to)
+		medians, used = append(medians, inMilliseconds(middle(times))), append(used, max(primary, standby))
 		fmt.Printf("%8v: %d rounds, median %.0f ms, 99th percentile %.0f ms, host CPU %.0f ms a round; used %.0f and %.0f MiB; undeleted snapshots %d and %d\n",
 			*roundsFor/intervals*time.Duration(i+1), len(times), medians[i], inMilliseconds(times[len(times)*99/100]), inMilliseconds(cpu),
-			holder, standby, r.undeleted(r.from), r.undeleted(r.to))
+			primary, standby, r.undeleted(r.from), r.undeleted(r.to))
 	}
 	slowdown, growth := middle(medians[intervals-3:])/middle(medians[:3]), used[intervals-1]/used[intervals/2-1]
 	b.ReportMetric(middle(medians), "round-ms")

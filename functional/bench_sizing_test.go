@@ -49,8 +49,8 @@ func BenchmarkSizing(b *testing.B) {
 	c := ownCluster(b, servers(lab.Options{Name: "sizing"}))
 	c.ctl("ingress", "enable")
 	site := openAgingSite(c, nil, "confirm=no", time.Now)
-	holder, standby := c.inSync("site_data")
-	machines := []string{holder, standby, thirdMachine(holder, standby)}
+	primary, standby := c.inSync("site_data")
+	machines := []string{primary, standby, thirdMachine(primary, standby)}
 	bed := &testbed{cluster: c}
 	table := newTable("load\tmachine\tmemory\tCPU\twritten a day\tsent a day")
 	watch := func(load string) {
@@ -91,11 +91,11 @@ func BenchmarkRoundWrites(b *testing.B) {
 	c := ownCluster(b, servers(lab.Options{Name: "roundwrites"}))
 	c.ctl("ingress", "enable")
 	site := openAgingSite(c, nil, "confirm=always", time.Now)
-	holder, standby := c.inSync("site_data")
-	bare := c.bareRoundsOf("site_data", holder, standby)
+	primary, standby := c.inSync("site_data")
+	bare := c.bareRoundsOf("site_data", primary, standby)
 	original := bare.live
 	bare.live = filepath.Join(bare.from.path, "live") // the cluster's own rounds must see no change
-	c.must(holder, "btrfs", "subvolume", "snapshot", original, bare.live)
+	c.must(primary, "btrfs", "subvolume", "snapshot", original, bare.live)
 
 	settled := func() census.Pool {
 		c.cleanPools(standby)

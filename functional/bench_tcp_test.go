@@ -60,7 +60,7 @@ const insertOrder = "INSERT INTO orders DEFAULT VALUES;"
 // and call that machine's ingress.
 type routedPostgres struct {
 	orderStore
-	holder, standby string
+	primary, standby string
 }
 
 func openRoutedPostgres(b *testing.B) routedPostgres {
@@ -72,14 +72,14 @@ func openRoutedPostgres(b *testing.B) routedPostgres {
 	c.ctl("apply", "--yes", c.dir(files))
 	c.ctl("exec", "sql-db", "psql", "-c", "CREATE TABLE orders (n serial PRIMARY KEY)", "-c", "CHECKPOINT")
 	p := routedPostgres{orderStore: orderStore{cluster: c, name: "sql"}}
-	p.holder, p.standby = c.inSync(p.volume())
+	p.primary, p.standby = c.inSync(p.volume())
 	return p
 }
 
 // startPgbench runs a load for one sample. Its result waits for the end, and returns the time of each
 // transaction. None may fail.
 func (p routedPostgres) startPgbench(load sqlLoad, port int) (times func() []time.Duration) {
-	machine := thirdMachine(p.holder, p.standby)
+	machine := thirdMachine(p.primary, p.standby)
 	script := fmt.Sprintf(`cd /tmp; echo "%s" >script
 pgbench -h %s -p %d -U postgres -n -f script -c %d -R %d -T %.0f -l postgres >said 2>&1 || { busybox cat said; exit 1; }
 busybox cat pgbench_log.*`, load.script, publicAddress(machine), port, load.clients, load.perSecond, confirmSample.Seconds())
@@ -114,11 +114,11 @@ func (p routedPostgres) transactionTimes(log string) (times []time.Duration) {
 	return times
 }
 
-// snapshotsDuring counts the snapshots that the holder takes, also those that it deletes again.
+// snapshotsDuring counts the snapshots that the primary takes, also those that it deletes again.
 // btrfs numbers them in a row, so this compares the numbers of two new subvolumes.
 func (p routedPostgres) snapshotsDuring(work func()) int {
 	nextID := func() int {
-		id, err := strconv.Atoi(p.script(p.holder, `cd /var/lib/nsrun/pool; btrfs -q subvolume create .probe
+		id, err := strconv.Atoi(p.script(p.primary, `cd /var/lib/nsrun/pool; btrfs -q subvolume create .probe
 btrfs inspect-internal rootid .probe; btrfs -q subvolume delete .probe`))
 		p.check(err)
 		return id
@@ -134,7 +134,7 @@ func BenchmarkConfirmedSQL(b *testing.B) {
 	p := openRoutedPostgres(b)
 	figures := map[string]float64{}
 	p.measureReads(figures) // first, while PostgreSQL has nothing left to write
-	bare := p.bareRoundsOf(p.volume(), p.holder, p.standby)
+	bare := p.bareRoundsOf(p.volume(), p.primary, p.standby)
 	for _, load := range []sqlLoad{
 		{"lone-commit", insertOrder, 1, 3},
 		{"commit-of-8", insertOrder, 8, 16},

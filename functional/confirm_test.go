@@ -30,31 +30,31 @@ volumes:
     x-cluster: {Copies: 2}
 `
 
-// pastDeadlines is longer than a holder runs on one acknowledgement, and than a promotion takes.
+// pastDeadlines is longer than a primary runs on one acknowledgement, and than a promotion takes.
 const pastDeadlines = 12 * time.Second
 
-// grantedSite is the cluster of TestStandbyGrantsTheLease. The web server near runs on the holder,
+// grantedSite is the cluster of TestStandbyGrantsTheLease. The web server near runs on the primary,
 // and far on the third machine. Each has customers who call its machine's ingress.
 type grantedSite struct {
 	*cluster
-	holder, standby, third string
-	near, far              orderStore
-	orders                 []customers.Order
+	primary, standby, third string
+	near, far               orderStore
+	orders                  []customers.Order
 }
 
-// TestStandbyGrantsTheLease takes the registry, the standby and both away from a holder whose
+// TestStandbyGrantsTheLease takes the registry, the standby and both away from a primary whose
 // answers are confirmed. Its database must be the same process throughout.
 func TestStandbyGrantsTheLease(t *testing.T) {
 	takeTurn(t)
 	s := openGrantedSite(ownCluster(t, servers(lab.Options{Name: "grant"})))
-	process := s.identity(s.holder, "site-db.service")
-	for _, step := range []func(){s.holderHangs, s.quorumIsLost, s.bothSourcesAreLost, s.clusterdIsStopped, s.standbyDies} {
+	process := s.identity(s.primary, "site-db.service")
+	for _, step := range []func(){s.primaryHangs, s.quorumIsLost, s.bothSourcesAreLost, s.clusterdIsStopped, s.standbyDies} {
 		step()
-		if now := s.identity(s.holder, "site-db.service"); now != process {
-			t.Fatalf("the database was process %s, and is now %s\n%s", process, now, s.journal(s.holder, "cluster-lease-volumes"))
+		if now := s.identity(s.primary, "site-db.service"); now != process {
+			t.Fatalf("the database was process %s, and is now %s\n%s", process, now, s.journal(s.primary, "cluster-lease-volumes"))
 		}
 	}
-	if lost := customers.Lost(s.orders, s.near.stored(s.holder, "")); len(lost) > 0 {
+	if lost := customers.Lost(s.orders, s.near.stored(s.primary, "")); len(lost) > 0 {
 		t.Errorf("%d confirmed orders are lost; the first: %v", len(lost), lost[0])
 	}
 }
@@ -66,12 +66,12 @@ func openGrantedSite(c *cluster) *grantedSite {
 	c.ctl("ingress", "enable")
 	c.ctl("apply", "--yes", c.dir(map[string]string{"compose.yaml": relayedStore}))
 	s := &grantedSite{cluster: c, near: c.orderStore("near"), far: c.orderStore("far")}
-	s.holder, s.standby = c.inSync("site_data")
-	s.third = thirdMachine(s.holder, s.standby)
+	s.primary, s.standby = c.inSync("site_data")
+	s.third = thirdMachine(s.primary, s.standby)
 	if c.becomeActive("site-far")["site-far.service"].Hostname != s.third {
 		c.ctl("move", "site-far", s.third)
 	}
-	s.near.stored(s.holder, "")
+	s.near.stored(s.primary, "")
 	s.far.stored(s.third, "")
 	c.at = s.third
 	return s
@@ -81,7 +81,7 @@ func openGrantedSite(c *cluster) *grantedSite {
 func (s *grantedSite) servesThrough(when string, during time.Duration, fault func()) {
 	s.Helper()
 	load := customers.Load{Customers: 1, Pause: 100 * time.Millisecond}
-	crowds := []*customers.Crowd{s.near.admit(s.holder, load), s.far.admit(s.third, load)}
+	crowds := []*customers.Crowd{s.near.admit(s.primary, load), s.far.admit(s.third, load)}
 	s.awaitOrders(1, crowds...)
 	begun := time.Now()
 	fault()
@@ -100,21 +100,21 @@ func (s *grantedSite) alerts(words string) {
 	})
 }
 
-// keepsItsRoles waits until all is well again, with the same holder and standby.
+// keepsItsRoles waits until all is well again, with the same primary and standby.
 func (s *grantedSite) keepsItsRoles() {
 	s.Helper()
 	s.awaitRejoined()
-	if holder, standby := s.inSync("site_data"); holder != s.holder || standby != s.standby {
-		s.Fatalf("want the volume on %s and %s, got %s and %s\n%s", s.holder, s.standby, holder, standby, s.try("events"))
+	if primary, standby := s.inSync("site_data"); primary != s.primary || standby != s.standby {
+		s.Fatalf("want the volume on %s and %s, got %s and %s\n%s", s.primary, s.standby, primary, standby, s.try("events"))
 	}
 }
 
-func (s *grantedSite) holderHangs() {
+func (s *grantedSite) primaryHangs() {
 	s.servesThrough("while the holder's clusterd hangs", pastDeadlines, func() {
-		s.signalClusterd("STOP", s.holder)
-		s.alerts("is still served by " + s.holder) // the leader has seen it, and has promoted nothing
+		s.signalClusterd("STOP", s.primary)
+		s.alerts("is still served by " + s.primary) // the leader has seen it, and has promoted nothing
 	})
-	s.signalClusterd("CONT", s.holder)
+	s.signalClusterd("CONT", s.primary)
 	s.keepsItsRoles()
 }
 
@@ -127,12 +127,12 @@ func (s *grantedSite) quorumIsLost() {
 func (s *grantedSite) bothSourcesAreLost() {
 	awaitFreezer := func(state string) {
 		s.eventually("the database's cgroup says "+state, soon, func() (string, bool) {
-			events, _ := s.on(s.holder, "find", "/sys/fs/cgroup", "-path", "*/site-db.service/cgroup.events", "-exec", "cat", "{}", "+")
+			events, _ := s.on(s.primary, "find", "/sys/fs/cgroup", "-path", "*/site-db.service/cgroup.events", "-exec", "cat", "{}", "+")
 			return events, strings.Contains(events, "populated 1\n"+state)
 		})
 	}
 	awaitFreezer("frozen 0")
-	s.check(s.lab.Partition(s.holder))
+	s.check(s.lab.Partition(s.primary))
 	awaitFreezer("frozen 1")
 	s.check(s.lab.Heal())
 	awaitFreezer("frozen 0")

@@ -11,28 +11,28 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestPersonChoosesBetweenConfirmedBranches reverts the holder of two stores with confirm=replicated
+// TestPersonChoosesBetweenConfirmedBranches reverts the primary of two stores with confirm=replicated
 // while their standby is off. It then follows each of the two commands that status offers.
 func TestPersonChoosesBetweenConfirmedBranches(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "branches", Machines: 4}))
 	stores := confirmCampaign{value: "replicated", stores: "files=2,rename=2"}.openStores(c)
-	var holder, standby string
+	var primary, standby string
 	for _, m := range c.machines() {
 		if !m.Member { // etcd keeps its majority
-			holder = m.Hostname
+			primary = m.Hostname
 		} else if m.Hostname != "m1" {
 			standby = m.Hostname
 		}
 	}
 	for _, m := range c.running() {
-		if m != holder && m != standby {
+		if m != primary && m != standby {
 			c.ctl("machine", "drain", m)
 		}
 	}
 	for _, s := range stores {
 		s.settle()
-		s.moveTo(holder)
+		s.moveTo(primary)
 		c.eventually(standby+" stands by", recoveryLimit, func() (string, bool) {
 			s.settle()
 			return s.standbys[0], s.standbys[0] == standby
@@ -46,8 +46,8 @@ func TestPersonChoosesBetweenConfirmedBranches(t *testing.T) {
 		}
 		return byStore
 	}
-	c.cutPower(standby) // or it would take over while the holder's disk is copied
-	c.check(c.lab.Snapshot(holder))
+	c.cutPower(standby) // or it would take over while the primary's disk is copied
+	c.check(c.lab.Snapshot(primary))
 	order()
 	c.powerOn(standby)
 	for _, s := range stores {
@@ -55,9 +55,9 @@ func TestPersonChoosesBetweenConfirmedBranches(t *testing.T) {
 	}
 	earlier := order()
 
-	c.cutPower(holder)
+	c.cutPower(primary)
 	c.cutPower(standby)
-	c.check(c.lab.Restore(c.Context(), holder))
+	c.check(c.lab.Restore(c.Context(), primary))
 	later := order()
 	c.powerOn(standby)
 
@@ -65,7 +65,7 @@ func TestPersonChoosesBetweenConfirmedBranches(t *testing.T) {
 		command        string
 		kept, setAside []customers.Order
 	}{
-		{"volume move files_data " + holder, later[0], earlier[0]},
+		{"volume move files_data " + primary, later[0], earlier[0]},
 		{"volume promote rename_data", earlier[1], later[1]},
 	} {
 		c.eventually("status offers "+choice.command, recoveryLimit, func() (string, bool) {
@@ -75,7 +75,7 @@ func TestPersonChoosesBetweenConfirmedBranches(t *testing.T) {
 		words := strings.Fields(choice.command)
 		if slices.Contains(words, "promote") {
 			words = append(words, "--yes")
-			c.delayReports(standby) // the holder answers first in the election
+			c.delayReports(standby) // the primary answers first in the election
 		}
 		c.ctl(words...)
 		stored := stores[i].stored("m1", "")

@@ -31,8 +31,8 @@ const (
 	always    = "always"
 	byDefault = "default" // the routes have no confirm=
 	allStores = "postgres=2,sqlite=3,files=2,keys=2,rename=3"
-	// holderFaults are the plain faults of a holder.
-	holderFaults = "^(power cut|partition|one-way partition|pause|drain) of the holder$"
+	// primaryFaults are the plain faults of a primary.
+	primaryFaults = "^(power cut|partition|one-way partition|pause|drain) of the holder$"
 )
 
 // TestNoConfirmedWriteIsLost hits stores with random faults, on machines that lose cached writes. Each
@@ -53,7 +53,7 @@ func TestNoConfirmedWriteIsLost(t *testing.T) {
 	c.stores = cmp.Or(*confirmStores, allStores)
 	c.machines = *confirmMachines
 	if *confirmFaults == 0 && *campaignFor == 0 && *confirmKinds == "" {
-		c.kinds = holderFaults
+		c.kinds = primaryFaults
 		c.stores = cmp.Or(*confirmStores, "postgres=2,keys=2,rename=3")
 	}
 	c.run(t)
@@ -72,7 +72,7 @@ func TestConfirmedWritesOutlastCutsInBursts(t *testing.T) {
 	confirmCampaign{name: "burstcuts", value: always, kinds: "^power cut (in|on) ", stores: "sqlite=2"}.run(t)
 }
 
-func TestConfirmedWritesOutlastHungHolders(t *testing.T) {
+func TestConfirmedWritesOutlastHungPrimaries(t *testing.T) {
 	confirmCampaign{name: "hungholder", value: always, kinds: "^hung .* holder", stores: "keys=2"}.run(t)
 }
 
@@ -91,7 +91,7 @@ func TestConfirmedWritesOutlastTwoDeaths(t *testing.T) {
 // TestWritesAreLostWithoutConfirmation is the control of TestNoConfirmedWriteIsLost. Its routes
 // have confirm=no, so it must find losses.
 func TestWritesAreLostWithoutConfirmation(t *testing.T) {
-	control := confirmCampaign{name: "control", value: "no", kinds: holderFaults, count: 25}
+	control := confirmCampaign{name: "control", value: "no", kinds: primaryFaults, count: 25}
 	control.stores = "postgres=2,keys=2,rename=3"
 	if control.run(t) == 0 {
 		t.Error("nothing was lost with confirm=no, so these faults prove nothing")

@@ -15,9 +15,9 @@ import (
 var confirmEvents = flag.Bool("confirm-events", false, "also log the volumes' events after each fault")
 
 // judgeEvents compares the round's events about a store with what was done, and what its customers saw.
-func (r *confirmRound) judgeEvents(s *watchedStore, formerHolder string, lost []customers.Order, stored []string) {
+func (r *confirmRound) judgeEvents(s *watchedStore, formerPrimary string, lost []customers.Order, stored []string) {
 	facts := customers.Facts{
-		Always: isStrict(s.value), From: formerHolder, To: s.holder,
+		Always: isStrict(s.value), From: formerPrimary, To: s.primary,
 		Killed: r.killed, Reverted: r.reverted, Lost: len(lost),
 	}
 	if strings.HasPrefix(r.fault.kind, "hung") {

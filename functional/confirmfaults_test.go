@@ -29,7 +29,7 @@ func (f confirmFault) String() string {
 	return f.kind + " of the " + f.role
 }
 
-// roleWeights say how often a fault hits the holder, a standby, a mere ingress and the leader.
+// roleWeights say how often a fault hits the primary, a standby, a mere ingress and the leader.
 type roleWeights [4]int
 
 func allConfirmFaults() (all []confirmFault) {
@@ -138,18 +138,18 @@ func (r *confirmRound) drain() {
 	r.ctl("machine", "restore", r.victim)
 }
 
-// pass lets the burst reach the standbys. A holder that is only busy must stay.
+// pass lets the burst reach the standbys. A primary that is only busy must stay.
 func (b burst) pass(r *confirmRound) {
 	r.target.writeBurst(r.victim, b)
 	r.awaitAllOrders()
 	r.check(r.lab.Heal())
-	if holder, _ := r.allInSync(r.target.volume(), r.target.copies); holder != r.victim {
-		r.Errorf("%s: a burst has moved it from %s to %s", r.target.name, r.victim, holder)
+	if primary, _ := r.allInSync(r.target.volume(), r.target.copies); primary != r.victim {
+		r.Errorf("%s: a burst has moved it from %s to %s", r.target.name, r.victim, primary)
 	}
 	r.target.writeBurst(r.victim, burst{})
 }
 
-// interrupt cuts the holder's power while the burst is written or sent.
+// interrupt cuts the primary's power while the burst is written or sent.
 func (b burst) interrupt(r *confirmRound) {
 	wait := time.Second + r.upTo(4*time.Second)
 	if b.megabits > 0 {
@@ -168,7 +168,7 @@ func (r *confirmRound) hangService() {
 	r.on(r.victim, "systemctl", "kill", "--signal=CONT", "clusterd-copies.service") // it may be restarting
 }
 
-// fill takes all room on the disk, and then in the pool. A full holder is not replaced, so stores
+// fill takes all room on the disk, and then in the pool. A full primary is not replaced, so stores
 // that the victim holds may fail until the end.
 func (r *confirmRound) fill() {
 	const files = "/var/lib/nsrun/pool/.fill"
@@ -177,7 +177,7 @@ func (r *confirmRound) fill() {
 		for n in $(seq 20); do fallocate -l $size `+files+`-$size-$n || break; done
 	done`)
 	r.check(r.lab.Fill(r.victim)) // the pool may have given room back
-	r.last(slices.DeleteFunc(slices.Clone(r.stores), func(s *watchedStore) bool { return s.holder == r.victim }))
+	r.last(slices.DeleteFunc(slices.Clone(r.stores), func(s *watchedStore) bool { return s.primary == r.victim }))
 	r.check(r.lab.Heal())
 	r.must(r.victim, "sh", "-c", "rm "+files+"-*")
 }
@@ -207,18 +207,18 @@ func (r *confirmRound) revert() {
 
 // revertUnseen leaves the cluster time to promote the reverted standby, which it must not do.
 func (r *confirmRound) revertUnseen() {
-	r.turnOff(r.target.holder)
+	r.turnOff(r.target.primary)
 	r.revert()
 	pause(r.cluster, 2*pastDeadlines)
-	r.turnOn(r.target.holder)
+	r.turnOn(r.target.primary)
 	for _, s := range r.stores {
-		if s.holder == r.victim && slices.Equal(s.standbys, []string{r.target.holder}) {
+		if s.primary == r.victim && slices.Equal(s.standbys, []string{r.target.primary}) {
 			r.promoteUnproven(s)
 		}
 	}
 }
 
-// promoteUnproven is the operator of a store that has the opposite roles: its holder was reverted, and its only
+// promoteUnproven is the operator of a store that has the opposite roles: its primary was reverted, and its only
 // standby has rebooted. No copy can show that the standby was not reverted too, so the cluster must ask.
 func (r *confirmRound) promoteUnproven(s *watchedStore) {
 	r.eventually("status offers to promote "+s.volume(), recoveryLimit, func() (string, bool) {
@@ -240,7 +240,7 @@ func (r *confirmRound) moveToWorker() {
 	r.target.moveTo(r.victim)
 }
 
-// killTwice kills the next holder as soon as it has confirmed orders. The first stays off meanwhile.
+// killTwice kills the next primary as soon as it has confirmed orders. The first stays off meanwhile.
 func (r *confirmRound) killTwice() {
 	r.turnOff(r.victim)
 	r.awaitAllOrders()

@@ -64,8 +64,8 @@ func TestRouteWaitsByDefault(t *testing.T) {
 		t.Errorf("on two machines, the plan says:\n%s", out)
 	}
 	site := c.orderStore("files")
-	if holder, _ := c.inSync(site.volume()); holder != "m1" {
-		t.Fatalf("the primary is %s", holder)
+	if primary, _ := c.inSync(site.volume()); primary != "m1" {
+		t.Fatalf("the primary is %s", primary)
 	}
 	site.stored("m1", "")
 	takesOrders := func() {

@@ -72,9 +72,9 @@ func (r *confirmRound) beginOperation(o *confirmOperation) (finish func()) {
 	}
 }
 
-// drainCommand drains the holder, or a standby that is about to fail.
+// drainCommand drains the primary, or a standby that is about to fail.
 func (r *confirmRound) drainCommand() []string {
-	r.drained = r.target.holder
+	r.drained = r.target.primary
 	if r.fault.role == "standby" && r.random.IntN(2) == 0 {
 		r.drained = r.victim
 	}
@@ -91,7 +91,7 @@ func (r *confirmRound) endDrain() {
 }
 
 func (r *confirmRound) moveCommand() []string {
-	others := slices.DeleteFunc(r.running(), func(m string) bool { return m == r.target.holder })
+	others := slices.DeleteFunc(r.running(), func(m string) bool { return m == r.target.primary })
 	return []string{"volume", "move", r.target.volume(), others[r.random.IntN(len(others))]}
 }
 

@@ -16,7 +16,7 @@ type watchedStore struct {
 	orderStore
 	value    string // of confirm=, or byDefault
 	copies   int
-	holder   string
+	primary  string
 	standbys []string
 	crowds   map[string]*customers.Crowd // by the machine that they call
 	recent   []customers.Order           // of this round
@@ -30,16 +30,16 @@ type watchedStore struct {
 func isStrict(value string) bool { return value == always || value == byDefault }
 
 // settle waits until the store has all its copies, and notes where they are.
-func (s *watchedStore) settle() { s.holder, s.standbys = s.allInSync(s.volume(), s.copies) }
+func (s *watchedStore) settle() { s.primary, s.standbys = s.allInSync(s.volume(), s.copies) }
 
 func (s *watchedStore) moveTo(machine string) {
-	if s.holder != machine {
+	if s.primary != machine {
 		s.ctl("volume", "move", s.volume(), machine)
 		s.settle()
 	}
 }
 
-// confirmRound is one fault, while each store has customers at each machine's ingress. So a holder
+// confirmRound is one fault, while each store has customers at each machine's ingress. So a primary
 // that is cut off still gets orders.
 type confirmRound struct {
 	*cluster
@@ -116,10 +116,10 @@ func (r *confirmRound) aim() {
 	r.victim = s.standbys[r.random.IntN(len(s.standbys))]
 	switch r.fault.role {
 	case "holder":
-		r.victim = s.holder
+		r.victim = s.primary
 	case "ingress":
 		for _, m := range r.running() {
-			if m != s.holder && !slices.Contains(s.standbys, m) {
+			if m != s.primary && !slices.Contains(s.standbys, m) {
 				r.victim = m
 			}
 		}
@@ -182,7 +182,7 @@ func (c *cluster) deleteKeptWrites() {
 }
 
 // judge compares the orders of a round with the store's, and with the events. Its outcome begins like
-// "files m1+m2>m2": the holder and the standbys before the fault, and the holder after it.
+// "files m1+m2>m2": the primary and the standbys before the fault, and the primary after it.
 func (r *confirmRound) judge(s *watchedStore) (outcome string, lostCount int) {
 	stored := s.stored(r.victim, fmt.Sprint(r.begun.UnixMilli()))
 	paused := customers.LongestPause(s.recent)
@@ -209,11 +209,11 @@ func (r *confirmRound) judge(s *watchedStore) (outcome string, lostCount int) {
 	if r.fault.kind == "drain" && hit >= 0 && !isPartingDrain(s) {
 		r.Errorf("%s: the drain failed orders; one of them: %v", s.name, failed[hit])
 	}
-	before := append([]string{s.holder}, s.standbys...)
+	before := append([]string{s.primary}, s.standbys...)
 	s.settle()
 	r.judgeEvents(s, before[0], lost, stored)
 	return fmt.Sprintf("%s %s>%s paused %.1f s, %d confirmed, failed %s, %d lost",
-		s.name, strings.Join(before, "+"), s.holder, paused.Seconds(),
+		s.name, strings.Join(before, "+"), s.primary, paused.Seconds(),
 		len(s.recent)-len(failed), strings.TrimPrefix(fmt.Sprint(byStatus), "map"), len(lost)), len(lost)
 }
 

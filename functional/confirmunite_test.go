@@ -36,12 +36,12 @@ func TestAlwaysUnitesARunningApplication(t *testing.T) {
 	c.at = "m1"
 	c.prepareStores()
 	c.ctl("apply", "--yes", c.dir(map[string]string{"compose.yaml": apartStore}))
-	holders := func() (keys, orders string) {
+	primaries := func() (keys, orders string) {
 		keys, _ = c.inSync("site_keys")
 		orders, _ = c.inSync("site_orders")
 		return keys, orders
 	}
-	if keys, orders := holders(); keys == orders {
+	if keys, orders := primaries(); keys == orders {
 		t.Fatalf("both volumes begin on %s", keys)
 	}
 	site := c.orderStore("site")
@@ -57,7 +57,7 @@ func TestAlwaysUnitesARunningApplication(t *testing.T) {
 	}
 	c.awaitOrders(3, crowd)
 	t.Logf("orders are confirmed %v after the apply began\n%s", time.Since(began), c.ctl("events"))
-	keys, orders := holders()
+	keys, orders := primaries()
 	if keys != orders {
 		t.Fatalf("orders are confirmed with the volumes on %s and %s", keys, orders)
 	}

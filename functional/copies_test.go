@@ -37,21 +37,21 @@ type listedVolume struct {
 }
 
 // inSync waits until a volume has exactly one standby, which has all that was written, and
-// returns the holder and the standby.
-func (c *cluster) inSync(volume string) (holder, standby string) {
+// returns the primary and the standby.
+func (c *cluster) inSync(volume string) (primary, standby string) {
 	c.Helper()
 	c.eventually(volume+" has a standby that is in sync", copyFailover, func() (string, bool) {
 		var all []listedVolume
 		c.read(&all, "volume", "list", "-o", "json")
 		for _, v := range all {
 			if r := v.Replication; v.Name == volume && r.Waits == "" && len(r.Standbys) == 1 && r.Standbys[0].InSync {
-				holder, standby = v.Hostname, r.Standbys[0].Hostname
+				primary, standby = v.Hostname, r.Standbys[0].Hostname
 				return "", true
 			}
 		}
 		return fmt.Sprintf("%+v\n%s", all, c.try("volume", "problems")), false
 	})
-	return holder, standby
+	return primary, standby
 }
 
 // ledger is the cluster of TestDataSurvivesItsMachine.
@@ -106,7 +106,7 @@ func (l ledger) boot(machine string) {
 	l.awaitAlive()
 }
 
-// TestDataSurvivesItsMachine takes one unit's data through all changes of its holder.
+// TestDataSurvivesItsMachine takes one unit's data through all changes of its primary.
 func TestDataSurvivesItsMachine(t *testing.T) {
 	takeTurn(t)
 	l := ledger{ownCluster(t, servers(lab.Options{Name: "copies"}))}
@@ -125,19 +125,19 @@ func TestDataSurvivesItsMachine(t *testing.T) {
 	l.runsWith(standby, "plain", "moved", "drained")
 	l.ctl("machine", "restore", "m2")
 
-	holder, standby := l.inSync("rows")
+	primary, standby := l.inSync("rows")
 	l.write("sent")
 	l.arrives(standby, "sent")
-	if said := l.ctl("simulate", "--lose", holder); !strings.Contains(said, "; volume wal would lose") {
+	if said := l.ctl("simulate", "--lose", primary); !strings.Contains(said, "; volume wal would lose") {
 		t.Errorf("simulate --lose: %s", said)
 	}
-	l.cutPower(holder)
+	l.cutPower(primary)
 	l.runsWith(standby, "plain", "moved", "drained", "sent")
 	l.eventually("the loss is an event", soon, func() (string, bool) {
 		said := l.try("events").stdout
-		return said, regexp.MustCompile(`takes over from ` + holder + `; up to \d+ s of writes are lost`).MatchString(said)
+		return said, regexp.MustCompile(`takes over from ` + primary + `; up to \d+ s of writes are lost`).MatchString(said)
 	})
-	l.boot(holder)
+	l.boot(primary)
 
 	l.waitsForAnOperator()
 
@@ -153,9 +153,9 @@ func TestDataSurvivesItsMachine(t *testing.T) {
 	}
 }
 
-// waitsForAnOperator loses a holder whose standby has fallen behind, and gets it back.
+// waitsForAnOperator loses a primary whose standby has fallen behind, and gets it back.
 func (l ledger) waitsForAnOperator() {
-	holder, standby := l.inSync("rows")
+	primary, standby := l.inSync("rows")
 	l.must(standby, "nft", "add table inet test; add chain inet test in { type filter hook input priority 0; }; add rule inet test in tcp dport 7427 reject with tcp reset")
 	l.write("unsent")
 	tooFarBehind := time.Now().Add(20 * time.Second) // MaxLoss=; the standby is out of sync sooner
@@ -165,17 +165,17 @@ func (l ledger) waitsForAnOperator() {
 		return said, strings.Contains(said, `"inSync": false`)
 	})
 	pause(l.cluster, time.Until(tooFarBehind))
-	l.cutPower(holder)
+	l.cutPower(primary)
 	l.reports("further behind than MaxLoss=20s")
 	l.must(standby, "nft", "delete table inet test")
 	l.ctl("volume", "promote", "rows", "--yes")
 	l.runsWith(standby, "plain", "moved", "drained", "sent")
 
-	l.boot(holder)
+	l.boot(primary)
 	l.inSync("rows")
-	l.reports("has writes on " + holder)
-	l.must(holder, "sh", "-c", "grep unsent /var/lib/nsrun/pool/*/kept/*/rows/log")
-	if out, code := l.on(holder, "nsrun", "run", "--rm", "--volume=wal:/wal", "busybox", "true"); code == 0 || !strings.Contains(out, "does not hold it") {
+	l.reports("has writes on " + primary)
+	l.must(primary, "sh", "-c", "grep unsent /var/lib/nsrun/pool/*/kept/*/rows/log")
+	if out, code := l.on(primary, "nsrun", "run", "--rm", "--volume=wal:/wal", "busybox", "true"); code == 0 || !strings.Contains(out, "does not hold it") {
 		l.Errorf("the former holder serves its old data: exit code %d, %s", code, out)
 	}
 }

@@ -110,7 +110,7 @@ func BenchmarkReplicatedSpeed(b *testing.B) {
 	goal.AtLeast(b, "with a standby, ratio to a plain directory", middle(rates["replicated"])/middle(rates["plain"]), 0.7)
 }
 
-// BenchmarkReplicatedFaults cuts the holder's power or its network at random moments. After each
+// BenchmarkReplicatedFaults cuts the primary's power or its network at random moments. After each
 // fault both databases must pass their own checks, and lack only their last rows.
 func BenchmarkReplicatedFaults(b *testing.B) {
 	c := ownCluster(b, lab.Options{Name: "datafaults"})
@@ -124,28 +124,28 @@ func BenchmarkReplicatedFaults(b *testing.B) {
 	random := rand.New(rand.NewPCG(*seed, 0))
 	figures := map[string][]float64{}
 	for round := range *dataRounds {
-		holder, _ := c.inSync("db-pg")
+		primary, _ := c.inSync("db-pg")
 		time.Sleep(2*time.Second + time.Duration(random.Int64N(int64(2*time.Second)))) // anywhere in a round of replication
 		fault, undo, kind := c.lab.Kill, func(m string) error { return c.lab.Start(b.Context(), m) }, "power-cut"
 		if random.IntN(2) == 0 {
 			fault, undo, kind = func(m string) error { return c.lab.Partition(m) }, func(m string) error { return c.lab.Heal(m) }, "partition"
 		}
-		c.at = map[bool]string{true: "m2", false: "m1"}[holder == "m1"]
+		c.at = map[bool]string{true: "m2", false: "m1"}[primary == "m1"]
 		began := time.Now()
-		if err := fault(holder); err != nil {
+		if err := fault(primary); err != nil {
 			b.Fatal(err)
 		}
-		heir := c.answers("db", holder)
+		heir := c.answers("db", primary)
 		away := time.Since(began).Seconds()
-		if err := undo(holder); err != nil {
+		if err := undo(primary); err != nil {
 			b.Fatal(err)
 		}
 		c.awaitAlive()
-		lost := max(c.lostSeconds("postgres", holder, heir), c.lostSeconds("sqlite", holder, heir))
+		lost := max(c.lostSeconds("postgres", primary, heir), c.lostSeconds("sqlite", primary, heir))
 		c.checkDatabases(heir)
-		fmt.Printf("round %d: %s of %s: away for %.1f s, %.1f s of writes lost\n", round+1, kind, holder, away, lost)
+		fmt.Printf("round %d: %s of %s: away for %.1f s, %.1f s of writes lost\n", round+1, kind, primary, away, lost)
 		figures[kind+"-away-s"], figures[kind+"-lost-s"] = append(figures[kind+"-away-s"], away), append(figures[kind+"-lost-s"], lost)
-		c.on(holder, "sh", "-c", "btrfs subvolume delete /var/lib/nsrun/pool/*/kept/*")
+		c.on(primary, "sh", "-c", "btrfs subvolume delete /var/lib/nsrun/pool/*/kept/*")
 	}
 	for name, values := range figures {
 		b.ReportMetric(middle(values), name)
@@ -153,7 +153,7 @@ func BenchmarkReplicatedFaults(b *testing.B) {
 	}
 }
 
-// lostSeconds is for how long the former holder acknowledged rows that its heir did not have.
+// lostSeconds is for how long the former primary acknowledged rows that its heir did not have.
 func (c *cluster) lostSeconds(database, former, heir string) float64 {
 	c.Helper()
 	var resumed int
@@ -206,9 +206,9 @@ func BenchmarkReplicatedIdle(b *testing.B) {
 			`set -- $(cat /proc/$(systemctl show --value -p MainPID clusterd-copies)/stat); echo $((${14} + ${15} + ${16} + ${17}))`)), 64)
 		return n
 	}
-	holder, standby := ticks("m1"), ticks("m2")
+	primary, standby := ticks("m1"), ticks("m2")
 	writes := most(c.idle([]string{"m1"}, during)).writes
-	b.ReportMetric((ticks("m1")-holder)/during.Seconds(), "holder-cpu-%")
+	b.ReportMetric((ticks("m1")-primary)/during.Seconds(), "holder-cpu-%")
 	b.ReportMetric((ticks("m2")-standby)/during.Seconds(), "standby-cpu-%")
 	b.ReportMetric(float64(writes), "etcd-writes")
 	goal.AtMost(b, "writes to etcd", float64(writes), 0)

@@ -63,15 +63,15 @@ var blows = []blow{
 // trialRound is one blow or a pair, aimed at one set. The other set often shares its machines.
 type trialRound struct {
 	*databaseSet
-	all            []*databaseSet
-	random         *rand.Rand
-	alone          bool
-	holder, victim string
-	standbys       []string
-	repairs        []func()  // in the order of the blows
-	undoneSince    acks.Tick // by a restore; 0: there is none
-	undoneRow      map[string]acks.Tick
-	succeeded      bool // the operator's command
+	all             []*databaseSet
+	random          *rand.Rand
+	alone           bool
+	primary, victim string
+	standbys        []string
+	repairs         []func()  // in the order of the blows
+	undoneSince     acks.Tick // by a restore; 0: there is none
+	undoneRow       map[string]acks.Tick
+	succeeded       bool // the operator's command
 }
 
 // TestDatabasesSurvive hits three databases with random faults and operations, on machines that
@@ -125,18 +125,18 @@ func TestDatabasesSurvive(t *testing.T) {
 }
 
 func (r *trialRound) run(pair []blow) {
-	r.holder, r.standbys = r.awaitInSync()
-	r.victim = []string{r.holder, r.holder, r.standbys[0], r.engineLeader()}[r.random.IntN(4)]
+	r.primary, r.standbys = r.awaitInSync()
+	r.victim = []string{r.primary, r.primary, r.standbys[0], r.engineLeader()}[r.random.IntN(4)]
 	if pair[len(pair)-1].name == setBack {
 		r.cut(r.victim)
 		r.check(r.lab.Snapshot(r.victim))
 		r.settle()
-		r.holder, r.standbys = r.awaitInSync()
+		r.primary, r.standbys = r.awaitInSync()
 	}
 	r.at = trialMachines[(slices.Index(trialMachines, r.victim)+1)%len(trialMachines)]
 	for _, b := range pair {
 		pause(r.cluster, r.upTo(2*time.Second))
-		r.Logf("%s %s: set %s on %s and %v, victim %s", time.Now().Format(time.TimeOnly), b.name, r.name, r.holder, r.standbys, r.victim)
+		r.Logf("%s %s: set %s on %s and %v, victim %s", time.Now().Format(time.TimeOnly), b.name, r.name, r.primary, r.standbys, r.victim)
 		b.begin(r)
 	}
 	r.settle()
@@ -218,18 +218,18 @@ func (r *trialRound) command(args ...string) {
 }
 
 func (r *trialRound) move() {
-	to := trialMachines[(slices.Index(trialMachines, r.holder)+1+r.random.IntN(2))%len(trialMachines)]
+	to := trialMachines[(slices.Index(trialMachines, r.primary)+1+r.random.IntN(2))%len(trialMachines)]
 	r.command("volume", "move", r.volumes[r.random.IntN(len(r.volumes))], to)
 }
 
 func (r *trialRound) drain() {
 	r.afterwards(func() {
 		r.eventually("the cluster has its quorum, and ends the drain", recoveryLimit, func() (string, bool) {
-			seen := r.try("machine", "restore", r.holder)
+			seen := r.try("machine", "restore", r.primary)
 			return seen.String(), seen.code == 0
 		})
 	})
-	r.command("machine", "drain", "--deadline=1m", r.holder)
+	r.command("machine", "drain", "--deadline=1m", r.primary)
 }
 
 // toUndo runs a command that takes a snapshot, and notes a later row of each database.
@@ -276,8 +276,8 @@ func (r *trialRound) outlast() {
 	}
 	for _, s := range r.all {
 		r.eventually(s.name+" does without "+r.victim, recoveryLimit, func() (string, bool) {
-			holder, _ := s.members()
-			return holder, holder != "" && holder != r.victim
+			primary, _ := s.members()
+			return primary, primary != "" && primary != r.victim
 		})
 		s.awaitWrites()
 	}

@@ -117,8 +117,8 @@ func (s *databaseSet) awaitWrites() {
 	}
 }
 
-// members returns the holder, and the standbys if all are in sync.
-func (s *databaseSet) members() (holder string, standbys []string) {
+// members returns the primary, and the standbys if all are in sync.
+func (s *databaseSet) members() (primary string, standbys []string) {
 	var all []listedVolume
 	s.read(&all, "volume", "list", "-o", "json")
 	for _, v := range all {
@@ -136,12 +136,12 @@ func (s *databaseSet) members() (holder string, standbys []string) {
 	return "", nil
 }
 
-func (s *databaseSet) awaitInSync() (holder string, standbys []string) {
+func (s *databaseSet) awaitInSync() (primary string, standbys []string) {
 	s.eventually("the standbys of "+s.name+" are in sync", recoveryLimit, func() (string, bool) {
-		holder, standbys = s.members()
+		primary, standbys = s.members()
 		return "", len(standbys) > 0
 	})
-	return holder, standbys
+	return primary, standbys
 }
 
 // rows returns what a database has, which must pass its own checks.

@@ -68,7 +68,7 @@ func (c *cluster) shopLosesEachMachine() map[string]demoshop.PowerCut {
 }
 
 func (c *cluster) shopLoses(shop *demoshop.Shop, machine string) demoshop.PowerCut {
-	if holder, _ := c.inSync(demoshop.Volume); holder != machine {
+	if primary, _ := c.inSync(demoshop.Volume); primary != machine {
 		c.ctl("volume", "move", demoshop.Volume, machine)
 	}
 	c.becomeActive("shop-db", "shop-web@*", "ingress-address")
@@ -76,8 +76,8 @@ func (c *cluster) shopLoses(shop *demoshop.Shop, machine string) demoshop.PowerC
 	if err != nil {
 		c.Fatal(err)
 	}
-	if holder, err := shop.Database(c.Context()); err != nil || holder != machine {
-		c.Fatalf("want the database on %s, got %q: %v", machine, holder, err)
+	if primary, err := shop.Database(c.Context()); err != nil || primary != machine {
+		c.Fatalf("want the database on %s, got %q: %v", machine, primary, err)
 	}
 	before := fmt.Sprintf("%s leads\n%s", c.engineLeader(), summary(c.units()))
 	cut, err := shop.CutPower(c.Context(), machine)

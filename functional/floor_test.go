@@ -25,7 +25,7 @@ func TestFloorRisesWithTheFirstNewDefinition(t *testing.T) {
 	for _, version := range []string{"1", "2"} {
 		s.ctl(s.applyRover(version)...)
 	}
-	processes := func() string { return s.identity(s.third, "own.service") + s.identity(s.holder, "site-db.service") }
+	processes := func() string { return s.identity(s.third, "own.service") + s.identity(s.primary, "site-db.service") }
 	before := processes()
 	steps := []func(){
 		s.waitsForAll, s.keepsOperating, s.downgradesFreely, s.raisesFloor, s.packageRefuses, s.returns, s.heals,
@@ -36,7 +36,7 @@ func TestFloorRisesWithTheFirstNewDefinition(t *testing.T) {
 			t.Fatalf("after step %d the processes are %s, and were %s\n%s", i+1, now, before, s.try("events"))
 		}
 	}
-	if lost := customers.Lost(s.orders, s.near.stored(s.holder, "")); len(lost) > 0 {
+	if lost := customers.Lost(s.orders, s.near.stored(s.primary, "")); len(lost) > 0 {
 		t.Errorf("%d confirmed orders are lost; the first: %v", len(lost), lost[0])
 	}
 }
@@ -85,15 +85,15 @@ func (s flooredSite) refusesNewDefinitions(old ...string) {
 
 func (s flooredSite) hasNoNewFloor() {
 	s.Helper()
-	if said := s.try("status", s.holder); !strings.Contains(said.stdout, "Floor: 0.5") {
+	if said := s.try("status", s.primary); !strings.Contains(said.stdout, "Floor: 0.5") {
 		s.Fatalf("without a new definition, status must show the floor of the last release: %v", said)
 	}
 }
 
 func (s flooredSite) waitsForAll() {
 	s.changeTo(s.standby, newPackage)
-	s.refusesNewDefinitions(s.holder, s.third)
-	s.changeTo(s.holder, newPackage)
+	s.refusesNewDefinitions(s.primary, s.third)
+	s.changeTo(s.primary, newPackage)
 	s.refusesNewDefinitions(s.third)
 }
 
@@ -131,7 +131,7 @@ func (s flooredSite) raisesFloor() {
 	s.refusesNewDefinitions(s.third)
 	s.ctl("machine", "confirm-dead", "--yes", s.third)
 	s.hasNoNewFloor()
-	crowd := s.near.admit(s.holder, fewCustomers)
+	crowd := s.near.admit(s.primary, fewCustomers)
 	s.awaitOrders(1, crowd)
 	s.ctl("start", s.newUnit())
 	s.alerts("the floor is 0.6")
@@ -140,13 +140,13 @@ func (s flooredSite) raisesFloor() {
 }
 
 func (s flooredSite) packageRefuses() {
-	before := s.identity(s.holder, "clusterd.service")
-	said, code := s.on(s.holder, "dpkg", "--install", oldPackage)
+	before := s.identity(s.primary, "clusterd.service")
+	said, code := s.on(s.primary, "dpkg", "--install", oldPackage)
 	if code == 0 || !strings.Contains(said, "need 0.6 or later") {
 		s.Fatalf("dpkg has exit code %d, and says:\n%s", code, said)
 	}
-	state := s.must(s.holder, "dpkg-query", "--show", "--showformat=${Status} ${Version}", "clusterd")
-	if now := s.identity(s.holder, "clusterd.service"); now != before || state != "install ok installed "+presentVersion {
+	state := s.must(s.primary, "dpkg-query", "--show", "--showformat=${Status} ${Version}", "clusterd")
+	if now := s.identity(s.primary, "clusterd.service"); now != before || state != "install ok installed "+presentVersion {
 		s.Fatalf("the package is %q; clusterd is %s, and was %s", state, now, before)
 	}
 }
@@ -155,7 +155,7 @@ func (s flooredSite) packageRefuses() {
 func (s flooredSite) returns() {
 	s.eventually("rover has left "+s.third, copyFailover, func() (string, bool) {
 		seen := summary(s.units("rover.service"))
-		return seen, strings.Contains(seen, s.holder+" active") || strings.Contains(seen, s.standby+" active")
+		return seen, strings.Contains(seen, s.primary+" active") || strings.Contains(seen, s.standby+" active")
 	})
 	s.must(s.third, "systemctl", "is-active", "rover")
 	s.check(s.lab.Heal())
@@ -182,7 +182,7 @@ func (s flooredSite) heals() {
 		return said.String(), said.stdout != "" && !strings.Contains(said.stdout, "below the cluster's floor")
 	})
 	s.must(s.standby, "systemctl", "stop", "clusterd") // so that the quorum needs the third machine
-	s.at = s.holder
-	s.awaitVoters(s.holder, s.running()...)
+	s.at = s.primary
+	s.awaitVoters(s.primary, s.running()...)
 	s.placesAUnit()
 }

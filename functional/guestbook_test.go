@@ -105,10 +105,10 @@ func (g guestbook) addSettings() {
 		clusterctl grant --set wiki --isolate --copies 2 --backup backup --units 50
 		printf 'RESTIC_REPOSITORY=/var/backups/cluster\nRESTIC_PASSWORD=horse\n' | clusterctl secret set offsite
 		clusterctl backup --schedule yearly --secret offsite --to-key '` + backupPublicKey + `'`)
-	holder, standby := g.inSync("book_data")
+	primary, standby := g.inSync("book_data")
 	g.inSample("clusterctl volume move book_data " + standby)
 	g.inSync("book_data")
-	g.inSample("clusterctl volume move book_data " + holder)
+	g.inSample("clusterctl volume move book_data " + primary)
 	g.inSample(settingsTables + " >tables")
 	g.hasSettings()
 	g.takesWritesAt(confirmedURL)
@@ -165,14 +165,14 @@ func (g guestbook) hasGuests(when, want string) {
 }
 
 // standbyHas waits until a line is replicated.
-func (g guestbook) standbyHas(guest string) (holder, standby string) {
+func (g guestbook) standbyHas(guest string) (primary, standby string) {
 	g.Helper()
-	holder, standby = g.inSync("book_data")
+	primary, standby = g.inSync("book_data")
 	g.eventually(guest+" arrives on "+standby, time.Minute, func() (string, bool) {
 		out, code := g.on(standby, "sh", "-c", "grep -qx "+guest+" /var/lib/nsrun/pool/*/snapshots/*/book_data/guests")
 		return out, code == 0
 	})
-	return holder, standby
+	return primary, standby
 }
 
 // releases changes the project, and rolls it back to the release that the old programs stored.
@@ -188,12 +188,12 @@ func (g guestbook) releases() {
 }
 
 // movesAndRestores moves the volume to its standby and back. The old snapshot and the old backup,
-// which are on the first holder, are then restored.
+// which are on the first primary, are then restored.
 func (g guestbook) movesAndRestores(guests string) {
 	g.Helper()
 	g.signAt(guestbookURL, "upgraded")
-	holder, standby := g.standbyHas("upgraded")
-	for _, to := range []string{standby, holder} {
+	primary, standby := g.standbyHas("upgraded")
+	for _, to := range []string{standby, primary} {
 		g.ctl("volume", "move", "book_data", to)
 		if at := g.becomeActive("book-store.service")["book-store.service"].Hostname; at != to {
 			g.Fatalf("the store runs on %s after a move to %s", at, to)

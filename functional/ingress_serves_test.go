@@ -70,9 +70,9 @@ func TestReplicatedUnitLeavesADeadLink(t *testing.T) {
 	l.awaitNetworkOf(address + "/24")
 	l.ctl("start", l.file("rows.volume", "[Volume]\nVolumeName=rows\n"),
 		l.file("ledger.container", ledgerUnit+"Copies=2\nMaxLoss=1min\nAddress="+address+"/24\n"))
-	holder, standby := l.inSync("rows")
+	primary, standby := l.inSync("rows")
 	l.write("first")
-	l.must(holder, "ip", "link", "set", "cable", "down")
+	l.must(primary, "ip", "link", "set", "cable", "down")
 	l.runsWith(standby, "first")
 	if has := l.withAddress(address, "m1", "m2"); has != standby {
 		t.Errorf("the address is on %q, and the unit on %s", has, standby)

@@ -210,7 +210,7 @@ func (c *cluster) captureBetweenMachines() (end func() string) {
 	}
 }
 
-// readAll returns all that the holder of a certificate gets from commands and from the API, refusals included.
+// readAll returns all that the primary of a certificate gets from commands and from the API, refusals included.
 func (c *cluster) readAll(machine, cert, key, ca string) string {
 	c.Helper()
 	flags := fmt.Sprintf("--endpoint https://10.77.0.11:7421 --cert %s --key %s --ca %s", cert, key, ca)

@@ -60,8 +60,8 @@ func TestOverload(t *testing.T) {
 	c.needsController("cpu")
 	machines, _ := c.roles()
 	c.ctl("start", c.file("ledger.container", busyDatabase))
-	holder, standby := c.inSync("rows")
-	runs := map[[2]string]string{{holder, "ledger.service"}: c.identity(holder, "ledger.service")}
+	primary, standby := c.inSync("rows")
+	runs := map[[2]string]string{{primary, "ledger.service"}: c.identity(primary, "ledger.service")}
 	for _, m := range machines { // etcd's leader and its followers renew leases in different ways
 		name := "fenced-" + m + ".service"
 		c.ctl("start", c.file(name, sleeper("[X-Cluster]\nFencing=lease\nMachineID="+m+"\n")))

@@ -105,7 +105,7 @@ func (c *cluster) startHelpers(machine string) {
 }
 
 // runsNewPrograms waits until no service of ours runs a program that was replaced. An upgrade
-// leaves the tunnel and the holders of floating addresses alone: their restart would interrupt traffic.
+// leaves the tunnel and the owners of floating addresses alone: their restart would interrupt traffic.
 func (c *cluster) runsNewPrograms(machine string) {
 	c.Helper()
 	c.eventually("services on "+machine+" run the new programs", soon, func() (string, bool) {

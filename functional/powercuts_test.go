@@ -127,7 +127,7 @@ func (p *powerCuts) awaitFailover(machine string) {
 	p.eventually(machine+" is dead, and its standby has taken over", recoveryLimit, func() (string, bool) {
 		seen := p.try("list-machines", "--no-legend", "--fields", "hostname,state").stdout
 		dead := strings.Contains(strings.Join(strings.Fields(seen), " "), machine+" dead")
-		return seen + p.try("volume", "problems").stdout, dead && p.holderOf("mirrored") != machine
+		return seen + p.try("volume", "problems").stdout, dead && p.primaryOf("mirrored") != machine
 	})
 }
 
@@ -173,7 +173,7 @@ func (p *powerCuts) holds(name, script string) {
 	})
 }
 
-func (c *cluster) holderOf(volume string) string {
+func (c *cluster) primaryOf(volume string) string {
 	var all []listedVolume
 	c.read(&all, "volume", "list", "-o", "json")
 	for _, v := range all {
@@ -259,14 +259,14 @@ func (p *powerCuts) move() operation {
 		p.addData(name, "Copies=2\nMaxLoss=1min\n")
 		p.awaitReplicated(name)
 	}
-	from := p.holderOf(name)
+	from := p.primaryOf(name)
 	to := p.pick(slices.DeleteFunc(slices.Clone(p.machines), func(m string) bool { return m == from })...)
 	return operation{
 		args: []string{"volume", "move", name, to, "--stop"}, machines: []string{from, to}, alreadyDone: " already\n",
 		check: func(string) {
 			if name == "mirrored" { // a failover may have moved it on
 				p.inSync(name)
-			} else if at := p.holderOf(name); at != to {
+			} else if at := p.primaryOf(name); at != to {
 				p.Fatalf("the volume is on %s, want %s", at, to)
 			}
 		},
@@ -290,16 +290,16 @@ func (p *powerCuts) backup() operation {
 	if p.expected["archive"] == "" {
 		p.ctl("secret", "set", "backup", p.file("backup.env", "RESTIC_REPOSITORY=/var/backups/repo\nRESTIC_PASSWORD=horse\n"))
 	} else if p.oneIn(4) {
-		p.must(p.holderOf("archive"), "sh", "-ec", "rm -r /var/backups/repo; sync -f /var")
+		p.must(p.primaryOf("archive"), "sh", "-ec", "rm -r /var/backups/repo; sync -f /var")
 		args = append(args, "--new-repository")
 	}
 	p.addData("archive", "Backup=yearly\n")
-	holder := p.holderOf("archive")
+	primary := p.primaryOf("archive")
 	return operation{
-		args: args, machines: []string{holder},
+		args: args, machines: []string{primary},
 		check: func(stdout string) {
 			_, id, _ := strings.Cut(stdout, "backed up as ")
-			p.must(holder, "sh", "-ec", fmt.Sprintf(`cd $(mktemp -d)
+			p.must(primary, "sh", "-ec", fmt.Sprintf(`cd $(mktemp -d)
 				RESTIC_PASSWORD=horse restic --no-cache --no-lock -r /var/backups/repo restore --target . %.8s
 				(cd archive; md5sum -c %d); rm -r archive`, id, p.round))
 		},

@@ -35,7 +35,7 @@ func TestShopOnEveryProfile(t *testing.T) {
 		c.greets(m)
 	}
 	for _, m := range machines {
-		if holder, _ := c.inSync(demoshop.Volume); holder != m {
+		if primary, _ := c.inSync(demoshop.Volume); primary != m {
 			c.ctl("volume", "move", demoshop.Volume, m)
 		}
 		for _, name := range []string{"ingress-address.service", "shop-web@1.service"} {

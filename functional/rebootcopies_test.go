@@ -9,14 +9,14 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestHolderMovesBeforeItsReboot reboots both machines of a volume while customers place orders. In
+// TestPrimaryMovesBeforeItsReboot reboots both machines of a volume while customers place orders. In
 // either order, the second one holds the volume when its standby has only just returned.
-func TestHolderMovesBeforeItsReboot(t *testing.T) {
+func TestPrimaryMovesBeforeItsReboot(t *testing.T) {
 	takeTurn(t)
 	s := openGrantedSite(ownCluster(t, servers(lab.Options{Name: "rebootcopies"})))
 	crowd := s.far.admit(s.third, customers.Load{Customers: 1, Pause: 100 * time.Millisecond})
 	s.awaitOrders(1, crowd)
-	t.Log(s.ctl("machine", "reboot", "--yes", "--no-block", s.holder, s.standby))
+	t.Log(s.ctl("machine", "reboot", "--yes", "--no-block", s.primary, s.standby))
 	s.awaitTwoReboots()
 	standby := s.onlyCurrentStandby()
 	s.movedAsPlanned()
@@ -29,7 +29,7 @@ func TestHolderMovesBeforeItsReboot(t *testing.T) {
 	}
 }
 
-func TestHolderMovesBeforeItsRebootInAPair(t *testing.T) {
+func TestPrimaryMovesBeforeItsRebootInAPair(t *testing.T) {
 	takeTurn(t)
 	l := pairWithLedger(t, lab.Options{Name: "rebootpair"})
 	t.Log(l.try("machine", "reboot", "--all", "--yes", "--no-block"))

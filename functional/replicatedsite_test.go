@@ -37,13 +37,13 @@ func TestSiteKeepsItsData(t *testing.T) {
 		{"a bad update is rolled back", "PROGRAM=false clusterctl apply -y site", atOnce, 9, ""},
 		{"", "visit m1", soon, 0, "^first\n$"},
 	})
-	holder, standby := c.inSync("site_data")
+	primary, standby := c.inSync("site_data")
 	c.eventually("the page arrives on "+standby, soon, func() (string, bool) {
 		out, code := c.on(standby, "sh", "-c", `for s in /var/lib/nsrun/pool/*/snapshots/*; do
 grep first $s/site_data/index.html && ! grep -qF ${s##*/} $s/../../state && exit; done`) // the state names an incomplete one
 		return out, code == 0
 	})
-	c.cutPower(holder)
+	c.cutPower(primary)
 	c.types(replicatedSite, []typed{
 		{"the standby takes over", "visit " + standby, copyFailover, 0, "^first\n$"},
 		{"a snapshot undoes a mistake", "clusterctl volume snapshot site_data >taken && write mistake && visit " + standby, atOnce, 0, "mistake\n$"},

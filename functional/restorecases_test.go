@@ -64,7 +64,7 @@ func TestRepositoryBringsApplicationsBack(t *testing.T) {
 	r.firstReleaseIsHeld()
 	r.onePasswordIsWrong()
 	r.standbyGetsTheResult()
-	r.holderIsRemoved()
+	r.primaryIsRemoved()
 }
 
 func (r restoreCases) setRepository(name, text string) {
@@ -111,7 +111,7 @@ func (r restoreCases) standbyGetsTheResult() {
 	r.has("wiki", "saved")
 }
 
-func (r restoreCases) holderIsRemoved() {
+func (r restoreCases) primaryIsRemoved() {
 	r.ctl("machine", "remove", "m2", "--yes")
 	r.Log(r.ctl("restore", "--set", "forge", "--yes"))
 	r.has("forge-db", "2021")

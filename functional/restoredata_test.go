@@ -29,7 +29,7 @@ RESTIC_PASSWORD=right-horse
 `
 
 // TestRestoreReplacesNothingUntilItHasEverything: a damaged backup stops no unit and gives up no
-// machine, a copy without Backup= gets the data, and a dead holder's writes are kept when it returns.
+// machine, a copy without Backup= gets the data, and a dead primary's writes are kept when it returns.
 func TestRestoreReplacesNothingUntilItHasEverything(t *testing.T) {
 	takeTurn(t)
 	c := ownCluster(t, servers(lab.Options{Name: "restoredata", Machines: 2}))

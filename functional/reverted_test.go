@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestNothingStartsOnOldData reverts a holder's disk, and then the registry to before the unit.
+// TestNothingStartsOnOldData reverts a primary's disk, and then the registry to before the unit.
 //
 //test:promise no old data
 func TestNothingStartsOnOldData(t *testing.T) {

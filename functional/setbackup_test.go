@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestRepositoryHasOneBackupOfASet: the backup after a move covers the set, a dead holder blocks no other
+// TestRepositoryHasOneBackupOfASet: the backup after a move covers the set, a dead primary blocks no other
 // volume's backup, and a restore passes over that incomplete one.
 func TestRepositoryHasOneBackupOfASet(t *testing.T) {
 	takeTurn(t)
@@ -43,9 +43,9 @@ func TestRepositoryHasOneBackupOfASet(t *testing.T) {
 	b.blogHas("moved")
 }
 
-// TestRepositoryOfASetBesideAnOldOrCutOffHolder backs a set up and restores it while the holder of db has
+// TestRepositoryOfASetBesideAnOldOrCutOffPrimary backs a set up and restores it while the primary of db has
 // the last release, and again while it is partitioned.
-func TestRepositoryOfASetBesideAnOldOrCutOffHolder(t *testing.T) {
+func TestRepositoryOfASetBesideAnOldOrCutOffPrimary(t *testing.T) {
 	takeTurn(t)
 	b := backedUp{ownCluster(t, lab.Options{Name: "setmixed", Machines: 2, Bin: builtRelease(t, lastRelease)})}
 	b.useRepository(b.serveSFTP("m1"))

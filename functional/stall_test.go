@@ -9,37 +9,37 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
-// TestHungHolderIsReplaced freezes the holder's pool, and then the /var of a holder that leads. Orders must be
+// TestHungPrimaryIsReplaced freezes the primary's pool, and then the /var of a primary that leads. Orders must be
 // taken again while the disk hangs, also by web servers that call the database by its name.
 //
 //test:data confirmed orders
-func TestHungHolderIsReplaced(t *testing.T) {
+func TestHungPrimaryIsReplaced(t *testing.T) {
 	s := openStallingSite(t, "hung")
-	s.replacesHolder("a frozen pool", s.lab.FreezePool)
-	if leader := s.engineLeader(); leader != s.holder {
+	s.replacesPrimary("a frozen pool", s.lab.FreezePool)
+	if leader := s.engineLeader(); leader != s.primary {
 		s.ctl("volume", "move", "site_data", leader)
 		s.findRoles()
 	}
-	s.replacesHolder("a frozen /var", s.lab.FreezeVar)
+	s.replacesPrimary("a frozen /var", s.lab.FreezeVar)
 }
 
 // TestHungFollowerIsReplaced freezes /var where the member of etcd only follows. That member goes on
 // renewing its machine's lease, but can't report the stall.
 func TestHungFollowerIsReplaced(t *testing.T) {
 	s := openStallingSite(t, "hungfollower")
-	if s.engineLeader() == s.holder {
+	if s.engineLeader() == s.primary {
 		s.ctl("volume", "move", "site_data", s.standby)
 		s.findRoles()
 	}
-	s.replacesHolder("a frozen /var", s.lab.FreezeVar)
+	s.replacesPrimary("a frozen /var", s.lab.FreezeVar)
 }
 
-// TestHolderOutlastsOtherHangs stops its copy service, and then freezes the standby's pool. No order may fail.
-func TestHolderOutlastsOtherHangs(t *testing.T) {
+// TestPrimaryOutlastsOtherHangs stops its copy service, and then freezes the standby's pool. No order may fail.
+func TestPrimaryOutlastsOtherHangs(t *testing.T) {
 	s := openStallingSite(t, "outlast")
-	process := s.identity(s.holder, "site-db.service")
+	process := s.identity(s.primary, "site-db.service")
 	s.servesThrough("while the holder's copy service was stopped", 0, func() {
-		s.must(s.holder, "systemctl", "kill", "--signal=STOP", "clusterd-copies.service")
+		s.must(s.primary, "systemctl", "kill", "--signal=STOP", "clusterd-copies.service")
 	})
 	s.findRoles()
 	s.servesThrough("while the standby's pool was frozen", 0, func() {
@@ -48,13 +48,13 @@ func TestHolderOutlastsOtherHangs(t *testing.T) {
 	})
 	s.check(s.lab.Thaw(s.standby))
 	s.findRoles()
-	if now := s.identity(s.holder, "site-db.service"); now != process {
+	if now := s.identity(s.primary, "site-db.service"); now != process {
 		t.Errorf("the database was process %s, and is now %s", process, now)
 	}
 }
 
-// TestAddressLeavesAHungHolder has a plain Copies=2, and a process that hangs in a write.
-func TestAddressLeavesAHungHolder(t *testing.T) {
+// TestAddressLeavesAHungPrimary has a plain Copies=2, and a process that hangs in a write.
+func TestAddressLeavesAHungPrimary(t *testing.T) {
 	takeTurn(t)
 	l := ledger{ownCluster(t, servers(lab.Options{Name: "hung-address", Machines: 2}))}
 	defer func() { l.check(l.lab.Heal()) }()
@@ -62,15 +62,15 @@ func TestAddressLeavesAHungHolder(t *testing.T) {
 	writer := strings.Replace(ledgerUnit, "exec sleep infinity", "while sleep 1; do date >/wal/time; done", 1)
 	l.ctl("start", l.file("rows.volume", "[Volume]\nVolumeName=rows\n"),
 		l.file("ledger.container", writer+"Copies=2\nMaxLoss=20s\nAddress="+floating4+"/24\n"))
-	holder, standby := l.inSync("rows")
-	l.check(l.lab.FreezePool(holder))
+	primary, standby := l.inSync("rows")
+	l.check(l.lab.FreezePool(primary))
 	l.eventually("only "+standby+" has the address", copyFailover, func() (string, bool) {
 		has := l.withAddress(floating4, "m1", "m2")
 		return has + "\n" + l.try("status").String(), has == standby
 	})
-	l.check(l.lab.Thaw(holder))
-	if _, back := l.inSync("rows"); back != holder {
-		t.Errorf("the standby is %s, want the former holder %s", back, holder)
+	l.check(l.lab.Thaw(primary))
+	if _, back := l.inSync("rows"); back != primary {
+		t.Errorf("the standby is %s, want the former holder %s", back, primary)
 	}
 }
 
@@ -89,16 +89,16 @@ func (s *grantedSite) findRoles() {
 		said := s.try("volume", "problems")
 		return said.String(), !strings.Contains(said.stdout, "stalled")
 	})
-	s.holder, s.standby = s.inSync("site_data")
-	s.third = thirdMachine(s.holder, s.standby)
+	s.primary, s.standby = s.inSync("site_data")
+	s.third = thirdMachine(s.primary, s.standby)
 	s.at = s.third
 	if s.becomeActive("site-far")["site-far.service"].Hostname != s.third {
 		s.ctl("move", "site-far", s.third)
 	}
 }
 
-// replacesHolder ends with the volume back on the thawed machine, which must have all confirmed orders.
-func (s *grantedSite) replacesHolder(fault string, freeze func(machine string) error) {
+// replacesPrimary ends with the volume back on the thawed machine, which must have all confirmed orders.
+func (s *grantedSite) replacesPrimary(fault string, freeze func(machine string) error) {
 	defer func() {
 		if s.Failed() {
 			s.Log(s.try("status"), s.try("events"))
@@ -107,7 +107,7 @@ func (s *grantedSite) replacesHolder(fault string, freeze func(machine string) e
 	load := customers.Load{Customers: 2, Pause: 100 * time.Millisecond}
 	crowds := []*customers.Crowd{s.near.admit(s.standby, load), s.far.admit(s.third, load)}
 	s.awaitOrders(3, crowds...)
-	hung := s.holder
+	hung := s.primary
 	s.check(freeze(hung))
 	begun := time.Now()
 	s.alerts("has a stalled holder: the disk of " + hung)

@@ -24,8 +24,8 @@ func TestUnitOutlivesItsPoolAndAnUnfitStandby(t *testing.T) {
 	if log := l.ctl("exec", "ledger", "cat", "/wal/log"); strings.Count(log, "started") != 1 {
 		t.Errorf("another number of standbys has restarted the unit:\n%s", log)
 	}
-	holder, standby := l.inSync("rows")
-	third := slices.DeleteFunc(l.running(), func(m string) bool { return m == holder || m == standby })[0]
+	primary, standby := l.inSync("rows")
+	third := slices.DeleteFunc(l.running(), func(m string) bool { return m == primary || m == standby })[0]
 	l.eventually("the standby has the pinned image", soon, func() (string, bool) {
 		images, _ := l.on(standby, "nsrun", "images", "--digests")
 		return images, strings.Contains(images, "busybox")
@@ -37,14 +37,14 @@ func TestUnitOutlivesItsPoolAndAnUnfitStandby(t *testing.T) {
 	l.arrives(standby, "sent")
 	l.reports("not ready: " + standby + " can't run ledger.service: port 8080/tcp is taken by rival.service")
 
-	l.must(holder, "mount", "-o", "remount,ro", "/var/lib/nsrun/pool")
-	if said := l.reports("can't use the pool on " + holder); strings.Contains(said, "keep up") {
+	l.must(primary, "mount", "-o", "remount,ro", "/var/lib/nsrun/pool")
+	if said := l.reports("can't use the pool on " + primary); strings.Contains(said, "keep up") {
 		t.Errorf("the standby is blamed: %s", said)
 	}
 	l.reports("is on " + standby + ", which can't run ledger.service")
 	l.ctl("machine", "restore", third)
 	l.runsWith(third, "sent")
-	story := `(?s)takes over from ` + holder + `; up to \d+ s of writes are lost.*moved from ` + standby + ` to ` + third
+	story := `(?s)takes over from ` + primary + `; up to \d+ s of writes are lost.*moved from ` + standby + ` to ` + third
 	if said := l.ctl("events"); !regexp.MustCompile(story).MatchString(said) {
 		t.Errorf("the events are:\n%s", said)
 	}

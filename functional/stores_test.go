@@ -150,7 +150,7 @@ func (s orderStore) stored(machine, from string) (ids []string) {
 type burst struct {
 	name             string
 	files, sizeBytes int
-	megabits         int // the rate of the holder's link meanwhile; 0: unlimited
+	megabits         int // the rate of the primary's link meanwhile; 0: unlimited
 }
 
 var bursts = []burst{
@@ -160,17 +160,17 @@ var bursts = []burst{
 }
 
 // beginBurst first deletes the files of the last burst.
-func (s orderStore) beginBurst(holder string, b burst) {
+func (s orderStore) beginBurst(primary string, b burst) {
 	s.Helper()
-	s.check(s.lab.Throttle(holder, b.megabits))
-	s.awaitPage(holder, fmt.Sprintf("burst?files=%d&bytes=%d", b.files, b.sizeBytes), "begun")
+	s.check(s.lab.Throttle(primary, b.megabits))
+	s.awaitPage(primary, fmt.Sprintf("burst?files=%d&bytes=%d", b.files, b.sizeBytes), "begun")
 }
 
 // writeBurst returns when the program has written the files. The standby may still lack them.
-func (s orderStore) writeBurst(holder string, b burst) {
+func (s orderStore) writeBurst(primary string, b burst) {
 	s.Helper()
-	s.beginBurst(holder, b)
-	s.awaitPage(holder, "burst", "done")
+	s.beginBurst(primary, b)
+	s.awaitPage(primary, "burst", "done")
 }
 
 func (s orderStore) awaitPage(machine, path, want string) {
@@ -182,7 +182,7 @@ func (s orderStore) awaitPage(machine, path, want string) {
 }
 
 // allInSync waits until a volume has exactly so many copies, all in sync.
-func (c *cluster) allInSync(volume string, copies int) (holder string, standbys []string) {
+func (c *cluster) allInSync(volume string, copies int) (primary string, standbys []string) {
 	c.Helper()
 	c.eventually(fmt.Sprint(volume, " has ", copies, " copies in sync"), recoveryLimit, func() (string, bool) {
 		var all []listedVolume
@@ -192,7 +192,7 @@ func (c *cluster) allInSync(volume string, copies int) (holder string, standbys 
 			if v.Name != volume || v.Replication.Waits != "" || len(v.Replication.Standbys) != copies-1 {
 				continue
 			}
-			holder = v.Hostname
+			primary = v.Hostname
 			for _, standby := range v.Replication.Standbys {
 				if standby.InSync {
 					standbys = append(standbys, standby.Hostname)
@@ -201,7 +201,7 @@ func (c *cluster) allInSync(volume string, copies int) (holder string, standbys 
 		}
 		return fmt.Sprintf("%+v", all), len(standbys) == copies-1
 	})
-	return holder, standbys
+	return primary, standbys
 }
 
 // admit lets customers place orders through a machine, at most until the test ends.

@@ -51,8 +51,8 @@ func pairWithLedger(t *testing.T, o lab.Options) ledger {
 		"Secret=token\n[X-Cluster]\nCopies=2\nMaxLoss=1min", 1)
 	l.ctl("start", l.file("rows.volume", "[Volume]\nVolumeName=rows\n"), l.file("ledger.container", text))
 	l.write("first")
-	if holder, _ := l.inSync("rows"); holder != "m1" {
-		t.Fatalf("the holder is %s, and not the control machine", holder)
+	if primary, _ := l.inSync("rows"); primary != "m1" {
+		t.Fatalf("the holder is %s, and not the control machine", primary)
 	}
 	l.arrives("m2", "first")
 	l.keepsCopy("m2")

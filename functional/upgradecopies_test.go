@@ -43,8 +43,8 @@ func failsOverBetweenReleases(c *cluster, upgradesThird bool) {
 		crowd := site.admit("m1", fewCustomers)
 		c.awaitOrders(3, crowd)
 		pass(from)
-		if holder, _ := c.inSync(site.volume()); holder != to {
-			c.Fatalf("the primary is %s, want %s", holder, to)
+		if primary, _ := c.inSync(site.volume()); primary != to {
+			c.Fatalf("the primary is %s, want %s", primary, to)
 		}
 		c.awaitOrders(3, crowd)
 		orders = append(orders, crowd.Stop()...)
@@ -56,7 +56,7 @@ func failsOverBetweenReleases(c *cluster, upgradesThird bool) {
 		passTo(to, func(from string) {
 			c.cutPower(from)
 			c.eventually(to+" takes over", copyFailover, func() (string, bool) {
-				return summary(c.units("files-*")), c.holderOf(site.volume()) == to
+				return summary(c.units("files-*")), c.primaryOf(site.volume()) == to
 			})
 			c.powerOn(from)
 			c.awaitRejoined()

@@ -54,14 +54,14 @@ func openPlainShop(c *cluster) *plainShop {
 }
 
 // during makes a fault while customers order through a machine that does not have the unit.
-func (s *plainShop) during(what string, fault func(holder string)) {
+func (s *plainShop) during(what string, fault func(primary string)) {
 	s.Helper()
-	holder, standbys := s.allInSync(shopVolume, 3)
+	primary, standbys := s.allInSync(shopVolume, 3)
 	s.at = standbys[0]
 	s.stored(s.at, "")
 	crowd := s.admit(s.at, customers.Load{Customers: 2, Pause: 100 * time.Millisecond})
 	s.awaitOrders(5, crowd)
-	fault(holder)
+	fault(primary)
 	s.awaitOrders(5, crowd)
 	s.orders = append(s.orders, crowd.Stop()...)
 	s.hasAllOrders(what)
@@ -96,19 +96,19 @@ func (s *plainShop) badUpdate() {
 }
 
 func (s *plainShop) drain() {
-	s.during("a drain", func(holder string) {
-		s.ctl("machine", "drain", "--no-block", holder) // its copy has no other machine to go to
-		s.hasLeft(holder)
-		s.ctl("machine", "restore", holder)
+	s.during("a drain", func(primary string) {
+		s.ctl("machine", "drain", "--no-block", primary) // its copy has no other machine to go to
+		s.hasLeft(primary)
+		s.ctl("machine", "restore", primary)
 	})
 }
 
 func (s *plainShop) powerCut() {
 	var off string
-	s.during("a power cut", func(holder string) {
-		off = holder
-		s.cutPower(holder)
-		s.hasLeft(holder)
+	s.during("a power cut", func(primary string) {
+		off = primary
+		s.cutPower(primary)
+		s.hasLeft(primary)
 	})
 	s.check(s.lab.Start(s.Context(), off))
 	s.awaitRejoined()
@@ -116,10 +116,10 @@ func (s *plainShop) powerCut() {
 
 // restore repairs a deletion that the standbys have repeated.
 func (s *plainShop) restore() {
-	holder, _ := s.allInSync(shopVolume, 3)
+	primary, _ := s.allInSync(shopVolume, 3)
 	s.ctl("volume", "backup", shopVolume, "--new-repository") // the directory is each machine's own
 	s.ctl("volume", "check", shopVolume)
-	s.must(holder, "sh", "-c", "rm -r /var/lib/shop/*")
+	s.must(primary, "sh", "-c", "rm -r /var/lib/shop/*")
 	if left := s.stored(s.at, ""); len(left) > 0 {
 		s.Fatalf("%d orders have outlasted their deletion", len(left))
 	}

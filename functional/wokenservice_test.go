@@ -52,8 +52,8 @@ func TestWokenServiceOfASet(t *testing.T) {
 		t.Errorf("an update of the started service: %v", r)
 	}
 	takesWrite("two")
-	holder, _ := c.inSync("state.lazy")
-	if state := c.show(holder, "lazy.socket", "ActiveState")["ActiveState"]; state != "active" {
+	primary, _ := c.inSync("state.lazy")
+	if state := c.show(primary, "lazy.socket", "ActiveState")["ActiveState"]; state != "active" {
 		t.Errorf("the socket is %s", state)
 	}
 }

@@ -27,9 +27,9 @@ func CutCopyReport(rest string) (m MachineID, dataset string, ok bool) {
 	return MachineID(id), dataset, ok && id != "" && dataset != ""
 }
 
-// Members are the holder and the standbys.
+// Members are the primary and the standbys.
 func (d *Dataset) Members() []string {
-	return append([]string{d.GetHolder()}, d.GetStandbys()...)
+	return append([]string{d.GetPrimary()}, d.GetStandbys()...)
 }
 
 // Machines are all that get the record as their order.
@@ -56,7 +56,7 @@ func (t *Term) Compare(other *Term) int {
 // SnapshotID names a snapshot of a dataset on all machines. The zero value is before all others.
 type SnapshotID struct {
 	Epoch, Count, Sequence uint64
-	// Nonce tells apart two snapshots that a holder took before and after its disk was set back.
+	// Nonce tells apart two snapshots that a primary took before and after its disk was set back.
 	Nonce uint32
 }
 
@@ -96,6 +96,6 @@ func (d *Dataset) Puts(name string) []Op {
 	return ops
 }
 
-// WasSeenInThisBoot says that the copy can't have been reverted since its holder last saw it. It is
+// WasSeenInThisBoot says that the copy can't have been reverted since its primary last saw it. It is
 // false for a dataset without confirm=.
 func (r *DatasetCopy) WasSeenInThisBoot() bool { return r.GetBoot() != "" && r.Boot == r.SeenBoot }

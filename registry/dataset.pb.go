@@ -27,8 +27,8 @@ type DatasetPhase int32
 
 const (
 	DatasetPhase_DATASET_SERVING      DatasetPhase = 0
-	DatasetPhase_DATASET_HANDING_OVER DatasetPhase = 1 // units leave the holder, which then sends its last snapshot
-	DatasetPhase_DATASET_ELECTING     DatasetPhase = 2 // the holder is lost; machines take no streams, and report their newest snapshots
+	DatasetPhase_DATASET_HANDING_OVER DatasetPhase = 1 // units leave the primary, which then sends its last snapshot
+	DatasetPhase_DATASET_ELECTING     DatasetPhase = 2 // the primary is lost; machines take no streams, and report their newest snapshots
 	DatasetPhase_DATASET_RECOVERING   DatasetPhase = 3 // the same after a restore, when the record may be out of date
 )
 
@@ -80,7 +80,7 @@ type StallCause int32
 const (
 	StallCause_STALL_UNKNOWN StallCause = 0
 	StallCause_STALL_DISK    StallCause = 1 // the pool's disk takes no write; the report's other fields are from before that
-	StallCause_STALL_ROUNDS  StallCause = 2 // confirmations fail, because the holder can't take or send snapshots
+	StallCause_STALL_ROUNDS  StallCause = 2 // confirmations fail, because the primary can't take or send snapshots
 	StallCause_STALL_SERVICE StallCause = 3 // the copy service does not come back; the other fields are from before that
 )
 
@@ -135,39 +135,39 @@ type Dataset struct {
 	Version   uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Volumes   []string               `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	Units     []string               `protobuf:"bytes,3,rep,name=units,proto3" json:"units,omitempty"`    // that ask for copies, or did so last
-	Copies    uint32                 `protobuf:"varint,4,opt,name=copies,proto3" json:"copies,omitempty"` // how many are wanted, with the holder's
+	Copies    uint32                 `protobuf:"varint,4,opt,name=copies,proto3" json:"copies,omitempty"` // how many are wanted, with the primary's
 	MaxLossMs int64                  `protobuf:"varint,5,opt,name=max_loss_ms,json=maxLossMs,proto3" json:"max_loss_ms,omitempty"`
 	Term      *Term                  `protobuf:"bytes,6,opt,name=term,proto3" json:"term,omitempty"`
 	Phase     DatasetPhase           `protobuf:"varint,7,opt,name=phase,proto3,enum=clusterd.registry.DatasetPhase" json:"phase,omitempty"`
-	Holder    string                 `protobuf:"bytes,8,opt,name=holder,proto3" json:"holder,omitempty"` // the only machine that may write; during an election, the former one
-	Origin    string                 `protobuf:"bytes,9,opt,name=origin,proto3" json:"origin,omitempty"` // the snapshot from which the holder began; empty: it is the first
+	Primary   string                 `protobuf:"bytes,8,opt,name=primary,proto3" json:"primary,omitempty"` // the only machine that may write; during an election, the former one
+	Origin    string                 `protobuf:"bytes,9,opt,name=origin,proto3" json:"origin,omitempty"`   // the snapshot from which the primary began; empty: it is the first
 	Standbys  []string               `protobuf:"bytes,10,rep,name=standbys,proto3" json:"standbys,omitempty"`
 	Dropped   []string               `protobuf:"bytes,11,rep,name=dropped,proto3" json:"dropped,omitempty"`                                                                               // machines that are to delete their copies
 	Retiring  []string               `protobuf:"bytes,73,rep,name=retiring,proto3" json:"retiring,omitempty"`                                                                             // those of dropped that keep their copies until a standby has caught up with them
 	Successor string                 `protobuf:"bytes,12,opt,name=successor,proto3" json:"successor,omitempty"`                                                                           // the standby to which it is moving, or that an operator has chosen
 	Addresses map[string]string      `protobuf:"bytes,13,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of its machines
-	Waits     string                 `protobuf:"bytes,14,opt,name=waits,proto3" json:"waits,omitempty"`                                                                                   // why it has no holder, or too few copies
-	Started   bool                   `protobuf:"varint,19,opt,name=started,proto3" json:"started,omitempty"`                                                                              // a holder has had data, so no later one may begin empty
+	Waits     string                 `protobuf:"bytes,14,opt,name=waits,proto3" json:"waits,omitempty"`                                                                                   // why it has no primary, or too few copies
+	Started   bool                   `protobuf:"varint,19,opt,name=started,proto3" json:"started,omitempty"`                                                                              // a primary has had data, so no later one may begin empty
 	Unwanted  bool                   `protobuf:"varint,21,opt,name=unwanted,proto3" json:"unwanted,omitempty"`                                                                            // its units no longer ask for it, so volumes outside the pool stay there
-	SilentMs  int64                  `protobuf:"varint,20,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`                                                            // for how long the holder had had no lease when the election began
+	SilentMs  int64                  `protobuf:"varint,20,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`                                                            // for how long the primary had had no lease when the election began
 	// The API sets these for operators, and the leader clears the first two.
 	MoveTo     string       `protobuf:"bytes,15,opt,name=move_to,json=moveTo,proto3" json:"move_to,omitempty"`
 	AcceptLoss bool         `protobuf:"varint,16,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
 	Removed    bool         `protobuf:"varint,17,opt,name=removed,proto3" json:"removed,omitempty"`
 	Declined   string       `protobuf:"bytes,18,opt,name=declined,proto3" json:"declined,omitempty"`                 // why the last move_to was cleared without a move
-	Stayed     bool         `protobuf:"varint,70,opt,name=stayed,proto3" json:"stayed,omitempty"`                    // a hand-over has failed, so its units may return to a holder that takes no others
+	Stayed     bool         `protobuf:"varint,70,opt,name=stayed,proto3" json:"stayed,omitempty"`                    // a hand-over has failed, so its units may return to a primary that takes no others
 	ReturnTo   string       `protobuf:"bytes,71,opt,name=return_to,json=returnTo,proto3" json:"return_to,omitempty"` // the only control machine of two, which it has left for a drain or a reboot
 	Backup     *BackupOrder `protobuf:"bytes,30,opt,name=backup,proto3" json:"backup,omitempty"`                     // absent: no unit asks for backups
-	Rescue     *Rescue      `protobuf:"bytes,120,opt,name=rescue,proto3" json:"rescue,omitempty"`                    // absent: no restore asks for another holder
-	// By machine: why a standby could not take over, or why the holder is to give way.
+	Rescue     *Rescue      `protobuf:"bytes,120,opt,name=rescue,proto3" json:"rescue,omitempty"`                    // absent: no restore asks for another primary
+	// By machine: why a standby could not take over, or why the primary is to give way.
 	Unready     map[string]string `protobuf:"bytes,50,rep,name=unready,proto3" json:"unready,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Images      []string          `protobuf:"bytes,51,rep,name=images,proto3" json:"images,omitempty"`                              // of its units, with their digests if known; standbys pull and keep them
 	LocalImages []string          `protobuf:"bytes,52,rep,name=local_images,json=localImages,proto3" json:"local_images,omitempty"` // that its units never pull; standbys only look for them
 	ImageUsers  []string          `protobuf:"bytes,53,rep,name=image_users,json=imageUsers,proto3" json:"image_users,omitempty"`    // the units for whose images standbys get logins, and copies from other machines
-	// What holders have reported of backups; it outlives them. Times are in Unix milliseconds.
+	// What primaries have reported of backups; it outlives them. Times are in Unix milliseconds.
 	LastBackups       map[string]int64  `protobuf:"bytes,130,rep,name=last_backups,json=lastBackups,proto3" json:"last_backups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`      // by volume that has had Backup=; 0: none is known
 	LastUnnamedBackup int64             `protobuf:"varint,131,opt,name=last_unnamed_backup,json=lastUnnamedBackup,proto3" json:"last_unnamed_backup,omitempty"`                                                            // of a backup that doesn't say of which volumes
-	Accepted          []string          `protobuf:"bytes,132,rep,name=accepted,proto3" json:"accepted,omitempty"`                                                                                                          // new volumes that somebody has chosen over their backups, until the holder knows
+	Accepted          []string          `protobuf:"bytes,132,rep,name=accepted,proto3" json:"accepted,omitempty"`                                                                                                          // new volumes that somebody has chosen over their backups, until the primary knows
 	BackupSecrets     map[string]string `protobuf:"bytes,133,rep,name=backup_secrets,json=backupSecrets,proto3" json:"backup_secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by volume that has had Backup=: the secret of its repository
 	DataMaxBytes      int64             `protobuf:"varint,80,opt,name=data_max_bytes,json=dataMaxBytes,proto3" json:"data_max_bytes,omitempty"`                                                                            // for all its volumes together; 0: no limit
 	DataFreeBytes     int64             `protobuf:"varint,81,opt,name=data_free_bytes,json=dataFreeBytes,proto3" json:"data_free_bytes,omitempty"`                                                                         // that the pools of its machines keep free; 0: their fair share
@@ -178,43 +178,43 @@ type Dataset struct {
 	BarrierSkipped uint64   `protobuf:"varint,103,opt,name=barrier_skipped,json=barrierSkipped,proto3" json:"barrier_skipped,omitempty"` // the last one that an operation went on without
 	// Answers that wait for the standbys. The other fields end soon after confirms_for has lost its last unit.
 	ConfirmsFor    []string    `protobuf:"bytes,140,rep,name=confirms_for,json=confirmsFor,proto3" json:"confirms_for,omitempty"`           // the units with waiting routes whose application has it
-	Stretch        uint64      `protobuf:"varint,141,opt,name=stretch,proto3" json:"stretch,omitempty"`                                     // rises whenever a write may have been lost; 0: the holder has not reported yet
-	StretchBoot    string      `protobuf:"bytes,142,opt,name=stretch_boot,json=stretchBoot,proto3" json:"stretch_boot,omitempty"`           // of the holder, in this stretch
+	Stretch        uint64      `protobuf:"varint,141,opt,name=stretch,proto3" json:"stretch,omitempty"`                                     // rises whenever a write may have been lost; 0: the primary has not reported yet
+	StretchBoot    string      `protobuf:"bytes,142,opt,name=stretch_boot,json=stretchBoot,proto3" json:"stretch_boot,omitempty"`           // of the primary, in this stretch
 	Confirming     *Confirming `protobuf:"bytes,143,opt,name=confirming,proto3" json:"confirming,omitempty"`                                // the standbys that may be promoted without an operator
 	ConfirmsAlways bool        `protobuf:"varint,144,opt,name=confirms_always,json=confirmsAlways,proto3" json:"confirms_always,omitempty"` // one of confirms_for has confirm=always
-	// The standbys that can show whether the holder came back from its reboot with all confirmed writes.
-	// The list is empty once the holder has been compared with one of them.
+	// The standbys that can show whether the primary came back from its reboot with all confirmed writes.
+	// The list is empty once the primary has been compared with one of them.
 	Witnesses       []string      `protobuf:"bytes,145,rep,name=witnesses,proto3" json:"witnesses,omitempty"`
 	LapseUnixMs     int64         `protobuf:"varint,146,opt,name=lapse_unix_ms,json=lapseUnixMs,proto3" json:"lapse_unix_ms,omitempty"`           // since when confirm=replicated goes on without a standby; 0: it does not
 	Lapses          uint64        `protobuf:"varint,147,opt,name=lapses,proto3" json:"lapses,omitempty"`                                          // how many such periods have begun
 	ConfirmsImplied bool          `protobuf:"varint,170,opt,name=confirms_implied,json=confirmsImplied,proto3" json:"confirms_implied,omitempty"` // confirms_always is only the default, which keeps the default MaxLoss=
 	GoesAlone       bool          `protobuf:"varint,171,opt,name=goes_alone,json=goesAlone,proto3" json:"goes_alone,omitempty"`                   // confirms_always is suspended, because the last standby is confirmed dead
-	Grant           *StandbyGrant `protobuf:"bytes,150,opt,name=grant,proto3" json:"grant,omitempty"`                                             // absent: its holder has never had a lease from standbys
-	// A former holder that is still lost, and those of its units that can no longer write there.
+	Grant           *StandbyGrant `protobuf:"bytes,150,opt,name=grant,proto3" json:"grant,omitempty"`                                             // absent: its primary has never had a lease from standbys
+	// A former primary that is still lost, and those of its units that can no longer write there.
 	Deposed      string   `protobuf:"bytes,151,opt,name=deposed,proto3" json:"deposed,omitempty"`
 	DeposedUnits []string `protobuf:"bytes,152,rep,name=deposed_units,json=deposedUnits,proto3" json:"deposed_units,omitempty"`
-	// By machine: the holder, if an election is to replace it while it lives, and the former holders that
+	// By machine: the primary, if an election is to replace it while it lives, and the former primaries that
 	// were replaced in that way, until they have given up their writable copies.
 	Dismissals map[string]*Dismissal `protobuf:"bytes,160,rep,name=dismissals,proto3" json:"dismissals,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The terms in which the holder has held it without a write being given up. They count only while
+	// The terms in which the primary has held it without a write being given up. They count only while
 	// held_until is the present term.
 	HeldSince *Term  `protobuf:"bytes,60,opt,name=held_since,json=heldSince,proto3" json:"held_since,omitempty"`
 	HeldUntil *Term  `protobuf:"bytes,61,opt,name=held_until,json=heldUntil,proto3" json:"held_until,omitempty"`
-	StoppedMs int64  `protobuf:"varint,62,opt,name=stopped_ms,json=stoppedMs,proto3" json:"stopped_ms,omitempty"` // for how long the holder had surely not written when the election began
-	Unfenced  bool   `protobuf:"varint,63,opt,name=unfenced,proto3" json:"unfenced,omitempty"`                    // in an election: the holder may have written for any time without a lease
-	Line      string `protobuf:"bytes,64,opt,name=line,proto3" json:"line,omitempty"`                             // the holder's line of descent, while machines are to delete their copies
+	StoppedMs int64  `protobuf:"varint,62,opt,name=stopped_ms,json=stoppedMs,proto3" json:"stopped_ms,omitempty"` // for how long the primary had surely not written when the election began
+	Unfenced  bool   `protobuf:"varint,63,opt,name=unfenced,proto3" json:"unfenced,omitempty"`                    // in an election: the primary may have written for any time without a lease
+	Line      string `protobuf:"bytes,64,opt,name=line,proto3" json:"line,omitempty"`                             // the primary's line of descent, while machines are to delete their copies
 	// A dataset follows its group of units; see package engine/controller/volume/regroup. A record has no volumes
 	// before the first one has joined it, and after the last one has left.
 	Users         []string          `protobuf:"bytes,40,rep,name=users,proto3" json:"users,omitempty"`                                                                               // all units that use its volumes, or those that are to join
 	Unused        []string          `protobuf:"bytes,41,rep,name=unused,proto3" json:"unused,omitempty"`                                                                             // those of its volumes that no unit uses
-	Apart         map[string]string `protobuf:"bytes,42,rep,name=apart,proto3" json:"apart,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`     // the group's other volumes on the holder, with their datasets; empty for a plain one
-	Joining       []string          `protobuf:"bytes,43,rep,name=joining,proto3" json:"joining,omitempty"`                                                                           // volumes that the holder is to stage once nothing uses them
+	Apart         map[string]string `protobuf:"bytes,42,rep,name=apart,proto3" json:"apart,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`     // the group's other volumes on the primary, with their datasets; empty for a plain one
+	Joining       []string          `protobuf:"bytes,43,rep,name=joining,proto3" json:"joining,omitempty"`                                                                           // volumes that the primary is to stage once nothing uses them
 	Sources       map[string]string `protobuf:"bytes,44,rep,name=sources,proto3" json:"sources,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // volumes that not all copies have yet, with the datasets that they came from
 	Erased        []string          `protobuf:"bytes,45,rep,name=erased,proto3" json:"erased,omitempty"`                                                                             // former volumes whose directories are to be deleted
 	JoinWaits     string            `protobuf:"bytes,46,opt,name=join_waits,json=joinWaits,proto3" json:"join_waits,omitempty"`                                                      // what keeps volumes apart, other than running units
-	Outside       []string          `protobuf:"bytes,47,rep,name=outside,proto3" json:"outside,omitempty"`                                                                           // the group's volumes with which units may start outside the pool, on the holder
-	Portable      []string          `protobuf:"bytes,48,rep,name=portable,proto3" json:"portable,omitempty"`                                                                         // those of them that have no data on a machine, and go where the holder is
-	JoinsNow      bool              `protobuf:"varint,72,opt,name=joins_now,json=joinsNow,proto3" json:"joins_now,omitempty"`                                                        // the holder restarts the services that have a joining volume
+	Outside       []string          `protobuf:"bytes,47,rep,name=outside,proto3" json:"outside,omitempty"`                                                                           // the group's volumes with which units may start outside the pool, on the primary
+	Portable      []string          `protobuf:"bytes,48,rep,name=portable,proto3" json:"portable,omitempty"`                                                                         // those of them that have no data on a machine, and go where the primary is
+	JoinsNow      bool              `protobuf:"varint,72,opt,name=joins_now,json=joinsNow,proto3" json:"joins_now,omitempty"`                                                        // the primary restarts the services that have a joining volume
 	Unjoined      []string          `protobuf:"bytes,49,rep,name=unjoined,proto3" json:"unjoined,omitempty"`                                                                         // with confirm=always: the volumes that must join before a write is confirmed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -299,9 +299,9 @@ func (x *Dataset) GetPhase() DatasetPhase {
 	return DatasetPhase_DATASET_SERVING
 }
 
-func (x *Dataset) GetHolder() string {
+func (x *Dataset) GetPrimary() string {
 	if x != nil {
-		return x.Holder
+		return x.Primary
 	}
 	return ""
 }
@@ -744,7 +744,7 @@ func (x *Dataset) GetUnjoined() []string {
 type BackupOrder struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
 	Calendars     []string                `protobuf:"bytes,1,rep,name=calendars,proto3" json:"calendars,omitempty"`
-	Unit          string                  `protobuf:"bytes,2,opt,name=unit,proto3" json:"unit,omitempty"`                                                                                      // with which the holder gets the secret
+	Unit          string                  `protobuf:"bytes,2,opt,name=unit,proto3" json:"unit,omitempty"`                                                                                      // with which the primary gets the secret
 	Secret        string                  `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`                                                                                  // its name
 	Elsewhere     map[string]*BackupOrder `protobuf:"bytes,40,rep,name=elsewhere,proto3" json:"elsewhere,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the unit and secret of volumes that have another repository
 	Keep          map[string]*BackupKeep  `protobuf:"bytes,110,rep,name=keep,proto3" json:"keep,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`          // by volume; one without an entry keeps all its backups
@@ -1074,7 +1074,7 @@ func (x *BackupState) GetPartial() map[string]int64 {
 	return nil
 }
 
-// Rescue gives a dataset whose copies are all lost a holder that fills it from backups.
+// Rescue gives a dataset whose copies are all lost a primary that fills it from backups.
 type Rescue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`   // the leader's choice; it is a member without data while it downloads
@@ -1135,7 +1135,7 @@ func (x *Rescue) GetReady() bool {
 	return false
 }
 
-// Term is a period with at most one holder. Terms are ordered by epoch, then by count.
+// Term is a period with at most one primary. Terms are ordered by epoch, then by count.
 type Term struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"` // the cluster's
@@ -1194,27 +1194,27 @@ type DatasetCopy struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Version     uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Volumes     []string               `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
-	Term        *Term                  `protobuf:"bytes,3,opt,name=term,proto3" json:"term,omitempty"`                               // the latest that the machine was told of; it takes no stream of an earlier one
-	HolderTerm  *Term                  `protobuf:"bytes,4,opt,name=holder_term,json=holderTerm,proto3" json:"holder_term,omitempty"` // the latest in which it knew the holder
-	Holder      string                 `protobuf:"bytes,5,opt,name=holder,proto3" json:"holder,omitempty"`                           // of that term
-	Standbys    []string               `protobuf:"bytes,17,rep,name=standbys,proto3" json:"standbys,omitempty"`                      // of that term, as far as the machine knew them
-	Live        *Term                  `protobuf:"bytes,6,opt,name=live,proto3" json:"live,omitempty"`                               // in which it made its copy writable; absent: it has no such copy
-	Complete    bool                   `protobuf:"varint,7,opt,name=complete,proto3" json:"complete,omitempty"`                      // it has a whole snapshot
+	Term        *Term                  `protobuf:"bytes,3,opt,name=term,proto3" json:"term,omitempty"`                                  // the latest that the machine was told of; it takes no stream of an earlier one
+	PrimaryTerm *Term                  `protobuf:"bytes,4,opt,name=primary_term,json=primaryTerm,proto3" json:"primary_term,omitempty"` // the latest in which it knew the primary
+	Primary     string                 `protobuf:"bytes,5,opt,name=primary,proto3" json:"primary,omitempty"`                            // of that term
+	Standbys    []string               `protobuf:"bytes,17,rep,name=standbys,proto3" json:"standbys,omitempty"`                         // of that term, as far as the machine knew them
+	Live        *Term                  `protobuf:"bytes,6,opt,name=live,proto3" json:"live,omitempty"`                                  // in which it made its copy writable; absent: it has no such copy
+	Complete    bool                   `protobuf:"varint,7,opt,name=complete,proto3" json:"complete,omitempty"`                         // it has a whole snapshot
 	Problem     string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`
-	Kept        []string               `protobuf:"bytes,9,rep,name=kept,proto3" json:"kept,omitempty"`                                    // the paths of snapshots with writes that the holder doesn't have
+	Kept        []string               `protobuf:"bytes,9,rep,name=kept,proto3" json:"kept,omitempty"`                                    // the paths of snapshots with writes that the primary doesn't have
 	OnlyHistory bool                   `protobuf:"varint,30,opt,name=only_history,json=onlyHistory,proto3" json:"only_history,omitempty"` // it has no copy, but still snapshots to restore from
 	// Only during an election.
 	Newest   string `protobuf:"bytes,10,opt,name=newest,proto3" json:"newest,omitempty"`
 	Partial  bool   `protobuf:"varint,16,opt,name=partial,proto3" json:"partial,omitempty"`                   // that snapshot is from before one of the volumes was added
 	BehindMs int64  `protobuf:"varint,11,opt,name=behind_ms,json=behindMs,proto3" json:"behind_ms,omitempty"` // how long before the election that snapshot was last known to be current; 0: not known
-	// Only of the holder.
+	// Only of the primary.
 	InSync          []string          `protobuf:"bytes,12,rep,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`                                                                                                      // standbys whose lag is safely below the limit
 	StandbyProblems map[string]string `protobuf:"bytes,13,rep,name=standby_problems,json=standbyProblems,proto3" json:"standby_problems,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // why rounds fail
 	CaughtUp        string            `protobuf:"bytes,14,opt,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`                                                                                                // the successor, once its increments are small
 	HandedOver      string            `protobuf:"bytes,15,opt,name=handed_over,json=handedOver,proto3" json:"handed_over,omitempty"`                                                                                          // the last snapshot, once the successor has it
 	Overtaken       []string          `protobuf:"bytes,18,rep,name=overtaken,proto3" json:"overtaken,omitempty"`                                                                                                              // the order's retiring machines, once a standby has all that they got
 	Backup          *BackupState      `protobuf:"bytes,31,opt,name=backup,proto3" json:"backup,omitempty"`
-	Holds           *Holds            `protobuf:"bytes,130,opt,name=holds,proto3" json:"holds,omitempty"` // only of the holder
+	Holds           *Holds            `protobuf:"bytes,130,opt,name=holds,proto3" json:"holds,omitempty"` // only of the primary
 	// Why the machine can't write to its pool. The other fields are then from before that.
 	Broken           string            `protobuf:"bytes,50,opt,name=broken,proto3" json:"broken,omitempty"`
 	BrokenTerm       *Term             `protobuf:"bytes,51,opt,name=broken_term,json=brokenTerm,proto3" json:"broken_term,omitempty"`                                                                                             // the latest that it was told of; it will not serve an earlier one
@@ -1227,30 +1227,30 @@ type DatasetCopy struct {
 	FlushProblem     string            `protobuf:"bytes,86,opt,name=flush_problem,json=flushProblem,proto3" json:"flush_problem,omitempty"`                                                                                       // why a snapshot can have a renamed file without its data: "cause; fix"
 	Damage           string            `protobuf:"bytes,90,opt,name=damage,proto3" json:"damage,omitempty"`                                                                                                                       // a file of the present data that can't be read; empty: none is known
 	DamagedSnapshots []string          `protobuf:"bytes,91,rep,name=damaged_snapshots,json=damagedSnapshots,proto3" json:"damaged_snapshots,omitempty"`                                                                           // the names of those with such a file
-	MissingSnapshots map[string]string `protobuf:"bytes,92,rep,name=missing_snapshots,json=missingSnapshots,proto3" json:"missing_snapshots,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the holder, by standby: how many it has lacked for a minute, and why
+	MissingSnapshots map[string]string `protobuf:"bytes,92,rep,name=missing_snapshots,json=missingSnapshots,proto3" json:"missing_snapshots,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // of the primary, by standby: how many it has lacked for a minute, and why
 	ScrubProblem     string            `protobuf:"bytes,93,opt,name=scrub_problem,json=scrubProblem,proto3" json:"scrub_problem,omitempty"`                                                                                       // why the last scrub did not finish
-	Unverified       bool              `protobuf:"varint,94,opt,name=unverified,proto3" json:"unverified,omitempty"`                                                                                                              // the holder has to read its data before its last standby may go
+	Unverified       bool              `protobuf:"varint,94,opt,name=unverified,proto3" json:"unverified,omitempty"`                                                                                                              // the primary has to read its data before its last standby may go
 	Release          uint32            `protobuf:"varint,102,opt,name=release,proto3" json:"release,omitempty"`                                                                                                                   // the number of the copy service
-	BarrierPassed    uint64            `protobuf:"varint,101,opt,name=barrier_passed,json=barrierPassed,proto3" json:"barrier_passed,omitempty"`                                                                                  // by the holder, in this term; the standbys in in_sync have its writes
+	BarrierPassed    uint64            `protobuf:"varint,101,opt,name=barrier_passed,json=barrierPassed,proto3" json:"barrier_passed,omitempty"`                                                                                  // by the primary, in this term; the standbys in in_sync have its writes
 	Boot             string            `protobuf:"bytes,140,opt,name=boot,proto3" json:"boot,omitempty"`                                                                                                                          // the machine's; only with confirms_for
-	Confirming       *Confirming       `protobuf:"bytes,141,opt,name=confirming,proto3" json:"confirming,omitempty"`                                                                                                              // only of the holder
-	SeenBoot         string            `protobuf:"bytes,142,opt,name=seen_boot,json=seenBoot,proto3" json:"seen_boot,omitempty"`                                                                                                  // the last boot in which this copy was the holder's, or was brought up to date by it
-	Failing          []string          `protobuf:"bytes,143,rep,name=failing,proto3" json:"failing,omitempty"`                                                                                                                    // of the holder, with confirms_for: the standbys that are silent, or fail by their own fault
-	SendProblem      string            `protobuf:"bytes,144,opt,name=send_problem,json=sendProblem,proto3" json:"send_problem,omitempty"`                                                                                         // of the holder: why rounds fail by its own fault; standby_problems repeats that
-	Pause            string            `protobuf:"bytes,145,opt,name=pause,proto3" json:"pause,omitempty"`                                                                                                                        // of the holder: why confirm=always takes no writes now
-	Compared         []string          `protobuf:"bytes,146,rep,name=compared,proto3" json:"compared,omitempty"`                                                                                                                  // of the holder: the witnesses whose writes it has, whether or not they take snapshots
-	GrantNumber      uint64            `protobuf:"varint,151,opt,name=grant_number,json=grantNumber,proto3" json:"grant_number,omitempty"`                                                                                        // of the holder: the StandbyGrant that its deadline follows
-	HearsHolder      bool              `protobuf:"varint,152,opt,name=hears_holder,json=hearsHolder,proto3" json:"hears_holder,omitempty"`                                                                                        // of a standby: the holder's heartbeats arrive, and say that its units run
-	Promised         bool              `protobuf:"varint,153,opt,name=promised,proto3" json:"promised,omitempty"`                                                                                                                 // in an election: a former holder may still run on this machine's last promise
+	Confirming       *Confirming       `protobuf:"bytes,141,opt,name=confirming,proto3" json:"confirming,omitempty"`                                                                                                              // only of the primary
+	SeenBoot         string            `protobuf:"bytes,142,opt,name=seen_boot,json=seenBoot,proto3" json:"seen_boot,omitempty"`                                                                                                  // the last boot in which this copy was the primary's, or was brought up to date by it
+	Failing          []string          `protobuf:"bytes,143,rep,name=failing,proto3" json:"failing,omitempty"`                                                                                                                    // of the primary, with confirms_for: the standbys that are silent, or fail by their own fault
+	SendProblem      string            `protobuf:"bytes,144,opt,name=send_problem,json=sendProblem,proto3" json:"send_problem,omitempty"`                                                                                         // of the primary: why rounds fail by its own fault; standby_problems repeats that
+	Pause            string            `protobuf:"bytes,145,opt,name=pause,proto3" json:"pause,omitempty"`                                                                                                                        // of the primary: why confirm=always takes no writes now
+	Compared         []string          `protobuf:"bytes,146,rep,name=compared,proto3" json:"compared,omitempty"`                                                                                                                  // of the primary: the witnesses whose writes it has, whether or not they take snapshots
+	GrantNumber      uint64            `protobuf:"varint,151,opt,name=grant_number,json=grantNumber,proto3" json:"grant_number,omitempty"`                                                                                        // of the primary: the StandbyGrant that its deadline follows
+	HearsPrimary     bool              `protobuf:"varint,152,opt,name=hears_primary,json=hearsPrimary,proto3" json:"hears_primary,omitempty"`                                                                                     // of a standby: the primary's heartbeats arrive, and say that its units run
+	Promised         bool              `protobuf:"varint,153,opt,name=promised,proto3" json:"promised,omitempty"`                                                                                                                 // in an election: a former primary may still run on this machine's last promise
 	UnheardMs        int64             `protobuf:"varint,154,opt,name=unheard_ms,json=unheardMs,proto3" json:"unheard_ms,omitempty"`                                                                                              // how long before the election it made that promise; 0: it has made none
 	Stall            *Stall            `protobuf:"bytes,160,opt,name=stall,proto3" json:"stall,omitempty"`                                                                                                                        // absent: the machine makes progress, or is only busy or full
-	KilledIn         *Term             `protobuf:"bytes,161,opt,name=killed_in,json=killedIn,proto3" json:"killed_in,omitempty"`                                                                                                  // of the holder: the election for whose Dismissal it has killed the units
-	HolderHungMs     int64             `protobuf:"varint,162,opt,name=holder_hung_ms,json=holderHungMs,proto3" json:"holder_hung_ms,omitempty"`                                                                                   // in an election: for how long the holder's disk had hung at its last heartbeat
-	Line             string            `protobuf:"bytes,60,opt,name=line,proto3" json:"line,omitempty"`                                                                                                                           // its line of descent; only of the holder, or during an election
-	SetBack          *SetBack          `protobuf:"bytes,61,opt,name=set_back,json=setBack,proto3" json:"set_back,omitempty"`                                                                                                      // only of the holder
+	KilledIn         *Term             `protobuf:"bytes,161,opt,name=killed_in,json=killedIn,proto3" json:"killed_in,omitempty"`                                                                                                  // of the primary: the election for whose Dismissal it has killed the units
+	PrimaryHungMs    int64             `protobuf:"varint,162,opt,name=primary_hung_ms,json=primaryHungMs,proto3" json:"primary_hung_ms,omitempty"`                                                                                // in an election: for how long the primary's disk had hung at its last heartbeat
+	Line             string            `protobuf:"bytes,60,opt,name=line,proto3" json:"line,omitempty"`                                                                                                                           // its line of descent; only of the primary, or during an election
+	SetBack          *SetBack          `protobuf:"bytes,61,opt,name=set_back,json=setBack,proto3" json:"set_back,omitempty"`                                                                                                      // only of the primary
 	InSyncFrom       string            `protobuf:"bytes,62,opt,name=in_sync_from,json=inSyncFrom,proto3" json:"in_sync_from,omitempty"`                                                                                           // a recent snapshot that all of in_sync have had
 	CurrentUnixMs    int64             `protobuf:"varint,63,opt,name=current_unix_ms,json=currentUnixMs,proto3" json:"current_unix_ms,omitempty"`                                                                                 // when the newest snapshot was known to be current; reported only during an election
-	Overdue          bool              `protobuf:"varint,64,opt,name=overdue,proto3" json:"overdue,omitempty"`                                                                                                                    // since then, the standby has run for longer than MaxLoss= without news from the holder
+	Overdue          bool              `protobuf:"varint,64,opt,name=overdue,proto3" json:"overdue,omitempty"`                                                                                                                    // since then, the standby has run for longer than MaxLoss= without news from the primary
 	Restarted        bool              `protobuf:"varint,65,opt,name=restarted,proto3" json:"restarted,omitempty"`                                                                                                                // behind_ms includes a time in which the standby did not run
 	Staged           []string          `protobuf:"bytes,40,rep,name=staged,proto3" json:"staged,omitempty"`                                                                                                                       // of the order's joining volumes: it has their data, and nothing can write to them
 	Missing          []string          `protobuf:"bytes,41,rep,name=missing,proto3" json:"missing,omitempty"`                                                                                                                     // of the order's volumes and erased volumes: its newest data has no such directory
@@ -1312,16 +1312,16 @@ func (x *DatasetCopy) GetTerm() *Term {
 	return nil
 }
 
-func (x *DatasetCopy) GetHolderTerm() *Term {
+func (x *DatasetCopy) GetPrimaryTerm() *Term {
 	if x != nil {
-		return x.HolderTerm
+		return x.PrimaryTerm
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetHolder() string {
+func (x *DatasetCopy) GetPrimary() string {
 	if x != nil {
-		return x.Holder
+		return x.Primary
 	}
 	return ""
 }
@@ -1606,9 +1606,9 @@ func (x *DatasetCopy) GetGrantNumber() uint64 {
 	return 0
 }
 
-func (x *DatasetCopy) GetHearsHolder() bool {
+func (x *DatasetCopy) GetHearsPrimary() bool {
 	if x != nil {
-		return x.HearsHolder
+		return x.HearsPrimary
 	}
 	return false
 }
@@ -1641,9 +1641,9 @@ func (x *DatasetCopy) GetKilledIn() *Term {
 	return nil
 }
 
-func (x *DatasetCopy) GetHolderHungMs() int64 {
+func (x *DatasetCopy) GetPrimaryHungMs() int64 {
 	if x != nil {
-		return x.HolderHungMs
+		return x.PrimaryHungMs
 	}
 	return 0
 }
@@ -1725,11 +1725,11 @@ func (x *DatasetCopy) GetUnlisted() []string {
 	return nil
 }
 
-// SetBack says that a holder lacks writes that it once had, as after its disk was reverted.
+// SetBack says that a primary lacks writes that it once had, as after its disk was reverted.
 type SetBack struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Standby       string                 `protobuf:"bytes,1,opt,name=standby,proto3" json:"standby,omitempty"`                    // that has them; empty: not known
-	ServedMs      int64                  `protobuf:"varint,2,opt,name=served_ms,json=servedMs,proto3" json:"served_ms,omitempty"` // for how long the holder had served the older data when it found out
+	ServedMs      int64                  `protobuf:"varint,2,opt,name=served_ms,json=servedMs,proto3" json:"served_ms,omitempty"` // for how long the primary had served the older data when it found out
 	InUse         bool                   `protobuf:"varint,3,opt,name=in_use,json=inUse,proto3" json:"in_use,omitempty"`          // units may still write to it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1786,7 +1786,7 @@ func (x *SetBack) GetInUse() bool {
 	return false
 }
 
-// Holds is what a holder knows of new volumes, whose names may have backups.
+// Holds is what a primary knows of new volumes, whose names may have backups.
 type Holds struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Checking      []string               `protobuf:"bytes,1,rep,name=checking,proto3" json:"checking,omitempty"`                                                                             // units wait while the repository is asked
@@ -1909,7 +1909,7 @@ func (x *Discarded) GetEpoch() uint64 {
 	return 0
 }
 
-// Confirming is the standbys that have every write whose answer was confirmed. The holder proposes
+// Confirming is the standbys that have every write whose answer was confirmed. The primary proposes
 // it, and confirms nothing without a standby until the dataset's record has a list that lacks it.
 type Confirming struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1963,18 +1963,18 @@ func (x *Confirming) GetStandbys() []string {
 	return nil
 }
 
-// StandbyGrant is the holder's second source of its lease: it may run for as long as all grantors promise
+// StandbyGrant is the primary's second source of its lease: it may run for as long as all grantors promise
 // not to be promoted.
 type StandbyGrant struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Holder        string                 `protobuf:"bytes,1,opt,name=holder,proto3" json:"holder,omitempty"`                // it counts only while this is the dataset's holder
+	Primary       string                 `protobuf:"bytes,1,opt,name=primary,proto3" json:"primary,omitempty"`              // it counts only while this is the dataset's primary
 	Term          *Term                  `protobuf:"bytes,2,opt,name=term,proto3" json:"term,omitempty"`                    // in which a leader last looked at it
 	Number        uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`               // rises when grantors changes
 	Grantors      []string               `protobuf:"bytes,4,rep,name=grantors,proto3" json:"grantors,omitempty"`            // empty: only the registry's lease counts, with the times of Fencing=lease
-	Open          bool                   `protobuf:"varint,5,opt,name=open,proto3" json:"open,omitempty"`                   // the holder may be running on promises
-	Closers       []string               `protobuf:"bytes,6,rep,name=closers,proto3" json:"closers,omitempty"`              // grantors that the holder surely counts; any one of them can end the grant
-	Short         bool                   `protobuf:"varint,7,opt,name=short,proto3" json:"short,omitempty"`                 // the holder has reported that it uses the short deadline
-	RunsOn        bool                   `protobuf:"varint,8,opt,name=runs_on,json=runsOn,proto3" json:"runs_on,omitempty"` // the holder has no lease from the registry, and all grantors hear it
+	Open          bool                   `protobuf:"varint,5,opt,name=open,proto3" json:"open,omitempty"`                   // the primary may be running on promises
+	Closers       []string               `protobuf:"bytes,6,rep,name=closers,proto3" json:"closers,omitempty"`              // grantors that the primary surely counts; any one of them can end the grant
+	Short         bool                   `protobuf:"varint,7,opt,name=short,proto3" json:"short,omitempty"`                 // the primary has reported that it uses the short deadline
+	RunsOn        bool                   `protobuf:"varint,8,opt,name=runs_on,json=runsOn,proto3" json:"runs_on,omitempty"` // the primary has no lease from the registry, and all grantors hear it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2009,9 +2009,9 @@ func (*StandbyGrant) Descriptor() ([]byte, []int) {
 	return file_registry_dataset_proto_rawDescGZIP(), []int{12}
 }
 
-func (x *StandbyGrant) GetHolder() string {
+func (x *StandbyGrant) GetPrimary() string {
 	if x != nil {
-		return x.Holder
+		return x.Primary
 	}
 	return ""
 }
@@ -2118,7 +2118,7 @@ func (x *Stall) GetError() string {
 	return ""
 }
 
-// Dismissal is the replacement of a holder that has stalled.
+// Dismissal is the replacement of a primary that has stalled.
 type Dismissal struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Term      *Term                  `protobuf:"bytes,1,opt,name=term,proto3" json:"term,omitempty"` // of the election
@@ -2193,7 +2193,7 @@ var File_registry_dataset_proto protoreflect.FileDescriptor
 
 const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
-	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\x88\x18\n" +
+	"\x16registry/dataset.proto\x12\x11clusterd.registry\"\x8a\x18\n" +
 	"\aDataset\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12\x14\n" +
@@ -2201,8 +2201,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x06copies\x18\x04 \x01(\rR\x06copies\x12\x1e\n" +
 	"\vmax_loss_ms\x18\x05 \x01(\x03R\tmaxLossMs\x12+\n" +
 	"\x04term\x18\x06 \x01(\v2\x17.clusterd.registry.TermR\x04term\x125\n" +
-	"\x05phase\x18\a \x01(\x0e2\x1f.clusterd.registry.DatasetPhaseR\x05phase\x12\x16\n" +
-	"\x06holder\x18\b \x01(\tR\x06holder\x12\x16\n" +
+	"\x05phase\x18\a \x01(\x0e2\x1f.clusterd.registry.DatasetPhaseR\x05phase\x12\x18\n" +
+	"\aprimary\x18\b \x01(\tR\aprimary\x12\x16\n" +
 	"\x06origin\x18\t \x01(\tR\x06origin\x12\x1a\n" +
 	"\bstandbys\x18\n" +
 	" \x03(\tR\bstandbys\x12\x18\n" +
@@ -2349,14 +2349,13 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xd3\x12\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xdb\x12\n" +
 	"\vDatasetCopy\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
-	"\x04term\x18\x03 \x01(\v2\x17.clusterd.registry.TermR\x04term\x128\n" +
-	"\vholder_term\x18\x04 \x01(\v2\x17.clusterd.registry.TermR\n" +
-	"holderTerm\x12\x16\n" +
-	"\x06holder\x18\x05 \x01(\tR\x06holder\x12\x1a\n" +
+	"\x04term\x18\x03 \x01(\v2\x17.clusterd.registry.TermR\x04term\x12:\n" +
+	"\fprimary_term\x18\x04 \x01(\v2\x17.clusterd.registry.TermR\vprimaryTerm\x12\x18\n" +
+	"\aprimary\x18\x05 \x01(\tR\aprimary\x12\x1a\n" +
 	"\bstandbys\x18\x11 \x03(\tR\bstandbys\x12+\n" +
 	"\x04live\x18\x06 \x01(\v2\x17.clusterd.registry.TermR\x04live\x12\x1a\n" +
 	"\bcomplete\x18\a \x01(\bR\bcomplete\x12\x18\n" +
@@ -2404,14 +2403,14 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\fsend_problem\x18\x90\x01 \x01(\tR\vsendProblem\x12\x15\n" +
 	"\x05pause\x18\x91\x01 \x01(\tR\x05pause\x12\x1b\n" +
 	"\bcompared\x18\x92\x01 \x03(\tR\bcompared\x12\"\n" +
-	"\fgrant_number\x18\x97\x01 \x01(\x04R\vgrantNumber\x12\"\n" +
-	"\fhears_holder\x18\x98\x01 \x01(\bR\vhearsHolder\x12\x1b\n" +
+	"\fgrant_number\x18\x97\x01 \x01(\x04R\vgrantNumber\x12$\n" +
+	"\rhears_primary\x18\x98\x01 \x01(\bR\fhearsPrimary\x12\x1b\n" +
 	"\bpromised\x18\x99\x01 \x01(\bR\bpromised\x12\x1e\n" +
 	"\n" +
 	"unheard_ms\x18\x9a\x01 \x01(\x03R\tunheardMs\x12/\n" +
 	"\x05stall\x18\xa0\x01 \x01(\v2\x18.clusterd.registry.StallR\x05stall\x125\n" +
-	"\tkilled_in\x18\xa1\x01 \x01(\v2\x17.clusterd.registry.TermR\bkilledIn\x12%\n" +
-	"\x0eholder_hung_ms\x18\xa2\x01 \x01(\x03R\fholderHungMs\x12\x12\n" +
+	"\tkilled_in\x18\xa1\x01 \x01(\v2\x17.clusterd.registry.TermR\bkilledIn\x12'\n" +
+	"\x0fprimary_hung_ms\x18\xa2\x01 \x01(\x03R\rprimaryHungMs\x12\x12\n" +
 	"\x04line\x18< \x01(\tR\x04line\x125\n" +
 	"\bset_back\x18= \x01(\v2\x1a.clusterd.registry.SetBackR\asetBack\x12 \n" +
 	"\fin_sync_from\x18> \x01(\tR\n" +
@@ -2451,9 +2450,9 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\n" +
 	"Confirming\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1a\n" +
-	"\bstandbys\x18\x02 \x03(\tR\bstandbys\"\xe4\x01\n" +
-	"\fStandbyGrant\x12\x16\n" +
-	"\x06holder\x18\x01 \x01(\tR\x06holder\x12+\n" +
+	"\bstandbys\x18\x02 \x03(\tR\bstandbys\"\xe6\x01\n" +
+	"\fStandbyGrant\x12\x18\n" +
+	"\aprimary\x18\x01 \x01(\tR\aprimary\x12+\n" +
 	"\x04term\x18\x02 \x01(\v2\x17.clusterd.registry.TermR\x04term\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x1a\n" +
 	"\bgrantors\x18\x04 \x03(\tR\bgrantors\x12\x12\n" +
@@ -2552,7 +2551,7 @@ var file_registry_dataset_proto_depIdxs = []int32{
 	26, // 17: clusterd.registry.Repository.local_ids:type_name -> clusterd.registry.Repository.LocalIdsEntry
 	27, // 18: clusterd.registry.BackupState.partial:type_name -> clusterd.registry.BackupState.PartialEntry
 	8,  // 19: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
-	8,  // 20: clusterd.registry.DatasetCopy.holder_term:type_name -> clusterd.registry.Term
+	8,  // 20: clusterd.registry.DatasetCopy.primary_term:type_name -> clusterd.registry.Term
 	8,  // 21: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
 	28, // 22: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
 	6,  // 23: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState

@@ -2,7 +2,7 @@ package registry
 
 import "slices"
 
-// Anchors are the plain volumes that keep a dataset on its holder, because its units need them, too.
+// Anchors are the plain volumes that keep a dataset on its primary, because its units need them, too.
 func (d *Dataset) Anchors() (volumes []string) {
 	for volume, dataset := range d.GetApart() {
 		if dataset == "" {

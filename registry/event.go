@@ -23,7 +23,7 @@ const (
 	EventOOM         = "out-of-memory" // the kernel killed one of its processes
 	EventInterrupted = "interrupted"   // a timer left its machine during a run, which is repeated
 	EventFenced      = "fenced"        // its machine stopped it for lack of a lease; reason says why, and for how long
-	EventVolume      = "volume"        // its replicated volumes have another holder; reason says what was lost
+	EventVolume      = "volume"        // its replicated volumes have another primary; reason says what was lost
 	EventMachine     = "machine"       // state says how it is from then on
 	EventRelease     = "release"       // of a set; reason says how far it is
 	EventLeader      = "leader"        // a machine's engine leads

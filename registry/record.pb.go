@@ -1148,7 +1148,7 @@ type JobDataset struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"` // its count
-	Holder        string                 `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"`
+	Primary       string                 `protobuf:"bytes,3,opt,name=primary,proto3" json:"primary,omitempty"`
 	Boot          string                 `protobuf:"bytes,4,opt,name=boot,proto3" json:"boot,omitempty"`        // of the holder
 	Barrier       uint64                 `protobuf:"varint,5,opt,name=barrier,proto3" json:"barrier,omitempty"` // that covers the job's writes; 0: the job has not finished
 	unknownFields protoimpl.UnknownFields
@@ -1199,9 +1199,9 @@ func (x *JobDataset) GetTerm() uint64 {
 	return 0
 }
 
-func (x *JobDataset) GetHolder() string {
+func (x *JobDataset) GetPrimary() string {
 	if x != nil {
-		return x.Holder
+		return x.Primary
 	}
 	return ""
 }
@@ -5017,12 +5017,12 @@ const file_registry_record_proto_rawDesc = "" +
 	"generation\x18\x01 \x01(\x04R\n" +
 	"generation\x129\n" +
 	"\bdatasets\x18\x02 \x03(\v2\x1d.clusterd.registry.JobDatasetR\bdatasets\x12\x12\n" +
-	"\x04lost\x18\x03 \x01(\tR\x04lost\"z\n" +
+	"\x04lost\x18\x03 \x01(\tR\x04lost\"|\n" +
 	"\n" +
 	"JobDataset\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
-	"\x06holder\x18\x03 \x01(\tR\x06holder\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
+	"\aprimary\x18\x03 \x01(\tR\aprimary\x12\x12\n" +
 	"\x04boot\x18\x04 \x01(\tR\x04boot\x12\x18\n" +
 	"\abarrier\x18\x05 \x01(\x04R\abarrier\"\xac\x02\n" +
 	"\n" +

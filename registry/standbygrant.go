@@ -4,7 +4,7 @@ import "time"
 
 // The times of a replicated volume's lease. Machines of all releases must agree on them.
 const (
-	// PromiseLasts is how long a holder may run on a standby's answer, from before it sent the heartbeat.
+	// PromiseLasts is how long a primary may run on a standby's answer, from before it sent the heartbeat.
 	PromiseLasts = 6 * time.Second
 	// GrantBeyondLease is how much longer than the machine's lease it may run on the registry's answer.
 	GrantBeyondLease = time.Second
@@ -12,14 +12,14 @@ const (
 	FreezeMargin = 2 * time.Second
 )
 
-// HoldersGrant returns the grant of the present holder; nil: it has none.
-func (d *Dataset) HoldersGrant() *StandbyGrant {
-	if g := d.GetGrant(); g.GetHolder() == d.GetHolder() {
+// PrimariesGrant returns the grant of the present primary; nil: it has none.
+func (d *Dataset) PrimariesGrant() *StandbyGrant {
+	if g := d.GetGrant(); g.GetPrimary() == d.GetPrimary() {
 		return g
 	}
 	return nil
 }
 
-// RunsOnGrant says that the holder is out of touch with the registry, and that its standbys keep its
+// RunsOnGrant says that the primary is out of touch with the registry, and that its standbys keep its
 // units running.
-func (d *Dataset) RunsOnGrant() bool { return d.HoldersGrant().GetRunsOn() && !d.InElection() }
+func (d *Dataset) RunsOnGrant() bool { return d.PrimariesGrant().GetRunsOn() && !d.InElection() }

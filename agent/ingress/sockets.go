@@ -25,6 +25,6 @@ const (
 
 // The headers that say where a call on ConfirmSocket is to go.
 const (
-	HolderHeader  = "Clusterd-Holder"
+	PrimaryHeader = "Clusterd-Holder"
 	AddressHeader = "Clusterd-Address"
 )

@@ -46,7 +46,7 @@ func (s sketch) say(verb string, on, words []string) {
 		case "volume":
 			s.put(registry.VolumeKey(id, words[0]), &registry.Volume{Units: []string{"db.service"}})
 		case "copies": // the words are those in sync
-			s.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows"}, Copies: 2, Holder: on[0], Standbys: on[1:], Started: true})
+			s.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows"}, Copies: 2, Primary: on[0], Standbys: on[1:], Started: true})
 			s.put(registry.CopyReportsOf(id)+"rows", &registry.DatasetCopy{InSync: words})
 		case "unready", "electing": // after copies
 			d, _ := registry.Decode[registry.Dataset](registry.Record{Value: s[registry.DatasetKey("rows")]})

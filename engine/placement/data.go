@@ -168,7 +168,7 @@ func (c *Cluster) bound(u *member) (dataSite, bool) {
 // boundToVolumes is bound for named volumes alone.
 func (c *Cluster) boundToVolumes(u *member) (dataSite, bool) {
 	site := c.site(u)
-	// A replicated .volume file starts only on its holder, whatever the units ask that require it.
+	// A replicated .volume file starts only on its primary, whatever the units ask that require it.
 	isHeld := len(site.copies) > 0 && unit.MakesVolume(u.name) && c.volumes.held[site.copies[0][0].Name] != nil
 	return site, isHeld || len(site.copies) > 0 && !c.startsEmpty(u)
 }

@@ -457,7 +457,7 @@ func (c *Cluster) reason(u *member) string {
 		return "it is the best match for Prefer="
 	case len(o.Spread) > 0:
 		return "it is the best match for Spread="
-	case c.holderLadder(u) != nil:
+	case c.primaryLadder(u) != nil:
 		return "it is the best match for Copies=, which prefers the only control machine"
 	case c.replicaLadder(u) != nil:
 		return "it has the fewest replicas of this service"

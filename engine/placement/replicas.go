@@ -29,7 +29,7 @@ func (c *Cluster) SetFailsOver(name string, failsOver bool) {
 }
 
 // heldCopy returns the copy of a replicated volume that units use; nil for other volumes. Only a
-// simulation takes for granted that a standby replaces a holder which is lost or drained.
+// simulation takes for granted that a standby replaces a primary which is lost or drained.
 func (c *Cluster) heldCopy(name string) *volume {
 	copies := c.volumes.held[name]
 	usable := func(v *volume) bool {
@@ -53,7 +53,7 @@ func (c *Cluster) heldElsewhere(site dataSite, m *machine) bool {
 	return slices.ContainsFunc(site.copies, func(copies []*volume) bool { return c.volumes.held[copies[0].Name] != nil && copies[0].on != m.ID })
 }
 
-// takenOver returns the volumes of a unit whose holder a simulation has lost, and replaced.
+// takenOver returns the volumes of a unit whose primary a simulation has lost, and replaced.
 func (c *Cluster) takenOver(name unit.Name) (volumes []string) {
 	u := c.units.get(name)
 	if u == nil || len(c.volumes.held) == 0 {
@@ -61,7 +61,7 @@ func (c *Cluster) takenOver(name unit.Name) (volumes []string) {
 	}
 	for volume := range u.volumes() {
 		if v := c.heldCopy(volume); v != nil {
-			if holder := c.machines[c.volumes.held[volume][0].on]; holder == nil || holder.ID != v.on && holder.State == Lost {
+			if primary := c.machines[c.volumes.held[volume][0].on]; primary == nil || primary.ID != v.on && primary.State == Lost {
 				volumes = append(volumes, volume)
 			}
 		}

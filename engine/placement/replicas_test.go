@@ -20,9 +20,9 @@ func TestGroupReturnsToItsReplicatedVolume(t *testing.T) {
 		{"a unit that can't follow runs on", " needs zone=b", false, []registry.MachineID{"m2"}},
 	} {
 		c := withStandby(t, "unit db.service has data requires pod.service\nunit pod.service on m2 up"+tt.pod)
-		holder, _ := c.Machine("m1")
-		holder.Drained = tt.drained
-		c.SetMachine(holder)
+		primary, _ := c.Machine("m1")
+		primary.Drained = tt.drained
+		c.SetMachine(primary)
 		c.AdmitBack("data", "m1", true)
 		var got []registry.MachineID
 		for _, d := range c.Plan([]unit.Name{"db.service"}) {

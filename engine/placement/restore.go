@@ -6,7 +6,7 @@ import "slices"
 // [Cluster.HoldVolume]. It changes only explanations.
 func (c *Cluster) OfferRestore(volume, command string) { c.volumes.restores[volume] = command }
 
-// restoreCommand is empty unless a volume has a backup, and its holder and standbys are lost.
+// restoreCommand is empty unless a volume has a backup, and its primary and standbys are lost.
 func (c *Cluster) restoreCommand(name string) string {
 	mayServe := func(v *volume) bool { return c.exists(v) && c.machines[v.on].State != Lost }
 	if slices.ContainsFunc(c.volumes.held[name], mayServe) {

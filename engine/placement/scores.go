@@ -26,7 +26,7 @@ func (c *Cluster) ladders(u *member) [][]*set {
 			all = append(all, c.spreadOf(u, key).rungs())
 		}
 	}
-	all = append(all, c.holderLadder(u)...)
+	all = append(all, c.primaryLadder(u)...)
 	if c.passing.n > 0 {
 		lasting := c.registered.clone()
 		lasting.minus(&c.passing)

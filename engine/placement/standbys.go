@@ -24,7 +24,7 @@ func (c *Cluster) SetStandby(id registry.MachineID, volume string, is bool) {
 }
 
 // crowding is 1 if some units would take on m what the units of its standbys need, and else 0.
-// Those are counted together, since they may all have one holder.
+// Those are counted together, since they may all have one primary.
 func (c *Cluster) crowding(m *machine, units ...*member) int {
 	if len(c.volumes.standbys) == 0 || c.volumes.standbys[m.ID] == nil {
 		return 0
@@ -93,11 +93,11 @@ func (c *Cluster) RefusesCopy(volumes []string, id registry.MachineID) string {
 	return c.refusesUsers(c.usersOf(volumes), m)
 }
 
-// Stranded says why units of some volumes can't come to their holder, or have a dead link for
+// Stranded says why units of some volumes can't come to their primary, or have a dead link for
 // their address there; empty if neither holds.
-func (c *Cluster) Stranded(volumes []string, holder registry.MachineID) string {
+func (c *Cluster) Stranded(volumes []string, primary registry.MachineID) string {
 	c.settle()
-	m, users := c.machines[holder], c.usersOf(volumes)
+	m, users := c.machines[primary], c.usersOf(volumes)
 	if m == nil {
 		return ""
 	}

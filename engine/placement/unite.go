@@ -135,7 +135,7 @@ func (c *Cluster) atRest(h home) bool {
 }
 
 // anchors says that the rest of the group has to come to a home. Units that run there give way only
-// to a replicated volume, whose holder the cluster chooses.
+// to a replicated volume, whose primary the cluster chooses.
 func (c *Cluster) anchors(h home) bool {
 	if c.holdsAny(h) {
 		return true

@@ -202,7 +202,7 @@ func (c *Cluster) VolumeUsers(name string) []unit.Name {
 
 // copies returns the volumes of a name that hold a unit's data, the best first. Usually
 // there is one at most:
-//   - the holder's, if the volume is replicated;
+//   - the primary's, if the volume is replicated;
 //   - else the directory that it takes over in a release;
 //   - else the one that the unit used last, if it has used any;
 //   - else, if it shares the name, the one that others use. There are several if those keep one on

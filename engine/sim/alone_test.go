@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// loseAllStandbys leaves the holder without a machine for a copy, until a person says that the standby is dead.
+// loseAllStandbys leaves the primary without a machine for a copy, until a person says that the standby is dead.
 func (g grantStory) loseAllStandbys() {
 	g.settings("cordon", g.third, &registry.Settings{Version: registry.RecordVersion, Cordon: true})
 	g.standby.powerOff()
@@ -43,11 +43,11 @@ func TestWritesGoOnAfterTheLastStandbyIsConfirmedDead(t *testing.T) {
 		},
 		"the dead standby is not promoted": func(g grantStory) {
 			g.loseAllStandbys()
-			g.holder.powerOff()
+			g.primary.powerOff()
 			g.standby.boot()
 			g.run(time.Minute)
 			g.wantWaits("may lack writes that callers saw confirmed")
-			g.holder.boot()
+			g.primary.boot()
 			g.wantConfirmsWithin(time.Minute)
 		},
 	} {

@@ -29,7 +29,7 @@ func (w *world) liveWithStrictCallers() {
 	burst := mishap{"burst", func(w *world, _ *machine) { w.burst(w.dice("burst").upTo(50 * time.Second)) }}
 	sparesPools := func(m mishap) bool { return !strings.Contains(m.text, "pool") }
 	ofPools := slices.DeleteFunc(slices.Clone(diskMishaps), sparesPools)
-	more := []mishap{burst, pick(r, ofPools...), standbyThenHolder, holderReboot, holderAndOneStandbyApart}
+	more := []mishap{burst, pick(r, ofPools...), standbyThenPrimary, primaryReboot, primaryAndOneStandbyApart}
 	w.liveWithLedgers(false, more, l)
 	w.checkConfirmed(l)
 }
@@ -88,20 +88,20 @@ func (g grantStory) imageOf(m *machine) hostsim.Image {
 	return image
 }
 
-// revertStandbyUnseen also cuts the holder's power for good.
+// revertStandbyUnseen also cuts the primary's power for good.
 func (g grantStory) revertStandbyUnseen() {
 	image := g.imageOf(g.standby)
-	g.holder.powerOff()
+	g.primary.powerOff()
 	g.standby.setBack(image)
 	g.standby.boot()
 }
 
-// revertHolderUnseen returns the writes that were confirmed before, which the rules then ignore.
-func (g grantStory) revertHolderUnseen() []state {
-	image := g.imageOf(g.holder)
+// revertPrimaryUnseen returns the writes that were confirmed before, which the rules then ignore.
+func (g grantStory) revertPrimaryUnseen() []state {
+	image := g.imageOf(g.primary)
 	g.standby.block(time.Hour)
-	g.holder.setBack(image)
-	g.holder.boot()
+	g.primary.setBack(image)
+	g.primary.boot()
 	return g.forgetConfirmed()
 }
 
@@ -111,9 +111,9 @@ func (g grantStory) forgetConfirmed() (confirmed []state) {
 	return confirmed
 }
 
-// partBranches lets a reverted holder confirm writes, and then meet the standby that has the earlier ones.
+// partBranches lets a reverted primary confirm writes, and then meet the standby that has the earlier ones.
 func (g grantStory) partBranches() (earlier []state) {
-	earlier = g.revertHolderUnseen()
+	earlier = g.revertPrimaryUnseen()
 	g.wantConfirmsWithin(45 * time.Second)
 	g.run(10 * time.Second)
 	g.standby.block(0)
@@ -136,7 +136,7 @@ var twoCopiesStories = []struct {
 	{name: "a burst within an answer's wait", kind: "cp2", event: vouchingEvent, never: ": alone", tell: func(g grantStory) {
 		g.burst(18 * time.Second)
 		g.run(17 * time.Second)
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.wantOnWithin(20*time.Second, g.standby)
 	}},
 	{name: "a longer burst", kind: "cp2", event: "has their writes", tell: func(g grantStory) {
@@ -148,7 +148,7 @@ var twoCopiesStories = []struct {
 	}},
 	{name: "the holder can't send for a while", kind: "cp2", never: lapseEvent, tell: func(g grantStory) {
 		ends := time.Now().Add(12 * time.Second)
-		g.holder.pool.Inject(func(operation, _ string) error {
+		g.primary.pool.Inject(func(operation, _ string) error {
 			if operation == "Send" && time.Now().Before(ends) {
 				return syscall.EIO
 			}
@@ -159,20 +159,20 @@ var twoCopiesStories = []struct {
 	{name: "a death in a long burst", kind: "cp2", always: true, event: vouchingEvent, tell: func(g grantStory) {
 		g.burst(110 * time.Second)
 		g.wantPause()
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.wantOnWithin(20*time.Second, g.standby)
 	}},
 	{name: "the same with MaxLoss", kind: "cp2", keys: "\nMaxLoss=30s", always: true, tell: func(g grantStory) {
 		g.burst(110 * time.Second)
 		g.wantPause()
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.run(30 * time.Second)
 		g.wantWaits("MaxLoss=30s")
 	}},
 	{name: "a dead standby is replaced at once", kind: "cp2", event: lapseEvent, tell: func(g grantStory) {
 		g.standby.powerOff()
 		g.wantServiceFor(40 * time.Second)
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.standby.boot()
 		g.wantOnWithin(30*time.Second, g.third)
 	}},
@@ -180,7 +180,7 @@ var twoCopiesStories = []struct {
 		g.third.block(30 * time.Second)
 		g.standby.block(30 * time.Second)
 		g.run(20 * time.Second)
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.run(30 * time.Second)
 		g.promote("cp2")
 		g.forgetConfirmed()
@@ -194,18 +194,18 @@ var twoCopiesStories = []struct {
 		g.wantConfirmsWithin(30 * time.Second)
 	}},
 	{name: "a second death", kind: "cp2", always: true, event: vouchingEvent, never: lapseEvent, tell: func(g grantStory) {
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.wantConfirmsWithin(35 * time.Second)
 		g.standby.powerOff()
-		g.holder.boot()
+		g.primary.boot()
 		g.wantOnWithin(30*time.Second, g.third)
 		g.wantConfirmsWithin(30 * time.Second)
 	}},
 	{name: "a death in the holder's drain", kind: "cp2", always: true, event: vouchingEvent, tell: func(g grantStory) {
 		g.standby.pool.Freeze(2 * time.Second) // so the hand-over can't end
-		g.drainForGood(g.holder)
+		g.drainForGood(g.primary)
 		g.run(time.Second)
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.wantConfirmsWithin(35 * time.Second)
 	}},
 	{name: "a drained standby that is dead", kind: "cp2", always: true, tell: func(g grantStory) {
@@ -215,17 +215,17 @@ var twoCopiesStories = []struct {
 		g.wantConfirmsWithin(30 * time.Second)
 	}},
 	{name: "a witness with a read-only pool", kind: "cp2", always: true, tell: func(g grantStory) {
-		g.holder.cutPower(time.Second)
+		g.primary.cutPower(time.Second)
 		g.standby.breakPool()
 		g.wantConfirmsWithin(45 * time.Second)
 	}},
 	{name: "a full witness", kind: "cp2", always: true, tell: func(g grantStory) {
-		g.holder.cutPower(time.Second)
+		g.primary.cutPower(time.Second)
 		g.standby.pool.Resize(0)
 		g.wantConfirmsWithin(45 * time.Second)
 	}},
 	{name: "a full witness of a reverted holder", kind: "cp2", always: true, tell: func(g grantStory) {
-		g.revertHolderUnseen()
+		g.revertPrimaryUnseen()
 		g.standby.pool.Resize(0)
 		g.run(20 * time.Second)
 		g.standby.block(0)
@@ -239,14 +239,14 @@ var twoCopiesStories = []struct {
 		if d := g.datasetNow("cp3"); !slices.Contains(d.Dropped, string(g.third.id)) {
 			g.broken("%s is not dropped: %s", g.third.name, describe(d))
 		}
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.wantOnWithin(25*time.Second, g.third)
 	}},
 	{name: "no machine for a standby", kind: "cp2", always: true, tell: func(g grantStory) {
 		g.third.block(time.Hour)
 		g.standby.block(time.Hour)
 		g.wantPause()
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.wantOnWithin(20*time.Second, g.standby)
 		g.run(10 * time.Second)
 		g.write(g.dataset().Stretch) // as if its check had just passed
@@ -269,7 +269,7 @@ var twoCopiesStories = []struct {
 		g.third.block(time.Hour)
 		g.standby.cutPower(time.Second)
 		g.wantConfirmsWithin(30 * time.Second)
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.wantOnWithin(25*time.Second, g.standby)
 	}},
 	{name: "no proof, no claim", kind: "cp2", event: "only if no disk was reverted", tell: func(g grantStory) {
@@ -278,7 +278,7 @@ var twoCopiesStories = []struct {
 		g.wantOnWithin(40*time.Second, g.standby)
 	}},
 	{name: "a reverted holder waits for its witness", kind: "cp2", always: true, tell: func(g grantStory) {
-		earlier := g.revertHolderUnseen()
+		earlier := g.revertPrimaryUnseen()
 		g.wantPause()
 		g.standby.block(0)
 		g.wantOnWithin(30*time.Second, g.standby)
@@ -286,7 +286,7 @@ var twoCopiesStories = []struct {
 	}},
 	{name: "a person gives the witness up", kind: "cp2", always: true, tell: func(g grantStory) {
 		g.standby.powerOff()
-		g.holder.cutPower(time.Second)
+		g.primary.cutPower(time.Second)
 		g.wantPause()
 		g.dead = g.standby
 		g.confirmDead()
@@ -294,7 +294,7 @@ var twoCopiesStories = []struct {
 	}},
 	{name: "a person keeps the later branch", kind: "cp2", event: "an operator has chosen", tell: func(g grantStory) {
 		g.partBranches()
-		g.moveVolume("cp2", g.holder)
+		g.moveVolume("cp2", g.primary)
 		g.wantConfirmsWithin(30 * time.Second)
 	}},
 	{name: "or the earlier one", kind: "cp2", event: "confirmed writes may be among them", tell: func(g grantStory) {

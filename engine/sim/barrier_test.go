@@ -11,7 +11,7 @@ import (
 )
 
 // TestFinishedJobKeepsItsWork has a release's job write through a database whose standbys may lag.
-// Around its end the holder is lost, reboots or hands over. The job has then failed, or its write is there.
+// Around its end the primary is lost, reboots or hands over. The job has then failed, or its write is there.
 //
 //test:norace it simulates many clusters
 //test:data a job's write
@@ -32,15 +32,15 @@ func (w *world) liveWithMigration() {
 	}
 	w.submitGroup(l)
 	w.run(30 * time.Second)
-	holder, standby := w.machineOf(registry.MachineID(w.datasetNow(l.kind).Holder)), w.machineOf(registry.MachineID(w.datasetNow(l.kind).Standbys[0]))
+	primary, standby := w.machineOf(registry.MachineID(w.datasetNow(l.kind).Primary)), w.machineOf(registry.MachineID(w.datasetNow(l.kind).Standbys[0]))
 	lags := pick(r, 0, 9*time.Second, time.Minute)
-	holder.pool.blocked = time.Now().Add(lags)
-	holder.pool.disturb(lags)
+	primary.pool.blocked = time.Now().Add(lags)
+	primary.pool.disturb(lags)
 
 	var work state
 	w.jobBegan = func() { // a job can end between two polls
 		w.jobBegan = nil
-		holder.systemd.writes(l.main(), holder.systemd.runs[l.main()], false)
+		primary.systemd.writes(l.main(), primary.systemd.runs[l.main()], false)
 		work = l.current[l.kind]
 	}
 	w.releaseJob(l.main())
@@ -55,8 +55,8 @@ func (w *world) liveWithMigration() {
 	fault := pick(r, "death", "death", "power cycle", "move", "none")
 	switch w.say("the fault: %s", fault); fault {
 	case "death", "power cycle":
-		holder.powerOff()
-		w.after(map[string]time.Duration{"death": 90 * time.Second, "power cycle": time.Second}[fault], holder.boot)
+		primary.powerOff()
+		w.after(map[string]time.Duration{"death": 90 * time.Second, "power cycle": time.Second}[fault], primary.boot)
 	case "move":
 		w.moveVolume(l.kind, standby)
 	}
@@ -64,7 +64,7 @@ func (w *world) liveWithMigration() {
 
 	record, _, _ := apps.Read(records(w.latest), setName)
 	job, release := w.unitNow(migrationJob), apps.Latest(record)
-	has, _ := stateIn(w.machineOf(registry.MachineID(w.datasetNow(l.kind).Holder)).pool.Store.VolumeDir(l.kind))
+	has, _ := stateIn(w.machineOf(registry.MachineID(w.datasetNow(l.kind).Primary)).pool.Store.VolumeDir(l.kind))
 	switch succeeded := registry.IsFinished(job) && job.Failure == ""; {
 	case apps.UnderWay(release), succeeded != (release.Phase == good):
 		w.broken("%s, and the job is %v", apps.Describe(setName, release), job)

@@ -39,7 +39,7 @@ func (m *machine) beCloned() {
 
 // isDisplaced reports whether a clone holds the machine's identity. The registry then has
 // the clone's reports, and knows nothing of the original's units.
-func (m *machine) isDisplaced() bool { return strings.HasPrefix(m.holder, m.name+"-clone") }
+func (m *machine) isDisplaced() bool { return strings.HasPrefix(m.primary, m.name+"-clone") }
 
 // mayBeRefused says that the cluster has a reason to keep this machine out with that error.
 func (m *machine) mayBeRefused(c *clusterd, err error) bool {
@@ -52,17 +52,17 @@ func (m *machine) mayBeRefused(c *clusterd, err error) bool {
 // checkIdentity checks that one boot holds the machine's identity while its lease lives.
 func (m *machine) checkIdentity(e registry.Event) {
 	if e.Deleted {
-		m.holder = ""
+		m.primary = ""
 		if m.clone != nil { // what follows is the operator's fault
 			m.clone.hadChance, m.years.quiet = true, false
 		}
 		return
 	}
 	alive, err := registry.Decode[registry.Alive](e.Record)
-	if err != nil || m.holder != "" && m.holder != alive.Incarnation {
-		m.broken("%s takes the identity of %s, whose lease lives", alive.GetIncarnation(), m.holder)
+	if err != nil || m.primary != "" && m.primary != alive.Incarnation {
+		m.broken("%s takes the identity of %s, whose lease lives", alive.GetIncarnation(), m.primary)
 	}
-	m.holder = alive.GetIncarnation()
+	m.primary = alive.GetIncarnation()
 	m.rivalled.set(m.isDisplaced())
 	for _, c := range []*clusterd{m.run, m.leaving} {
 		if c != nil && m.isDisplaced() {

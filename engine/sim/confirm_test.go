@@ -55,29 +55,29 @@ func (w *world) liveWithCallers() {
 	defer c.end()
 	more := []mishap{{"stale table", func(*world, *machine) { c.staleTo = time.Now().Add(w.dice("stale").upTo(time.Minute)) }}}
 	if !faultless {
-		more = append(more, standbyThenHolder, holderReboot, holderAndOneStandbyApart)
+		more = append(more, standbyThenPrimary, primaryReboot, primaryAndOneStandbyApart)
 	}
 	w.liveWithLedgers(!faultless && r.sometimes(5), more, l)
 	w.checkConfirmed(l)
 }
 
-// standbyThenHolder is how a write gets confirmed without a standby that later could be promoted.
-var standbyThenHolder = mishap{"standby, then holder", func(w *world, m *machine) {
+// standbyThenPrimary is how a write gets confirmed without a standby that later could be promoted.
+var standbyThenPrimary = mishap{"standby, then holder", func(w *world, m *machine) {
 	r := w.dice("both")
 	apart := r.upTo(20 * time.Second)
 	m.pool.blocked = time.Now().Add(apart)
 	m.pool.disturb(apart)
 	w.say("%s: streams are blocked for %v", m.name, apart.Round(time.Second))
-	w.after(r.upTo(apart+2*time.Second), func() { w.strikeHolder(mishapCalled(pick(r, "power cut", "partition"))) })
+	w.after(r.upTo(apart+2*time.Second), func() { w.strikePrimary(mishapCalled(pick(r, "power cut", "partition"))) })
 }}
 
-// holderReboot is too short for an election, and loses what was not synced.
-var holderReboot = mishap{"holder's reboot", func(w *world, _ *machine) {
-	w.strikeHolder(mishap{do: func(_ *world, m *machine) { m.cutPower(3 * time.Second) }})
+// primaryReboot is too short for an election, and loses what was not synced.
+var primaryReboot = mishap{"holder's reboot", func(w *world, _ *machine) {
+	w.strikePrimary(mishap{do: func(_ *world, m *machine) { m.cutPower(3 * time.Second) }})
 }}
 
-var holderAndOneStandbyApart = mishap{"holder apart with a standby", func(w *world, m *machine) {
-	w.strikeHolder(mishapCalled("partition"))
+var primaryAndOneStandbyApart = mishap{"holder apart with a standby", func(w *world, m *machine) {
+	w.strikePrimary(mishapCalled("partition"))
 	m.pool.blocked = time.Now().Add(w.dice("apart").upTo(30 * time.Second))
 	m.pool.disturb(time.Until(m.pool.blocked))
 }}
@@ -124,7 +124,7 @@ func (c *callers) keepCalling() {
 	c.after(r.upTo(pause), c.keepCalling)
 }
 
-// forward lets a request write after a delay. With confirm=always, the holder is asked first.
+// forward lets a request write after a delay. With confirm=always, the primary is asked first.
 func (c *callers) forward(stretch uint64, delay time.Duration) {
 	write := func() { c.write(stretch) }
 	if !c.l.always || c.dataset().GetGoesAlone() {
@@ -132,7 +132,7 @@ func (c *callers) forward(stretch uint64, delay time.Duration) {
 		return
 	}
 	check := confirm.Call{Dataset: c.l.kind, Stretch: stretch, Check: true}
-	c.call(c.table.Holder, check, time.Now().Add(time.Second), func(_ confirm.Result, err error) {
+	c.call(c.table.Primary, check, time.Now().Add(time.Second), func(_ confirm.Result, err error) {
 		if err != nil {
 			c.unsent++
 			return
@@ -141,10 +141,10 @@ func (c *callers) forward(stretch uint64, delay time.Duration) {
 	})
 }
 
-// call hands a holder's answer to the world's goroutine.
-func (c *callers) call(holder string, call confirm.Call, until time.Time, answered func(confirm.Result, error)) {
+// call hands a primary's answer to the world's goroutine.
+func (c *callers) call(primary string, call confirm.Call, until time.Time, answered func(confirm.Result, error)) {
 	c.calls++
-	client := c.peers.Connect(pki.Dir{}, holder, nil)
+	client := c.peers.Connect(pki.Dir{}, primary, nil)
 	name := fmt.Sprint("call ", c.calls)
 	go func() {
 		ctx, cancel := context.WithDeadline(context.Background(), until)
@@ -176,16 +176,16 @@ func (c *callers) write(stretch uint64) {
 }
 
 func (c *callers) ask(n state, stretch uint64, until time.Time) {
-	holder := c.dataset().GetHolder()
-	if holder == "" || time.Now().After(until) {
+	primary := c.dataset().GetPrimary()
+	if primary == "" || time.Now().After(until) {
 		c.refuse(n, stretch, errors.New("it took too long"))
 		return
 	}
 	call := confirm.Call{Dataset: c.l.kind, Stretch: stretch, Waited: answerMax - time.Until(until)}
-	c.call(holder, call, until, func(result confirm.Result, err error) {
+	c.call(primary, call, until, func(result confirm.Result, err error) {
 		switch {
 		case err == nil:
-			c.say("ingress: write %d is confirmed by %s: %s", n, holder, result)
+			c.say("ingress: write %d is confirmed by %s: %s", n, primary, result)
 			c.l.confirmed = append(c.l.confirmed, n)
 			c.checkConfirmed(c.l)
 			c.checkCopies(n, result)
@@ -198,7 +198,7 @@ func (c *callers) ask(n state, stretch uint64, until time.Time) {
 }
 
 // checkCopies looks for a confirmed write on the disks. The real proxy would also reject
-// [confirm.Alone] for confirm=always; here the holder must keep the rule by itself.
+// [confirm.Alone] for confirm=always; here the primary must keep the rule by itself.
 func (c *callers) checkCopies(n state, result confirm.Result) {
 	if result == confirm.Alone {
 		c.alone++
@@ -228,7 +228,7 @@ func (c *callers) refuse(n state, stretch uint64, why error) {
 	case !c.l.faultless:
 	case c.Excuses(exception.StaleIngress, time.Since(c.staleTo) < answerMax):
 	case c.Excuses(exception.EndedRoute, stretch <= c.l.unrouted):
-	case c.Excuses(exception.InterruptedHolder, c.l.interrupted.within(answerMax)):
+	case c.Excuses(exception.InterruptedPrimary, c.l.interrupted.within(answerMax)):
 	default:
 		c.broken("write %d is not confirmed, though nothing went wrong: %v", n, why)
 	}

@@ -58,8 +58,8 @@ func (s *systemd) checkWriter(u unit.Name, v mount) {
 	}
 }
 
-// excuseRevert makes the state that a reverted holder has found the current one, and returns true,
-// if the holder can't know of a newer state.
+// excuseRevert makes the state that a reverted primary has found the current one, and returns true,
+// if the primary can't know of a newer state.
 func (m *machine) excuseRevert(volume string, found state) bool {
 	if !m.Excuses(exception.RevertedServes, m.pool.reverted.on && !m.couldFindNewer(volume, found)) {
 		return false
@@ -70,7 +70,7 @@ func (m *machine) excuseRevert(volume string, found state) bool {
 	return true
 }
 
-// excuseRevertBeside judges the other volumes of a written volume's dataset. The holder serves them
+// excuseRevertBeside judges the other volumes of a written volume's dataset. The primary serves them
 // all at once, but their units may start only after the exception has ended.
 func (m *machine) excuseRevertBeside(written string) {
 	_, d := m.datasetOf(written)
@@ -85,7 +85,7 @@ func (m *machine) excuseRevertBeside(written string) {
 // couldFindNewer says that a standby with a newer copy has been within reach since the machine's boot.
 func (m *machine) couldFindNewer(volume string, found state) bool {
 	name, d := m.datasetOf(volume)
-	if d.GetHolder() != string(m.id) {
+	if d.GetPrimary() != string(m.id) {
 		return true // the registry says so
 	}
 	if m.pool.disturbed.After(m.booted.Add(time.Second)) || m.lossy {
@@ -128,7 +128,7 @@ func (w *world) checkDataset(name string, before registry.Record, e registry.Eve
 		w.say("registry: %s %s", name, describe(is))
 	}
 	if w.years != nil && is.Successor != was.GetSuccessor() {
-		l.movedLate = was.GetMoveTo() != "" && w.years.reboots[registry.MachineID(is.Holder)].GetPhase() == registry.RebootPhase_REBOOT_DOWN
+		l.movedLate = was.GetMoveTo() != "" && w.years.reboots[registry.MachineID(is.Primary)].GetPhase() == registry.RebootPhase_REBOOT_DOWN
 	}
 	if is.Phase == registry.DatasetPhase_DATASET_HANDING_OVER {
 		for u := range l.files() {
@@ -163,7 +163,7 @@ func describe(d *registry.Dataset) string {
 	if d == nil {
 		return ""
 	}
-	text := fmt.Sprintf("%v is in %v, term %d, holder %s, standbys %v", d.Volumes, d.Phase, d.Term.GetCount(), d.Holder, d.Standbys)
+	text := fmt.Sprintf("%v is in %v, term %d, holder %s, standbys %v", d.Volumes, d.Phase, d.Term.GetCount(), d.Primary, d.Standbys)
 	for _, part := range []string{
 		"origin " + d.Origin, fmt.Sprint("dropped ", d.Dropped), fmt.Sprint("retiring ", d.Retiring),
 		"successor " + d.Successor, fmt.Sprint("unready ", d.Unready), fmt.Sprint("outside ", d.Outside),
@@ -177,7 +177,7 @@ func describe(d *registry.Dataset) string {
 }
 
 func describeGrant(d *registry.Dataset) string {
-	g := d.HoldersGrant()
+	g := d.PrimariesGrant()
 	text := fmt.Sprint("grantors ", g.GetGrantors())
 	if g.GetOpen() {
 		text += fmt.Sprint(", closers ", g.Closers, " (short: ", g.Short, ", runs on: ", g.RunsOn, ")")
@@ -194,7 +194,7 @@ func describeGrant(d *registry.Dataset) string {
 // checkPromotion checks that only an election gives writes up, and without an operator only those
 // that no machine within reach has.
 func (w *world) checkPromotion(name, volume string, was, is *registry.Dataset) {
-	l, heir := w.ledgerOf(volume), w.machineOf(registry.MachineID(is.Holder))
+	l, heir := w.ledgerOf(volume), w.machineOf(registry.MachineID(is.Primary))
 	has, _ := heir.copyOf(name, volume)
 	justReverted := heir.pool.reverted.on && time.Since(heir.pool.reverted.began) < lateMax+slack
 	if w.Excuses(exception.BrokenHeir, heir.pool.failed) || w.Excuses(exception.RevertedHeir, justReverted) {
@@ -212,12 +212,12 @@ func (w *world) checkPromotion(name, volume string, was, is *registry.Dataset) {
 		l.acceptLoss(volume)
 	}
 	w.checkConfirmed(l)
-	switch former := w.machineOf(registry.MachineID(was.Holder)); {
+	switch former := w.machineOf(registry.MachineID(was.Primary)); {
 	case !was.AcceptLoss && l.writes[has].undone:
 		w.broken("the copy of %s on %s is promoted with write %d, which a restore has undone", volume, heir.name, has)
 	case len(lost) == 0, w.Excuses(exception.AcceptedLoss, was.AcceptLoss):
 	case !was.InElection() && w.Excuses(exception.RevertedYields, former.pool.reverted.on):
-	case !was.InElection(), l.faultless && !w.Excuses(exception.InterruptedHolder, l.interrupted.on):
+	case !was.InElection(), l.faultless && !w.Excuses(exception.InterruptedPrimary, l.interrupted.on):
 		w.broken("%s moves to %s without the writes %v", volume, heir.name, lost)
 	case len(regained) > 0 && w.Excuses(exception.RevertedYields, former.pool.reverted.on):
 	case newer >= 0 && !w.countIsStale():
@@ -245,7 +245,7 @@ func (w *world) areErased(d *registry.Dataset, l *ledger, lost []state) bool {
 	return true
 }
 
-// newOrigin is the snapshot that a new holder starts from; empty if the holder has kept its copy.
+// newOrigin is the snapshot that a new primary starts from; empty if the primary has kept its copy.
 func newOrigin(was, is *registry.Dataset) string {
 	if is.Origin == was.Origin {
 		return ""
@@ -257,16 +257,16 @@ func newOrigin(was, is *registry.Dataset) string {
 // loses its last writes, because the model of systemd stops nothing before the power goes.
 func (m *machine) interruptsCopies() {
 	for name, d := range m.datasets() {
-		if l := m.ledgerOf(name); d.Holder == string(m.id) && (d.Successor == "" || l.movedLate) {
+		if l := m.ledgerOf(name); d.Primary == string(m.id) && (d.Successor == "" || l.movedLate) {
 			l.interrupted.begin()
 		}
 	}
 }
 
-// followsHolder says that a unit may leave a machine, because its volumes are elsewhere or on their way.
-func (w *world) followsHolder(u unit.Name, from *machine) bool {
+// followsPrimary says that a unit may leave a machine, because its volumes are elsewhere or on their way.
+func (w *world) followsPrimary(u unit.Name, from *machine) bool {
 	for name, d := range w.datasets() {
-		if name[:3] == kindOf(u) && (d.Holder != string(from.id) || d.Phase != registry.DatasetPhase_DATASET_SERVING) {
+		if name[:3] == kindOf(u) && (d.Primary != string(from.id) || d.Phase != registry.DatasetPhase_DATASET_SERVING) {
 			return true
 		}
 	}
@@ -326,12 +326,12 @@ func (w *world) copiesSettled() {
 func (w *world) checkRecentCopies(volume string) {
 	l := w.ledgerOf(volume)
 	name, d := w.datasetOf(volume)
-	if d != nil && w.machineOf(registry.MachineID(d.Holder)).pool.failed {
+	if d != nil && w.machineOf(registry.MachineID(d.Primary)).pool.failed {
 		w.broken("%s stays in a broken pool, though another machine has a whole copy: %s", volume, describe(d))
 	}
 	recent, possible := 0, 0
 	for _, m := range w.machines {
-		if !m.keepsCopies() && d.GetHolder() != string(m.id) {
+		if !m.keepsCopies() && d.GetPrimary() != string(m.id) {
 			continue
 		}
 		possible++

@@ -72,8 +72,8 @@ var plannedMoves = []mishap{
 
 var copyMishaps = []mishap{
 	{"volume promote", func(w *world, _ *machine) { w.promote(w.someGroup()) }},
-	{"holder's power cut", func(w *world, _ *machine) { w.strikeHolder(mishapCalled("power cut")) }},
-	{"holder's partition", func(w *world, _ *machine) { w.strikeHolder(mishapCalled("partition")) }},
+	{"holder's power cut", func(w *world, _ *machine) { w.strikePrimary(mishapCalled("power cut")) }},
+	{"holder's partition", func(w *world, _ *machine) { w.strikePrimary(mishapCalled("partition")) }},
 	{"blocked streams", func(w *world, m *machine) {
 		m.pool.blocked = time.Now().Add(w.dice("blocked").upTo(2 * time.Minute))
 		m.pool.disturb(time.Until(m.pool.blocked))
@@ -211,7 +211,7 @@ func (w *world) recoverCopies() {
 	if slices.ContainsFunc(w.machines, func(m *machine) bool { return !m.on || m.pool.failed }) {
 		w.run(replica.ReplaceAfter)
 	}
-	w.idle = true // the holder of a busy volume renews its report now and then
+	w.idle = true // the primary of a busy volume renews its report now and then
 }
 
 func (w *world) groups() []string { return slices.Sorted(maps.Keys(w.ledgers)) }
@@ -219,9 +219,9 @@ func (w *world) groups() []string { return slices.Sorted(maps.Keys(w.ledgers)) }
 // someGroup returns a kind, which is also the name of the group's first volume.
 func (w *world) someGroup() string { return pick(w.dice("volume"), w.groups()...) }
 
-func (w *world) strikeHolder(with mishap) {
+func (w *world) strikePrimary(with mishap) {
 	if d := w.datasetNow(w.someGroup()); d != nil {
-		with.do(w, w.machineOf(registry.MachineID(d.Holder)))
+		with.do(w, w.machineOf(registry.MachineID(d.Primary)))
 	}
 }
 
@@ -275,8 +275,8 @@ func (w *world) wish(text, volume string, agrees func(*registry.Dataset) bool) {
 func (w *world) moveVolume(volume string, to *machine) {
 	w.wish("volume move "+volume+" "+to.name, volume, func(d *registry.Dataset) bool {
 		d.MoveTo, d.Declined = string(to.id), ""
-		elsewhere := d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && d.Successor != d.MoveTo && d.Holder != d.MoveTo
-		return !d.InElection() && !elsewhere && w.machineOf(registry.MachineID(d.Holder)).there()
+		elsewhere := d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && d.Successor != d.MoveTo && d.Primary != d.MoveTo
+		return !d.InElection() && !elsewhere && w.machineOf(registry.MachineID(d.Primary)).there()
 	})
 }
 

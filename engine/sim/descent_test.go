@@ -13,7 +13,7 @@ import (
 // replicatedPair is a unit that keeps writing to a volume with one standby.
 type replicatedPair struct {
 	*world
-	holder, standby *machine
+	primary, standby *machine
 }
 
 func (w *world) startPair(keys string) replicatedPair {
@@ -23,7 +23,7 @@ func (w *world) startPair(keys string) replicatedPair {
 	w.keepWriting()
 	w.run(30 * time.Second)
 	d := w.datasetNow("cp2")
-	return replicatedPair{w, w.machineOf(registry.MachineID(d.Holder)), w.machineOf(registry.MachineID(d.Standbys[0]))}
+	return replicatedPair{w, w.machineOf(registry.MachineID(d.Primary)), w.machineOf(registry.MachineID(d.Standbys[0]))}
 }
 
 func (p replicatedPair) wantOn(m *machine) {
@@ -40,22 +40,22 @@ func (p replicatedPair) wantOperator() {
 	p.wantOn(p.standby)
 }
 
-// revertHolder keeps the standby out of reach for a time.
-func (p replicatedPair) revertHolder(apart time.Duration) {
-	image := p.holder.pool.Image()
+// revertPrimary keeps the standby out of reach for a time.
+func (p replicatedPair) revertPrimary(apart time.Duration) {
+	image := p.primary.pool.Image()
 	p.run(time.Minute)
 	if apart > 0 {
 		p.standby.pool.blocked = time.Now().Add(apart)
 		p.standby.pool.disturb(apart)
 	}
-	p.holder.setBack(image)
-	p.holder.boot()
+	p.primary.setBack(image)
+	p.primary.boot()
 	p.run(apart)
 }
 
-func (p replicatedPair) isolateHolder() {
-	p.holder.cut, p.holder.pool.blocked = true, time.Now().Add(time.Hour)
-	p.holder.spread()
+func (p replicatedPair) isolatePrimary() {
+	p.primary.cut, p.primary.pool.blocked = true, time.Now().Add(time.Hour)
+	p.primary.spread()
 }
 
 func (p replicatedPair) blackOut() {
@@ -65,9 +65,9 @@ func (p replicatedPair) blackOut() {
 	p.run(10 * time.Minute)
 }
 
-func (p replicatedPair) bootAllButHolder() {
+func (p replicatedPair) bootAllButPrimary() {
 	for _, m := range p.machines {
-		if m != p.holder {
+		if m != p.primary {
 			m.boot()
 		}
 	}
@@ -78,7 +78,7 @@ func (w *world) restoreToBeforePair() replicatedPair {
 	w.run(10 * time.Second)
 	w.backUp(40 * time.Second)
 	p := w.startPair("")
-	p.holder.powerOff()
+	p.primary.powerOff()
 	p.standby.powerOff()
 	w.run(30 * time.Second)
 	w.submit("cp2.service")
@@ -106,38 +106,38 @@ var descentStories = []struct {
 }{
 	{"a reverted holder yields", "was set back", func(w *world) {
 		p := w.startPair("")
-		p.revertHolder(0)
+		p.revertPrimary(0)
 		p.wantOn(p.standby)
 	}},
 	{"also to a standby that returns later", "was set back", func(w *world) {
 		p := w.startPair("")
-		p.revertHolder(20 * time.Second)
+		p.revertPrimary(20 * time.Second)
 		p.wantOn(p.standby)
 	}},
 	{"but not after MaxLoss", "the writes that it lacks are kept", func(w *world) {
 		p := w.startPair("")
-		p.revertHolder(2 * time.Minute)
-		p.wantOn(p.holder)
+		p.revertPrimary(2 * time.Minute)
+		p.wantOn(p.primary)
 		w.copiesSettled()
 	}},
 	{"a partition", "takes over", func(w *world) {
 		p := w.startPair("")
-		p.isolateHolder()
+		p.isolatePrimary()
 		p.wantOn(p.standby)
 	}},
 	{"a partition with manual fencing", "takes over", func(w *world) {
 		p := w.startPair("\nFencing=manual")
-		p.isolateHolder()
+		p.isolatePrimary()
 		w.run(50 * time.Second)
-		p.holder.powerOff()
-		w.dead = p.holder
+		p.primary.powerOff()
+		w.dead = p.primary
 		w.confirmDead()
 		p.wantOperator()
 	}},
 	{"a blackout", "all made after", func(w *world) {
 		p := w.startPair("")
 		p.blackOut()
-		p.bootAllButHolder()
+		p.bootAllButPrimary()
 		p.wantOn(p.standby)
 	}},
 	{"a blackout in which the standby is reverted", "all made after", func(w *world) {
@@ -146,43 +146,43 @@ var descentStories = []struct {
 		w.run(time.Minute)
 		p.blackOut()
 		p.standby.setBack(image)
-		p.bootAllButHolder()
+		p.bootAllButPrimary()
 		p.wantOperator()
 	}},
 	{"the holder's service hangs, and the standby restarts", "all made after", func(w *world) {
 		p := w.startPair("")
-		p.holder.pool.Freeze(time.Hour)
+		p.primary.pool.Freeze(time.Hour)
 		w.run(2 * time.Minute)
 		p.standby.startKeeper()
-		p.holder.powerOff()
+		p.primary.powerOff()
 		p.wantOperator()
 	}},
 	{"the holder's service hangs while the standby is off", "all made after", func(w *world) {
 		p := w.startPair("")
-		p.holder.pool.Freeze(time.Hour)
+		p.primary.pool.Freeze(time.Hour)
 		p.standby.powerOff()
 		w.run(3 * time.Minute)
-		p.holder.powerOff()
+		p.primary.powerOff()
 		p.standby.boot()
 		p.wantOperator()
 	}},
 	{"the copies return to a registry that is older than their unit", "restored", func(w *world) {
 		p := w.restoreToBeforePair()
 		p.standby.boot()
-		p.holder.boot()
-		p.wantOn(p.holder)
+		p.primary.boot()
+		p.wantOn(p.primary)
 	}},
 	{"the holder that returns no longer fits", "restored", func(w *world) {
 		p := w.restoreToBeforePair()
-		p.holder.unfit = true
-		p.settings("take the tier from", p.holder, &registry.Settings{Version: registry.RecordVersion})
+		p.primary.unfit = true
+		p.settings("take the tier from", p.primary, &registry.Settings{Version: registry.RecordVersion})
 		p.standby.boot()
-		p.holder.boot()
+		p.primary.boot()
 		p.wantOn(p.standby)
 	}},
 	{"only the standby returns, and is slow to read its pool", "restored", func(w *world) {
 		p := w.restoreToBeforePair()
-		w.dead = p.holder
+		w.dead = p.primary
 		w.confirmDead()
 		p.standby.boot()
 		p.standby.pool.Freeze(20 * time.Second)

@@ -35,7 +35,7 @@ func (s *spell) set(on bool) {
 // within reports whether the spell is on, or has ended less than d ago.
 func (s *spell) within(d time.Duration) bool { return s.on || time.Since(s.ended) < d }
 
-// endRecoveries is told of each write. It ends the exceptions for reverted disks and for a holder's
+// endRecoveries is told of each write. It ends the exceptions for reverted disks and for a primary's
 // shutdown once the copies have caught up. Stories that revert disks have only one dataset.
 func (w *world) endRecoveries(volume string) {
 	for _, m := range w.machines {
@@ -54,7 +54,7 @@ func (w *world) isGroupCopiedSince(l *ledger, since time.Time) bool {
 	return !slices.ContainsFunc(w.usedVolumes(l), func(volume string) bool { return !w.isCopiedSince(volume, since) })
 }
 
-// isCopiedSince reports whether the holder and all standbys are on, and have a write that was made
+// isCopiedSince reports whether the primary and all standbys are on, and have a write that was made
 // after a moment and is not given up. It reads the disks, not the product's reports.
 func (w *world) isCopiedSince(volume string, since time.Time) bool {
 	l := w.ledgerOf(volume)
@@ -62,7 +62,7 @@ func (w *world) isCopiedSince(volume string, since time.Time) bool {
 	if len(d.GetStandbys()) == 0 || d.Phase != registry.DatasetPhase_DATASET_SERVING {
 		return false
 	}
-	for _, id := range append(d.Standbys, d.Holder) {
+	for _, id := range append(d.Standbys, d.Primary) {
 		m := w.machineOf(registry.MachineID(id))
 		has, _ := m.copyOf(name, volume)
 		if !m.on || !l.writes[has].at.After(since) || len(l.lacks(l.current[volume], has)) > 0 {
@@ -95,22 +95,22 @@ func TestExceptionsEnd(t *testing.T) {
 func revertEnds(p replicatedPair) {
 	l := p.ledgers["cp2"]
 	handOverWithoutLastWrite := func() {
-		p.holder.systemd.writes(l.main(), p.holder.systemd.runs[l.main()], false)
+		p.primary.systemd.writes(l.main(), p.primary.systemd.runs[l.main()], false)
 		current := l.current[l.kind]
-		p.checkPromotion(l.kind, l.kind, p.datasetNow(l.kind), &registry.Dataset{Holder: string(p.standby.id)})
+		p.checkPromotion(l.kind, l.kind, p.datasetNow(l.kind), &registry.Dataset{Primary: string(p.standby.id)})
 		l.current[l.kind] = current
 	}
-	p.holder.pool.reverted.begin()
+	p.primary.pool.reverted.begin()
 	p.wantVerdict("a loss right after the revert", false, handOverWithoutLastWrite)
 	p.run(30 * time.Second)
 	p.wantVerdict("a loss after the copies have caught up", true, handOverWithoutLastWrite)
 }
 
 func unfitEnds(p replicatedPair) {
-	leave := func() { p.checkPlaces("cp2.service", []*machine{p.holder}, nil) }
+	leave := func() { p.checkPlaces("cp2.service", []*machine{p.primary}, nil) }
 	remove := func(metadata ...string) {
 		settings := registry.Encode(&registry.Settings{MetadataRemoved: metadata})
-		p.noteSettings(registry.Event{Record: registry.Record{Key: registry.SettingsKey(p.holder.id), Value: settings}})
+		p.noteSettings(registry.Event{Record: registry.Record{Key: registry.SettingsKey(p.primary.id), Value: settings}})
 	}
 	remove(tier)
 	p.wantVerdict("a move from an unfit machine", false, leave)
@@ -127,12 +127,12 @@ func rivalryEnds(p replicatedPair) {
 	start := func() { second.onlyCopy(u) }
 	giveIdentity := func(boot string) {
 		alive := registry.Encode(&registry.Alive{Incarnation: boot})
-		p.holder.checkIdentity(registry.Event{Deleted: true})
-		p.holder.checkIdentity(registry.Event{Record: registry.Record{Key: registry.AliveKey(p.holder.id), Value: alive}})
+		p.primary.checkIdentity(registry.Event{Deleted: true})
+		p.primary.checkIdentity(registry.Event{Record: registry.Record{Key: registry.AliveKey(p.primary.id), Value: alive}})
 	}
-	giveIdentity(p.holder.name + "-clone1-boot1")
+	giveIdentity(p.primary.name + "-clone1-boot1")
 	p.wantVerdict("a second copy while a clone has the identity", false, start)
-	giveIdentity(p.holder.incarnation())
+	giveIdentity(p.primary.incarnation())
 	p.run(fencedWithin)
 	p.wantVerdict("a second copy after the original is back", true, start)
 }

@@ -29,9 +29,9 @@ func (m *machine) newSwitch() *fence.Switch {
 	return s
 }
 
-// holder is a model of cluster-lease.service, to which fenced units are bound, and of what
+// primary is a model of cluster-lease.service, to which fenced units are bound, and of what
 // kills those that it leaves.
-type holder struct {
+type primary struct {
 	on    bool
 	turns int // how often it was turned on or off
 }
@@ -41,7 +41,7 @@ func (s *systemd) isFenced(u unit.Name) bool {
 	return fence.BindingIn(s.files[u][1]) != fence.Unbound
 }
 
-// mayStart says whether a unit may start, for which the holder is started if need be.
+// mayStart says whether a unit may start, for which the primary is started if need be.
 func (s *systemd) mayStart(u unit.Name) bool {
 	if !s.isFenced(u) {
 		return true
@@ -52,14 +52,14 @@ func (s *systemd) mayStart(u unit.Name) bool {
 	if s.isGranted(u) {
 		return s.mayStartGranted(u)
 	}
-	if !s.holder.on && s.leftForFenced() >= hundredth {
+	if !s.primary.on && s.leftForFenced() >= hundredth {
 		s.turn(true)
 		s.watchLease()
 	}
-	return s.holder.on
+	return s.primary.on
 }
 
-func (s *systemd) turn(on bool) { s.holder = holder{on, s.holder.turns + 1} }
+func (s *systemd) turn(on bool) { s.primary = primary{on, s.primary.turns + 1} }
 
 // until is what the agent wrote of how long fenced units may run.
 func (s *systemd) until() (hundredths int64) {
@@ -84,17 +84,17 @@ func (s *systemd) watchLease() {
 		s.endFenced(false)
 		return
 	}
-	turns := s.holder.turns
+	turns := s.primary.turns
 	s.after(s.machine.by(min(left, machineLease)), func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if !s.off && s.holder.turns == turns {
+		if !s.off && s.primary.turns == turns {
 			s.watchLease()
 		}
 	})
 }
 
-// endFenced carries out what happens when the holder ends.
+// endFenced carries out what happens when the primary ends.
 func (s *systemd) endFenced(atOnce bool) {
 	s.turn(false)
 	_ = s.machine.disk.Load().Replace("fence/ended", "") // it never fails
@@ -145,7 +145,7 @@ func (s *systemd) killNow(ctx context.Context, names ...unit.Name) (ran []unit.N
 			for _, name := range names {
 				r := s.runs[name]
 				switch {
-				case name == fence.Service && s.holder.on:
+				case name == fence.Service && s.primary.on:
 					ran = append(ran, name)
 					s.endFenced(true)
 				case r != nil && r.alive():

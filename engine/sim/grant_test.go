@@ -13,12 +13,12 @@ import (
 // off from the registry still reaches the other keepers, and no multiples of five, so that it can freeze.
 type grantStory struct {
 	*callers
-	holder, standby, third *machine
-	run0                   *running // the unit's first run
+	primary, standby, third *machine
+	run0                    *running // the unit's first run
 }
 
 func (g grantStory) wantSameRun(why string) {
-	if r := g.holder.systemd.runs[g.l.main()]; r != g.run0 || r.active != "active" || r.frozen {
+	if r := g.primary.systemd.runs[g.l.main()]; r != g.run0 || r.active != "active" || r.frozen {
 		g.broken("the unit does not run on as it was, %s", why)
 	}
 }
@@ -76,16 +76,16 @@ var grantStories = []struct {
 		g.wantServiceFor(30 * time.Second)
 	}},
 	{"a holder without the registry", "cp3", func(g grantStory) {
-		g.holder.cutOff()
+		g.primary.cutOff()
 		g.wantServiceFor(90 * time.Second)
 		if !g.datasetNow(g.l.kind).RunsOnGrant() {
 			g.broken("the record does not say that the holder runs on")
 		}
-		g.holder.heal()
+		g.primary.heal()
 		g.wantServiceFor(30 * time.Second)
 	}},
 	{"an operator ends a grant", "cp2", func(g grantStory) {
-		g.holder.cutOff()
+		g.primary.cutOff()
 		g.run(40 * time.Second)
 		g.wish("volume promote", g.l.kind, func(d *registry.Dataset) bool { d.AcceptLoss = true; return true })
 		g.wantOnWithin(10*time.Second, g.standby)
@@ -94,7 +94,7 @@ var grantStories = []struct {
 		g.third.block(time.Hour) // or it would get a copy at once
 		g.standby.powerOff()
 		g.wantServiceFor(40 * time.Second)
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.standby.boot()
 		g.run(time.Minute)
 		g.wantWaits("may lack writes that callers saw confirmed")
@@ -103,9 +103,9 @@ var grantStories = []struct {
 		g.third.block(time.Hour)
 		g.standby.block(25 * time.Second)
 		g.wantServiceFor(15 * time.Second)
-		g.holder.startKeeper()
+		g.primary.startKeeper()
 		g.run(time.Second)
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.run(time.Minute)
 		g.wantWaits("may lack writes that callers saw confirmed")
 	}},
@@ -113,11 +113,11 @@ var grantStories = []struct {
 		g.third.block(time.Hour)
 		g.standby.block(20 * time.Second)
 		g.wantServiceFor(40 * time.Second)
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.wantOnWithin(20*time.Second, g.standby)
 	}},
 	{"a power cut", "cp2", func(g grantStory) {
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.wantOnWithin(15*time.Second, g.standby) // with the election of another leader
 	}},
 	{"both sources fail for a while", "cp2", func(g grantStory) {
@@ -132,33 +132,33 @@ var grantStories = []struct {
 		g.elect()
 	}},
 	{"one of two standbys is not enough", "cp3", func(g grantStory) {
-		g.holder.cutOff()
+		g.primary.cutOff()
 		g.standby.block(time.Minute)
 		g.wantOnWithin(50*time.Second, g.standby, g.third)
 	}},
 	{"a standby restarts while it closes the term", "cp2", func(g grantStory) {
-		g.holder.cutOff()
+		g.primary.cutOff()
 		g.run(40 * time.Second)
 		g.wish("volume promote", g.l.kind, func(d *registry.Dataset) bool { d.AcceptLoss = true; return true })
 		g.standby.startKeeper()
 		g.wantOnWithin(15*time.Second, g.standby)
 	}},
 	{"the freezer hangs", "cp2", func(g grantStory) {
-		g.holder.systemd.freezer.hangsTill = time.Now().Add(time.Minute)
-		g.holder.cutOff()
-		g.holder.block(time.Minute)
+		g.primary.systemd.freezer.hangsTill = time.Now().Add(time.Minute)
+		g.primary.cutOff()
+		g.primary.block(time.Minute)
 		g.wantOnWithin(20*time.Second, g.standby)
 	}},
 	{"a frozen holder that is still heard", "cp2", func(g grantStory) { // https://github.com/databendlabs/openraft/pull/2083
-		g.holder.cutOff()
+		g.primary.cutOff()
 		g.run(40 * time.Second)
-		g.holder.pool.deaf = true
+		g.primary.pool.deaf = true
 		g.wantOnWithin(35*time.Second, g.standby)
 	}},
 	{"a running holder is confirmed dead", "cp2", func(g grantStory) {
-		g.holder.cutOff()
+		g.primary.cutOff()
 		g.run(40 * time.Second)
-		g.dead = g.holder
+		g.dead = g.primary
 		g.confirmDead()
 		g.wantOnWithin(10*time.Second, g.standby)
 	}},
@@ -168,13 +168,13 @@ var grantStories = []struct {
 			return g.l.unitText("cp2") + "Fencing=lease\n"
 		})
 		g.run(10 * time.Second)
-		g.holder.cutOff()
+		g.primary.cutOff()
 		g.wantOnWithin(time.Minute, g.standby)
 	}},
 	{"services restart without a quorum", "cp3", func(g grantStory) {
 		g.leaderless = true
 		g.store.Cut()
-		for _, happens := range []func(){g.standby.startKeeper, g.holder.startKeeper, g.standby.restart, g.holder.restart, g.elect} {
+		for _, happens := range []func(){g.standby.startKeeper, g.primary.startKeeper, g.standby.restart, g.primary.restart, g.elect} {
 			g.run(15 * time.Second)
 			g.wantSameRun("though its standbys are there")
 			happens()
@@ -185,7 +185,7 @@ var grantStories = []struct {
 	{"no quorum after a move", "cp3", func(g grantStory) { // https://github.com/patroni/patroni/pull/2803
 		g.moveVolume(g.l.kind, g.standby)
 		g.run(30 * time.Second)
-		g.holder, g.run0 = g.standby, g.standby.systemd.runs[g.l.main()]
+		g.primary, g.run0 = g.standby, g.standby.systemd.runs[g.l.main()]
 		g.leaderless = true
 		g.store.Cut()
 		g.wantServiceFor(30 * time.Second)
@@ -194,16 +194,16 @@ var grantStories = []struct {
 	{"a full standby", "cp3", func(g grantStory) {
 		g.standby.pool.Resize(0)
 		g.wantServiceFor(30 * time.Second)
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.wantOnWithin(25*time.Second, g.third)
 	}},
 	{"only the stale standby of two returns", "cp3", func(g grantStory) { // https://github.com/cloudnative-pg/cloudnative-pg/issues/1688
 		g.standby.block(15 * time.Second)
 		g.wantServiceFor(15 * time.Second)
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.third.powerOff()
 		g.run(20 * time.Second)
-		g.dead = g.holder
+		g.dead = g.primary
 		g.confirmDead() // or nothing moves, with most machines missing
 		g.run(20 * time.Second)
 		g.wantWaits("may lack writes that callers saw confirmed")
@@ -211,30 +211,30 @@ var grantStories = []struct {
 		g.wantOnWithin(30*time.Second, g.third)
 	}},
 	{"only the slower standby of two survives", "cp3", func(g grantStory) {
-		g.holder.cutOff() // so both stay on the list
+		g.primary.cutOff() // so both stay on the list
 		g.standby.block(10 * time.Second)
 		g.run(6 * time.Second)
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.third.powerOff()
 		g.run(10 * time.Second)
-		g.dead = g.holder
+		g.dead = g.primary
 		g.confirmDead()
 		g.wantOnWithin(30*time.Second, g.standby)
 	}},
 	{"a unit that must not be frozen", "cp2", func(g grantStory) {
-		_ = g.holder.disk.Load().Replace("fence/granted/cp2.service", "kill\n") // as with a floating address; it never fails
-		g.holder.cutOff()
-		g.holder.block(time.Minute)
+		_ = g.primary.disk.Load().Replace("fence/granted/cp2.service", "kill\n") // as with a floating address; it never fails
+		g.primary.cutOff()
+		g.primary.block(time.Minute)
 		g.wantOnWithin(20*time.Second, g.standby)
 	}},
 	{"a restore does not thaw a replaced holder", "cp2", func(g grantStory) {
 		g.backUp(40 * time.Second)
 		g.run(time.Second)
-		g.holder.cutOff()
-		g.holder.block(time.Minute)
+		g.primary.cutOff()
+		g.primary.block(time.Minute)
 		g.wantOnWithin(20*time.Second, g.standby)
 		g.run(time.Minute)
-		g.holder.heal()
+		g.primary.heal()
 		g.run(time.Minute)
 	}},
 }
@@ -264,9 +264,9 @@ func (w *world) tellOfGrants(l *ledger, tell func(grantStory)) {
 	w.submitGroup(l)
 	w.run(20 * time.Second)
 	d := w.datasetNow(kind)
-	g.holder, g.standby = w.machineOf(registry.MachineID(d.Holder)), w.machineOf(registry.MachineID(d.Standbys[0]))
-	g.third = w.machines[slices.IndexFunc(w.machines, func(m *machine) bool { return m != g.holder && m != g.standby })]
-	g.run0 = g.holder.systemd.runs[l.main()]
+	g.primary, g.standby = w.machineOf(registry.MachineID(d.Primary)), w.machineOf(registry.MachineID(d.Standbys[0]))
+	g.third = w.machines[slices.IndexFunc(w.machines, func(m *machine) bool { return m != g.primary && m != g.standby })]
+	g.run0 = g.primary.systemd.runs[l.main()]
 	tell(g)
 	w.checkConfirmed(l)
 }

@@ -24,7 +24,7 @@ func TestJoinedVolumeFailsOver(t *testing.T) {
 		w.found()
 		w.run(copiesTroubled)
 		p := w.startPair("")
-		p.moveVolume("cp2-side", p.holder)
+		p.moveVolume("cp2-side", p.primary)
 		p.run(time.Minute)
 		p.order(submit, "cp2-both.service", func(next *registry.Unit, _ string) string {
 			next.Target = registry.Target_LOADED
@@ -34,7 +34,7 @@ func TestJoinedVolumeFailsOver(t *testing.T) {
 		if !slices.Contains(p.datasetNow("cp2").Volumes, "cp2-side") {
 			p.broken("the volume has not joined: %v", p.datasetNow("cp2"))
 		}
-		p.holder.powerOff()
+		p.primary.powerOff()
 		p.wantOn(p.standby)
 		p.wantSideUnit()
 	}, 3).Run(t)
@@ -44,19 +44,19 @@ func TestJoinedVolumeFailsOver(t *testing.T) {
 func (s *systemd) isAskedToJoin(r *running) bool {
 	for _, d := range s.datasets() {
 		isJoining := func(volume string) bool { return slices.Contains(d.Joining, volume) }
-		if d.JoinsNow && d.Holder == string(s.machine.id) && slices.ContainsFunc(volumesIn(r.file), isJoining) {
+		if d.JoinsNow && d.Primary == string(s.machine.id) && slices.ContainsFunc(volumesIn(r.file), isJoining) {
 			return true
 		}
 	}
 	return false
 }
 
-// loadFresh loads a unit with Data=fresh and a volume on the holder.
+// loadFresh loads a unit with Data=fresh and a volume on the primary.
 func (p replicatedPair) loadFresh(volume string) {
 	const name unit.Name = "cp2-cache.service"
 	p.order(submit, name, func(next *registry.Unit, _ string) string {
 		next.Target = registry.Target_LOADED
-		return p.ledgers["cp2"].unitText(volume) + "Data=fresh\nPrefer=hostname=" + p.holder.name + "\n"
+		return p.ledgers["cp2"].unitText(volume) + "Data=fresh\nPrefer=hostname=" + p.primary.name + "\n"
 	})
 	p.run(20 * time.Second)
 }
@@ -75,7 +75,7 @@ func TestMoveIsDeclinedBesideAUnitThatStays(t *testing.T) {
 	tellOfPair(t, func(*layout) {}, func(p replicatedPair) {
 		p.loadFresh("cp2")
 		p.moveVolume("cp2", p.standby)
-		p.wantOn(p.holder)
+		p.wantOn(p.primary)
 		if d := p.datasetNow("cp2"); !strings.Contains(d.Declined, "cp2-cache.service") {
 			p.broken("the unit is not named: %v", d)
 		}

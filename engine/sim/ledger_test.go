@@ -27,8 +27,8 @@ type ledger struct {
 	scripted     bool // only its story's faults happen
 
 	faultless   bool  // nothing goes wrong, so no write may be given up
-	interrupted spell // except that a holder was shut down, and the copies have not caught up yet
-	movedLate   bool  // an operator chose the successor after the holder was told to reboot
+	interrupted spell // except that a primary was shut down, and the copies have not caught up yet
+	movedLate   bool  // an operator chose the successor after the primary was told to reboot
 
 	atNextTerm func() // a story's fault, which must strike before a keeper acts on the term
 }
@@ -79,7 +79,7 @@ func stateIn(dir string) (state, bool) {
 	return state(n), err == nil
 }
 
-// copyOf is what a unit would start from if the machine became the holder of a dataset.
+// copyOf is what a unit would start from if the machine became the primary of a dataset.
 func (m *machine) copyOf(dataset, volume string) (state, bool) {
 	dir := m.pool.Store.Path("pool", dataset)
 	if _, err := os.Stat(dir + "/live"); err == nil {

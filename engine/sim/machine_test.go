@@ -59,7 +59,7 @@ type machine struct {
 	wish      agent.RebootWish
 	inhibited time.Time // until when a program holds a reboot back; zero: none has in this boot
 	turnEnded time.Time // when its units last had to leave for a reboot
-	holder    string    // the boot that the registry has as alive; empty: none
+	primary   string    // the boot that the registry has as alive; empty: none
 	clone     *machine  // of it, that is on
 	rivalled  spell     // a clone was the last to take its identity
 	original  *machine  // nil: it is not a clone

@@ -45,7 +45,7 @@ func (w *world) liveWithKeysAndOrders() {
 		s.start(keysUnit, false)
 		s.start(ordersUnit, false)
 		w.run(30 * time.Second)
-		s.ordersHolder().block(15 * time.Second) // so that requests come before the join
+		s.ordersPrimary().block(15 * time.Second) // so that requests come before the join
 		s.start(keysUnit, true)
 	case 2: // the second service is added
 		s.start(keysUnit, true)
@@ -54,7 +54,7 @@ func (w *world) liveWithKeysAndOrders() {
 	}
 	s.awaitConfirmation()
 	w.run(w.dice("calm").upTo(10 * time.Second))
-	s.loseOrdersHolder()
+	s.loseOrdersPrimary()
 	s.awaitConfirmation()
 	w.checkConfirmed(l)
 }
@@ -85,8 +85,8 @@ func (s keyedShop) awaitConfirmation() {
 	}
 }
 
-func (s keyedShop) ordersHolder() *machine {
-	return s.machineOf(registry.MachineID(s.datasetNow(ordersVolume).Holder))
+func (s keyedShop) ordersPrimary() *machine {
+	return s.machineOf(registry.MachineID(s.datasetNow(ordersVolume).Primary))
 }
 
 // store has a unit write wherever it runs.
@@ -99,11 +99,11 @@ func (s keyedShop) store(u unit.Name, volume string) state {
 	return s.l.current[volume]
 }
 
-// loseOrdersHolder cuts the power just after a request that gets no answer.
-func (s keyedShop) loseOrdersHolder() {
+// loseOrdersPrimary cuts the power just after a request that gets no answer.
+func (s keyedShop) loseOrdersPrimary() {
 	order := s.store(ordersUnit, ordersVolume)
 	key := s.store(keysUnit, keysVolume)
-	s.ordersHolder().powerOff()
+	s.ordersPrimary().powerOff()
 	s.run(45 * time.Second)
 	has := func(volume string, n state) bool { return len(s.l.lacks(s.l.current[volume], n)) == 0 }
 	if has(keysVolume, key) && !has(ordersVolume, order) {

@@ -34,7 +34,7 @@ func TestOperationsAreFinishedOrUndone(t *testing.T) {
 	simulation((*world).liveWithOperations, 150, 30, 176, 997896658, 997896686, 41000172, 74000042, 528223262).Run(t)
 }
 
-// The unit has left the holder, and waits on the successor.
+// The unit has left the primary, and waits on the successor.
 //
 //test:norace it simulates a cluster
 func TestRestoreDuringAHandOverLeavesTheUnitRunning(t *testing.T) {
@@ -46,7 +46,7 @@ func TestRestoreDuringAHandOverLeavesTheUnitRunning(t *testing.T) {
 		}
 		p.standby.pool.Freeze(4 * time.Second) // the locks are set before it holds the volume
 		p.run(20 * time.Millisecond)
-		part := &registry.OperationPart{Volumes: []string{"cp2"}, Machine: string(p.holder.id), Source: "missing"}
+		part := &registry.OperationPart{Volumes: []string{"cp2"}, Machine: string(p.primary.id), Source: "missing"}
 		if p.beginOperation(p.ledgers["cp2"], &registry.Operation{Kind: operation.Restore, Parts: []*registry.OperationPart{part}}, nil); p.ledgers["cp2"].operation == nil {
 			p.broken("the restore does not begin")
 		} else if stop := p.ledgers["cp2"].operation.record.Stop; len(stop) != 1 {
@@ -65,7 +65,7 @@ func (w *world) liveWithOperations() {
 	w.after(20*time.Second+r.upTo(time.Minute), func() { restore.do(w, nil) })
 	w.liveWithLedgers(false, []mishap{restore, {"volume move", func(w *world, to *machine) {
 		if d := w.datasetNow(l.kind); d != nil && d.Phase == registry.DatasetPhase_DATASET_SERVING {
-			w.beginOperation(l, &registry.Operation{Kind: operation.HandOver, To: string(to.id), Parts: []*registry.OperationPart{{Volumes: d.Volumes, Machine: d.Holder}}}, nil)
+			w.beginOperation(l, &registry.Operation{Kind: operation.HandOver, To: string(to.id), Parts: []*registry.OperationPart{{Volumes: d.Volumes, Machine: d.Primary}}}, nil)
 		}
 	}}}, l)
 }
@@ -124,7 +124,7 @@ func callKeeper[In, Out any](m *machine, call api.Call[In, Out], dataset string,
 	}()
 }
 
-// snapshotAndRestore takes a snapshot, and restores it a while later if the holder has it then.
+// snapshotAndRestore takes a snapshot, and restores it a while later if the primary has it then.
 func (w *world) snapshotAndRestore(l *ledger) {
 	name, d := w.datasetOf(l.kind)
 	if d == nil {
@@ -134,14 +134,14 @@ func (w *world) snapshotAndRestore(l *ledger) {
 		d, states := w.datasetNow(l.kind), map[string]state{}
 		for _, volume := range d.GetVolumes() {
 			var there bool
-			if states[volume], there = stateIn(w.machineOf(registry.MachineID(d.Holder)).pool.Store.Path("pool", name, "history", s.String(), volume)); !there {
+			if states[volume], there = stateIn(w.machineOf(registry.MachineID(d.Primary)).pool.Store.Path("pool", name, "history", s.String(), volume)); !there {
 				return
 			}
 		}
-		part := &registry.OperationPart{Volumes: d.GetVolumes(), Machine: d.GetHolder(), Source: s.String(), Term: d.GetTerm().GetCount()}
+		part := &registry.OperationPart{Volumes: d.GetVolumes(), Machine: d.GetPrimary(), Source: s.String(), Term: d.GetTerm().GetCount()}
 		w.beginOperation(l, &registry.Operation{Kind: operation.Restore, Parts: []*registry.OperationPart{part}}, states)
 	}
-	callKeeper(w.machineOf(registry.MachineID(d.Holder)), apicalls.LocalTakeSnapshotCall, name, api.SnapshotRequest{}, func(s history.Snapshot, err error) {
+	callKeeper(w.machineOf(registry.MachineID(d.Primary)), apicalls.LocalTakeSnapshotCall, name, api.SnapshotRequest{}, func(s history.Snapshot, err error) {
 		if w.say("operator: volume snapshot %s: %v", name, err); err == nil {
 			w.after(w.dice("regret").upTo(30*time.Second), func() { restore(s) })
 		}
@@ -291,7 +291,7 @@ func (d *driver) disturb() {
 			}
 		})
 	case r.sometimes(8) && !d.ledger.faultless && time.Since(d.began) < copiesTroubled-10*time.Second:
-		d.after(r.upTo(500*time.Millisecond), func() { d.strikeHolder(mishapCalled(pick(r, "power cut", "partition"))) })
+		d.after(r.upTo(500*time.Millisecond), func() { d.strikePrimary(mishapCalled(pick(r, "power cut", "partition"))) })
 	case r.sometimes(2):
 		d.disturbTerm(d.ledger.kind)
 	}

@@ -9,29 +9,29 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// In these stories the holder is the only control machine, and the standby has the copy of the registry.
+// In these stories the primary is the only control machine, and the standby has the copy of the registry.
 var pairStories = map[string]func(grantStory){
 	"the volume returns after a drain": func(g grantStory) {
-		g.settings("drain", g.holder, &registry.Settings{Version: registry.RecordVersion, Cordon: true, Drain: true})
+		g.settings("drain", g.primary, &registry.Settings{Version: registry.RecordVersion, Cordon: true, Drain: true})
 		g.wantOnWithin(time.Minute, g.standby)
-		g.settings("restore", g.holder, &registry.Settings{Version: registry.RecordVersion})
-		g.wantOnWithin(2*time.Minute, g.holder)
+		g.settings("restore", g.primary, &registry.Settings{Version: registry.RecordVersion})
+		g.wantOnWithin(2*time.Minute, g.primary)
 	},
 	"an operator's move stands": func(g grantStory) {
 		g.moveVolume(g.l.kind, g.standby)
 		g.wantOnWithin(time.Minute, g.standby)
-		g.wantNotOnFor(2*time.Minute, g.holder)
+		g.wantNotOnFor(2*time.Minute, g.primary)
 	},
 	"the first machine waits for the second": func(g grantStory) {
 		g.bootFirstAlone()
 		g.standby.boot()
-		g.wantOnWithin(time.Minute, g.holder)
+		g.wantOnWithin(time.Minute, g.primary)
 	},
 	"or for an operator": func(g grantStory) {
 		g.bootFirstAlone()
 		g.dead = g.standby
 		g.confirmDead()
-		g.wantOnWithin(time.Minute, g.holder)
+		g.wantOnWithin(time.Minute, g.primary)
 	},
 }
 
@@ -46,11 +46,11 @@ func (g grantStory) wantNotOnFor(d time.Duration, m *machine) {
 
 // bootFirstAlone leaves the first machine in doubt whether the cluster was recovered on the second.
 func (g grantStory) bootFirstAlone() {
-	g.holder.powerOff()
+	g.primary.powerOff()
 	g.standby.powerOff()
 	g.run(time.Minute)
-	g.holder.boot()
-	g.wantNotOnFor(2*time.Minute, g.holder)
+	g.primary.boot()
+	g.wantNotOnFor(2*time.Minute, g.primary)
 }
 
 //test:norace it simulates clusters
@@ -76,9 +76,9 @@ func (w *world) tellOfPair(tell func(grantStory)) {
 	g := grantStory{callers: w.addCallers(l)}
 	defer g.end()
 	w.found()
-	g.holder = w.machines[0]
+	g.primary = w.machines[0]
 	g.standby = w.machines[1]
-	g.holder.enlist()
+	g.primary.enlist()
 	w.write(func() {}, func() []registry.Op {
 		learner := &registry.Learner{Machine: string(g.standby.id)}
 		return []registry.Op{{Key: registry.LearnerKey, Value: registry.Encode(learner)}}
@@ -86,7 +86,7 @@ func (w *world) tellOfPair(tell func(grantStory)) {
 	w.run(time.Second)
 	w.submitGroup(l)
 	w.run(20 * time.Second)
-	g.wantOnWithin(0, g.holder)
+	g.wantOnWithin(0, g.primary)
 	tell(g)
 	w.checkConfirmed(l)
 }

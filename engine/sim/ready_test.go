@@ -17,10 +17,10 @@ func (p replicatedPair) spoilStandby() {
 	}
 }
 
-func (p replicatedPair) breakHolder() {
-	p.holder.pool.Sync()
-	p.holder.pool.Break()
-	p.holder.pool.failed = true
+func (p replicatedPair) breakPrimary() {
+	p.primary.pool.Sync()
+	p.primary.pool.Break()
+	p.primary.pool.failed = true
 }
 
 func TestUnitFindsAReadyMachine(t *testing.T) {
@@ -34,32 +34,32 @@ func TestUnitFindsAReadyMachine(t *testing.T) {
 		},
 		"the holder dies before that": func(p replicatedPair) {
 			p.spoilStandby()
-			p.holder.powerOff()
+			p.primary.powerOff()
 			p.run(90 * time.Second)
-			p.wantOn(p.machineOf(registry.MachineID(p.datasetNow("cp2").Holder)))
+			p.wantOn(p.machineOf(registry.MachineID(p.datasetNow("cp2").Primary)))
 		},
 		"the holder stops fitting while a new version is watched": func(p replicatedPair) {
 			p.order("change", "cp2.service", func(_ *registry.Unit, text string) string { return "# new\n" + text })
 			p.run(3 * time.Second)
-			p.holder.unfit = true
-			p.settings("take the tier from", p.holder, &registry.Settings{Version: registry.RecordVersion})
+			p.primary.unfit = true
+			p.settings("take the tier from", p.primary, &registry.Settings{Version: registry.RecordVersion})
 			p.wantOn(p.standby)
 		},
 		"its pool turns read-only": func(p replicatedPair) {
-			p.breakHolder()
+			p.breakPrimary()
 			p.wantOn(p.standby)
 		},
 		"it boots without its pool": func(p replicatedPair) {
-			p.breakHolder()
-			p.holder.powerOff()
-			p.holder.boot()
+			p.breakPrimary()
+			p.primary.powerOff()
+			p.primary.boot()
 			p.wantOn(p.standby)
 		},
 		"so it does after a blackout": func(p replicatedPair) {
-			p.breakHolder()
+			p.breakPrimary()
 			p.blackOut()
-			p.holder.boot()
-			p.bootAllButHolder()
+			p.primary.boot()
+			p.bootAllButPrimary()
 			p.wantOn(p.standby)
 		},
 	} {

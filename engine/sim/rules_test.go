@@ -318,7 +318,7 @@ func (w *world) staysOn(u unit.Name, m *machine) string {
 
 // excusesMove reports whether an exception lets a unit leave a machine on which it should stay.
 func (w *world) excusesMove(u unit.Name, m *machine) bool {
-	return w.Excuses(exception.FollowsData, w.followsVolume(u, m) || w.followsHolder(u, m)) ||
+	return w.Excuses(exception.FollowsData, w.followsVolume(u, m) || w.followsPrimary(u, m)) ||
 		w.Excuses(exception.UnplaceableVersion, w.losesNothing(u, m)) ||
 		w.Excuses(exception.NoSlice, w.cannotJoin(u, m)) ||
 		w.Excuses(exception.UnfitMachine, w.ledgers[kindOf(u)] != nil && m.lacksTier.within(slack))

@@ -28,8 +28,8 @@ func (w *world) liveWithHungDisks() {
 		r := w.dice("hang")
 		m.delayDisk(pick(r, hostsim.Frozen, hostsim.Dead), 20*time.Second+r.upTo(30*time.Second))
 	}}
-	ofHolder := mishap{"holder's hung disk", func(w *world, _ *machine) { w.strikeHolder(hang) }}
-	w.liveWithLedgers(false, []mishap{hang, ofHolder}, l)
+	ofPrimary := mishap{"holder's hung disk", func(w *world, _ *machine) { w.strikePrimary(hang) }}
+	w.liveWithLedgers(false, []mishap{hang, ofPrimary}, l)
 	w.checkConfirmed(l)
 }
 
@@ -75,8 +75,8 @@ func (m *machine) failSends() {
 	m.pool.Inject(func(operation, _ string) error { return map[string]error{"Send": syscall.EIO}[operation] })
 }
 
-// wantHolderFor wants no election, and the unit's first run to go on.
-func (g grantStory) wantHolderFor(d time.Duration) {
+// wantPrimaryFor wants no election, and the unit's first run to go on.
+func (g grantStory) wantPrimaryFor(d time.Duration) {
 	term := g.datasetNow(g.l.kind).Term
 	g.run(d)
 	g.wantSameRun("though it is not to be replaced")
@@ -85,18 +85,18 @@ func (g grantStory) wantHolderFor(d time.Duration) {
 	}
 }
 
-// wantTakeover also wants the former holder to hold the volume again once it is sound.
+// wantTakeover also wants the former primary to hold the volume again once it is sound.
 func (g grantStory) wantTakeover() {
-	g.wantHolderFor(29 * time.Second)
+	g.wantPrimaryFor(29 * time.Second)
 	g.wantOnWithin(15*time.Second, g.standby, g.third)
 	if !g.idle {
 		g.wantConfirmsWithin(35 * time.Second)
 	}
-	g.holder.pool.SetDelay(hostsim.NoDelay)
-	g.holder.pool.Inject(nil)
+	g.primary.pool.SetDelay(hostsim.NoDelay)
+	g.primary.pool.Inject(nil)
 	g.run(20 * time.Second)
-	g.moveVolume(g.l.kind, g.holder)
-	g.wantOnWithin(time.Minute, g.holder)
+	g.moveVolume(g.l.kind, g.primary)
+	g.wantOnWithin(time.Minute, g.primary)
 	if d := g.datasetNow(g.l.kind); len(d.Dismissals) > 0 {
 		g.broken("a dismissal is left: %v", d.Dismissals)
 	}
@@ -120,60 +120,60 @@ var stallStories = []struct {
 	tell             func(grantStory)
 }{
 	{name: "a frozen holder", kind: "cp2", always: true, event: hungEvent, tell: func(g grantStory) {
-		g.holder.delayDisk(hostsim.Frozen, time.Hour)
+		g.primary.delayDisk(hostsim.Frozen, time.Hour)
 		g.wantTakeover()
 	}},
 	{name: "a dead disk", kind: "cp3", keys: "\nMaxLoss=20s", event: vouchingEvent, tell: func(g grantStory) {
-		g.holder.delayDisk(hostsim.Dead, time.Hour)
+		g.primary.delayDisk(hostsim.Dead, time.Hour)
 		g.wantTakeover()
 	}},
 	{name: "without a route", kind: "cp2", keys: "\nMaxLoss=20s", event: hungEvent, tell: func(g grantStory) {
 		g.dropRoute()
-		g.run0 = g.holder.systemd.runs[g.l.main()]
-		g.holder.delayDisk(hostsim.Frozen, time.Hour)
+		g.run0 = g.primary.systemd.runs[g.l.main()]
+		g.primary.delayDisk(hostsim.Frozen, time.Hour)
 		g.wantTakeover()
 	}},
 	{name: "a power cut in the hang", kind: "cp2", keys: "\nMaxLoss=20s", event: hungEvent, tell: func(g grantStory) {
-		g.holder.delayDisk(hostsim.Frozen, time.Hour)
+		g.primary.delayDisk(hostsim.Frozen, time.Hour)
 		g.run(28 * time.Second)
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.wantOnWithin(20*time.Second, g.standby)
 	}},
 	{name: "a hang without the registry", kind: "cp2", keys: "\nMaxLoss=20s", event: hungEvent, tell: func(g grantStory) {
-		g.holder.delayDisk(hostsim.Frozen, time.Hour)
-		g.holder.cutOff()
+		g.primary.delayDisk(hostsim.Frozen, time.Hour)
+		g.primary.cutOff()
 		g.wantOnWithin(50*time.Second, g.standby)
 	}},
 	{name: "the kill takes long", kind: "cp2", tell: func(g grantStory) {
-		g.holder.delayDisk(hostsim.Frozen, time.Hour)
-		g.holder.systemd.busy = time.Now().Add(time.Minute)
+		g.primary.delayDisk(hostsim.Frozen, time.Hour)
+		g.primary.systemd.busy = time.Now().Add(time.Minute)
 		g.run(55 * time.Second)
 		g.wantWaits("that it has killed the units")
 		g.wantOnWithin(15*time.Second, g.standby)
 	}},
 	{name: "a thaw before the kill is done", kind: "cp2", tell: func(g grantStory) {
-		g.holder.delayDisk(hostsim.Frozen, 50*time.Second)
-		g.holder.systemd.busy = time.Now().Add(time.Minute)
+		g.primary.delayDisk(hostsim.Frozen, 50*time.Second)
+		g.primary.systemd.busy = time.Now().Add(time.Minute)
 		g.run(70 * time.Second)
-		g.wantOnWithin(0, g.holder)
+		g.wantOnWithin(0, g.primary)
 		g.wantConfirmsWithin(20 * time.Second)
 	}},
 	{name: "a short freeze", kind: "cp2", tell: func(g grantStory) {
-		g.holder.delayDisk(hostsim.Frozen, 25*time.Second)
-		g.wantHolderFor(time.Minute)
+		g.primary.delayDisk(hostsim.Frozen, 25*time.Second)
+		g.wantPrimaryFor(time.Minute)
 	}},
 	{name: "a busy holder", kind: "cp2", always: true, tell: func(g grantStory) {
-		g.holder.delayDisk(hostsim.Busy, time.Hour)
-		g.wantHolderFor(time.Minute)
+		g.primary.delayDisk(hostsim.Busy, time.Hour)
+		g.wantPrimaryFor(time.Minute)
 	}},
 	{name: "a full holder", kind: "cp2", always: true, tell: func(g grantStory) {
 		g.write(g.dataset().Stretch)
-		g.holder.pool.Resize(0)
-		g.wantHolderFor(time.Minute)
+		g.primary.pool.Resize(0)
+		g.wantPrimaryFor(time.Minute)
 	}},
 	{name: "manual fencing", kind: "cp2", keys: "\nFencing=manual", tell: func(g grantStory) {
-		g.holder.delayDisk(hostsim.Frozen, time.Hour)
-		g.wantHolderFor(time.Minute)
+		g.primary.delayDisk(hostsim.Frozen, time.Hour)
+		g.wantPrimaryFor(time.Minute)
 		g.wish("volume promote", "cp2", func(d *registry.Dataset) bool {
 			d.AcceptLoss = true
 			return true
@@ -184,60 +184,60 @@ var stallStories = []struct {
 		g.third.block(time.Hour)
 		g.standby.block(time.Hour)
 		g.run(20 * time.Second)
-		g.holder.delayDisk(hostsim.Frozen, time.Hour)
-		g.wantHolderFor(time.Minute)
+		g.primary.delayDisk(hostsim.Frozen, time.Hour)
+		g.wantPrimaryFor(time.Minute)
 	}},
 	{name: "the standby turns out unfit", kind: "cp2", keys: "\nMaxLoss=20s", always: true, tell: func(g grantStory) {
-		g.holder.failSends()
+		g.primary.failSends()
 		g.run(time.Minute)
-		g.holder.pool.Inject(nil)
+		g.primary.pool.Inject(nil)
 		g.wantConfirmsWithin(30 * time.Second)
 		g.wantSameRun("though no standby could take over")
 	}},
 	{name: "sends fail", kind: "cp2", always: true, event: "can't send its snapshots", tell: func(g grantStory) {
-		g.holder.failSends()
+		g.primary.failSends()
 		g.wantTakeover()
 	}},
 	{name: "sends hang", kind: "cp2", always: true, event: "can't send its snapshots", tell: func(g grantStory) {
-		g.holder.pool.failsSends = true
-		g.holder.pool.SendsHang.Store(true)
-		g.wantHolderFor(2 * time.Minute)
+		g.primary.pool.failsSends = true
+		g.primary.pool.SendsHang.Store(true)
+		g.wantPrimaryFor(2 * time.Minute)
 		g.wantOnWithin(time.Minute, g.standby)
 	}},
 	{name: "sends fail, and nobody waits", kind: "cp2", always: true, tell: func(g grantStory) {
 		g.idle = true
 		g.run(time.Minute)
-		g.holder.failSends()
-		g.holder.systemd.writes(g.l.main(), g.run0, false)
-		g.wantHolderFor(time.Minute)
+		g.primary.failSends()
+		g.primary.systemd.writes(g.l.main(), g.run0, false)
+		g.wantPrimaryFor(time.Minute)
 	}},
 	{name: "the service stays down", kind: "cp2", always: true, event: "stays down", tell: func(g grantStory) {
-		g.holder.pool.Crash()
-		g.wantHolderFor(29 * time.Second)
+		g.primary.pool.Crash()
+		g.wantPrimaryFor(29 * time.Second)
 		g.wantOnWithin(10*time.Second, g.standby)
 	}},
 	{name: "the same without a route", kind: "cp2", tell: func(g grantStory) {
 		g.dropRoute()
-		g.run0 = g.holder.systemd.runs[g.l.main()]
-		g.holder.pool.Crash()
-		g.wantHolderFor(time.Minute)
+		g.run0 = g.primary.systemd.runs[g.l.main()]
+		g.primary.pool.Crash()
+		g.wantPrimaryFor(time.Minute)
 	}},
 	{name: "a cordoned standby", kind: "cp2", always: true, event: hungEvent, tell: func(g grantStory) {
 		g.settings("cordon", g.standby, &registry.Settings{Version: registry.RecordVersion, Cordon: true})
-		g.holder.delayDisk(hostsim.Frozen, time.Hour)
+		g.primary.delayDisk(hostsim.Frozen, time.Hour)
 		g.wantOnWithin(time.Minute, g.third)
 		g.wantConfirmsWithin(20 * time.Second)
 	}},
 	{name: "no other machine can run the unit", kind: "cp2", always: true, tell: func(g grantStory) {
 		g.settings("cordon", g.standby, &registry.Settings{Version: registry.RecordVersion, Cordon: true})
 		g.settings("cordon", g.third, &registry.Settings{Version: registry.RecordVersion, Cordon: true})
-		g.holder.delayDisk(hostsim.Frozen, time.Hour)
-		g.wantHolderFor(time.Minute)
+		g.primary.delayDisk(hostsim.Frozen, time.Hour)
+		g.wantPrimaryFor(time.Minute)
 	}},
 	{name: "shared storage hangs", kind: "cp2", always: true, tell: func(g grantStory) {
 		g.standby.delayDisk(hostsim.Dead, 60*time.Second)
-		g.holder.delayDisk(hostsim.Dead, 65*time.Second)
-		g.wantHolderFor(80 * time.Second)
+		g.primary.delayDisk(hostsim.Dead, 65*time.Second)
+		g.wantPrimaryFor(80 * time.Second)
 		g.wantConfirmsWithin(20 * time.Second)
 	}},
 	{name: "a successor hangs", kind: "cp2", always: true, event: "stays on", tell: func(g grantStory) {
@@ -247,7 +247,7 @@ var stallStories = []struct {
 		}
 		g.standby.delayDisk(hostsim.Frozen, time.Hour)
 		g.run(5 * time.Second)
-		g.wantOnWithin(20*time.Second, g.holder)
+		g.wantOnWithin(20*time.Second, g.primary)
 		g.wantConfirmsWithin(20 * time.Second)
 		g.standby.pool.SetDelay(hostsim.NoDelay)
 		g.run(20 * time.Second)
@@ -257,18 +257,18 @@ var stallStories = []struct {
 	{name: "a hung standby", kind: "cp3", always: true, tell: func(g grantStory) {
 		g.standby.delayDisk(hostsim.Frozen, time.Hour)
 		g.wantConfirmsWithin(20 * time.Second)
-		g.wantHolderFor(time.Minute)
+		g.wantPrimaryFor(time.Minute)
 	}},
 	{name: "an election without it", kind: "cp3", always: true, tell: func(g grantStory) {
 		g.standby.delayDisk(hostsim.Dead, time.Hour)
-		g.holder.powerOff()
+		g.primary.powerOff()
 		g.wantOnWithin(20*time.Second, g.third)
 	}},
 }
 
 //test:norace it simulates clusters
 //test:data the holder's lease
-func TestHolderIsReplacedOnlyForItsOwnFault(t *testing.T) {
+func TestPrimaryIsReplacedOnlyForItsOwnFault(t *testing.T) {
 	for _, tt := range stallStories {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, seed := range []uint64{1, 3}[:oneIfShort(2)] {

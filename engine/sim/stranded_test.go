@@ -17,12 +17,12 @@ func withoutRandomFaults(story func(*world)) func(*world) {
 	}
 }
 
-// TestStandbyOutlivesHolderAndRegistry loses a holder, and restores a registry that is older than
-// its volume. The unit waits for the holder, but the standby's copy must be listed meanwhile.
+// TestStandbyOutlivesPrimaryAndRegistry loses a primary, and restores a registry that is older than
+// its volume. The unit waits for the primary, but the standby's copy must be listed meanwhile.
 //
 //test:norace it simulates clusters
 //test:data the last copy
-func TestStandbyOutlivesHolderAndRegistry(t *testing.T) {
+func TestStandbyOutlivesPrimaryAndRegistry(t *testing.T) {
 	simulation(withoutRandomFaults(func(w *world) {
 		p := w.restoreToBeforePair()
 		p.standby.boot()
@@ -30,7 +30,7 @@ func TestStandbyOutlivesHolderAndRegistry(t *testing.T) {
 			w.broken("the copy on %s has no record, and so can't be promoted", p.standby.name)
 			return
 		}
-		w.dead = p.holder
+		w.dead = p.primary
 		w.confirmDead()
 		p.wantOperator()
 	}), 3).Run(t)
@@ -51,14 +51,14 @@ func TestCutOffSuccessorBecomesAStandby(t *testing.T) {
 			next.pool.disturb(2 * time.Second)
 		}
 		w.moveVolume("cp2", next)
-		w.runUntil("the volume has moved", func() bool { return w.datasetNow("cp2").Holder == string(next.id) })
+		w.runUntil("the volume has moved", func() bool { return w.datasetNow("cp2").Primary == string(next.id) })
 		w.runUntil("the unit has followed", assigned)
 		w.run(w.dice("cut").upTo(time.Second))
 		next.cut = true
 		w.spread()
 		w.run(time.Minute)
 		w.followAdvice()
-		p.wantOn(p.holder)
+		p.wantOn(p.primary)
 		next.heal()
 		w.runUntil("the unit that waited is taken off "+next.name, assigned)
 		w.runUntil("it is gone there", func() bool { return !assigned() })

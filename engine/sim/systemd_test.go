@@ -28,7 +28,7 @@ type systemd struct {
 	runs    map[unit.Name]*running
 	changed map[unit.Name]bool
 	news    chan struct{}
-	holder  holder
+	primary primary
 	freezer *freezer             // nil: it doesn't run
 	checked chan struct{}        // some health has changed
 	updates map[string]time.Time // when a service was told to stop for a new run, by that run

@@ -47,10 +47,10 @@ func TestRestoredRecordFindsItsMergedVolume(t *testing.T) {
 		l.side = untied
 		l.wasApart = true
 	}, func(p replicatedPair) {
-		p.moveVolume("cp2-side", p.holder)
+		p.moveVolume("cp2-side", p.primary)
 		p.run(time.Minute)
 		p.restoreToBeforeTie(func() {})
-		p.holder.cutPower(time.Second)
+		p.primary.cutPower(time.Second)
 		p.wantSideUnit()
 	})
 }
@@ -59,16 +59,16 @@ func TestRestoredRecordFindsItsMergedVolume(t *testing.T) {
 //
 //test:norace it simulates clusters
 func TestVolumeThatARestoredRecordLacksKeepsItsData(t *testing.T) {
-	for _, holderIsLost := range []bool{false, true} {
-		t.Run(fmt.Sprint("holder is lost ", holderIsLost), func(t *testing.T) {
+	for _, primaryIsLost := range []bool{false, true} {
+		t.Run(fmt.Sprint("holder is lost ", primaryIsLost), func(t *testing.T) {
 			tellOfPair(t, func(*layout) {}, func(p replicatedPair) {
 				p.restoreToBeforeTie(func() {
-					if holderIsLost {
-						p.holder.powerOff()
+					if primaryIsLost {
+						p.primary.powerOff()
 					}
 				})
-				p.holder.powerOff()
-				p.dead = p.holder
+				p.primary.powerOff()
+				p.dead = p.primary
 				p.confirmDead()
 				p.run(time.Minute)
 				p.followAdvice()
@@ -90,11 +90,11 @@ func TestHandOverWaitsForAnUnclaimedUser(t *testing.T) {
 	tellOfPair(t, func(*layout) {}, func(p replicatedPair) {
 		p.restoreToBeforeTie(func() {})
 		p.moveVolume("cp2", p.standby)
-		if p.wantOn(p.holder); !strings.Contains(p.datasetNow("cp2").Declined, sideUnit) {
+		if p.wantOn(p.primary); !strings.Contains(p.datasetNow("cp2").Declined, sideUnit) {
 			p.broken("the move is not declined: %v", p.datasetNow("cp2"))
 		}
-		p.settings("drain", p.holder, &registry.Settings{Version: registry.RecordVersion, Drain: true})
-		if p.wantOn(p.holder); p.activeRun("cp2.service") == nil {
+		p.settings("drain", p.primary, &registry.Settings{Version: registry.RecordVersion, Drain: true})
+		if p.wantOn(p.primary); p.activeRun("cp2.service") == nil {
 			p.broken("the drain has stopped the main unit")
 		}
 		if pending := p.latest[registry.PendingKey("cp2.service")].Value; !strings.Contains(string(pending), sideUnit) {
@@ -108,8 +108,8 @@ func TestHandOverWaitsForAnUnclaimedUser(t *testing.T) {
 //test:norace it simulates a cluster
 func TestUnitWaitsForTheRecoveryOfItsUnlistedVolume(t *testing.T) {
 	tellOfPair(t, func(*layout) {}, func(p replicatedPair) {
-		p.restoreToBeforeTie(p.holder.powerOff)
-		p.dead = p.holder
+		p.restoreToBeforeTie(p.primary.powerOff)
+		p.dead = p.primary
 		p.confirmDead()
 		l := p.ledgers["cp2"]
 		l.side = untied
@@ -134,8 +134,8 @@ func TestVolumeFileWaitsForCopiesThatTheBackupLacks(t *testing.T) {
 		w.settings("give the tier back to", w.machines[0], &registry.Settings{Version: registry.RecordVersion})
 		w.run(time.Minute)
 		p.standby.boot()
-		p.holder.boot()
-		p.wantOn(p.holder)
+		p.primary.boot()
+		p.wantOn(p.primary)
 	}), 0).Tell(t, 1, true)
 	if len(o.Wrong) > 0 {
 		t.Error(o.Wrong, o.Story)
@@ -152,7 +152,7 @@ func TestRestoredSourceYieldsToItsNewerCopy(t *testing.T) {
 				l.side = ties[0]
 				l.wasApart = true
 			}, func(p replicatedPair) {
-				p.moveVolume("cp2-side", p.holder)
+				p.moveVolume("cp2-side", p.primary)
 				p.run(time.Minute)
 				p.backUp(40 * time.Second)
 				p.loadSideUnit(ties[1])
@@ -161,10 +161,10 @@ func TestRestoredSourceYieldsToItsNewerCopy(t *testing.T) {
 				p.runUntil("the unit has stopped", func() bool { return joined() || time.Now().After(startAt) })
 				p.submit(sideUnit)
 				p.runUntil("the volume has joined", joined)
-				p.holder.pool.blocked = time.Now().Add(time.Minute)
-				p.holder.pool.disturb(time.Minute)
+				p.primary.pool.blocked = time.Now().Add(time.Minute)
+				p.primary.pool.disturb(time.Minute)
 				p.run(2 * time.Minute)
-				p.holder.cutPower(time.Second)
+				p.primary.cutPower(time.Second)
 				p.wantSideUnit()
 			})
 		})

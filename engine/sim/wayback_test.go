@@ -95,7 +95,7 @@ func (u *upgrade) expect(r *registry.Release, image string, stoppedFirst bool) {
 	}
 	name, d := u.datasetOf(u.ledger.kind)
 	snapshot := "*-" + history.StopLabel(r.Id, string(db))
-	disk := u.machineOf(registry.MachineID(d.Holder)).pool.Store
+	disk := u.machineOf(registry.MachineID(d.Primary)).pool.Store
 	found, _ := filepath.Glob(disk.Path("pool", name, "history", snapshot, u.ledger.kind)) // the pattern is valid
 	if len(found) != 1 {
 		u.broken("%d snapshots follow the stop", len(found))

@@ -38,12 +38,12 @@ func TestVolumesOutliveTheirDisks(t *testing.T) {
 	simulation((*world).liveOnBadDisks, 100, 41000085, 41000120, 41000394, 180811782, 1012190421).Run(t)
 }
 
-// TestRevertedHolderLooksFirst sets a holder's disk back, and boots it before it is missed. Nothing
+// TestRevertedPrimaryLooksFirst sets a primary's disk back, and boots it before it is missed. Nothing
 // else goes wrong, so the rules allow no start on the older data.
 //
 //test:norace it simulates many clusters
 //test:data reverted disks
-func TestRevertedHolderLooksFirst(t *testing.T) {
+func TestRevertedPrimaryLooksFirst(t *testing.T) {
 	simulation(func(w *world) {
 		l := newLedger("cp2", false)
 		l.vary(w.dice("layout"))
@@ -51,7 +51,7 @@ func TestRevertedHolderLooksFirst(t *testing.T) {
 		w.found()
 		w.run(copiesTroubled) // until then, new terms meet random faults
 		p := w.startPair("")
-		p.revertHolder(0)
+		p.revertPrimary(0)
 		p.wantOn(p.standby)
 	}, 10).Run(t)
 }
@@ -74,8 +74,8 @@ func (w *world) liveOnBadDisks() {
 		l.vary(r)
 	}
 	first := pick(r, diskMishaps...)
-	onHolder := mishap{"holder's " + first.text, func(w *world, _ *machine) { w.strikeHolder(first) }}
-	w.liveWithLedgers(false, []mishap{onHolder, pick(r, diskMishaps...)}, l)
+	onPrimary := mishap{"holder's " + first.text, func(w *world, _ *machine) { w.strikePrimary(first) }}
+	w.liveWithLedgers(false, []mishap{onPrimary, pick(r, diskMishaps...)}, l)
 }
 
 func (l *layout) vary(r dice) {

@@ -15,7 +15,7 @@ func RunsOnGrant(view View, id registry.MachineID, name unit.Name, o *registry.O
 	}
 	for rec := range view.Range(registry.Prefix(registry.CopyOrdersOf(id))) {
 		d, err := registry.Decode[registry.Dataset](rec)
-		if err == nil && d.Holder == string(id) && slices.Contains(d.Users, string(name)) {
+		if err == nil && d.Primary == string(id) && slices.Contains(d.Users, string(name)) {
 			return d.RunsOnGrant()
 		}
 	}

@@ -35,7 +35,7 @@ func TestAReportCountsWhileItsUnitRunsOnAGrant(t *testing.T) {
 		{"it uses another volume", func(d *registry.Dataset, _ *registry.Observed) { d.Users = nil }, false},
 		{"an election has begun", func(d *registry.Dataset, _ *registry.Observed) { d.Phase = registry.DatasetPhase_DATASET_ELECTING }, false},
 	} {
-		d := &registry.Dataset{Holder: "m1", Users: []string{"db.service"}, Grant: &registry.StandbyGrant{Holder: "m1", RunsOn: true}}
+		d := &registry.Dataset{Primary: "m1", Users: []string{"db.service"}, Grant: &registry.StandbyGrant{Primary: "m1", RunsOn: true}}
 		o := &registry.Observed{Granted: true}
 		tt.change(d, o)
 		if got := RunsOnGrant(orders(d.Puts("db")), "m1", "db.service", o); got != tt.want {

@@ -61,7 +61,7 @@ func (t *Table) sumOfAlways() GuardSum {
 	return GuardSum(fmt.Sprintf("/%x", sha256.Sum256(lines)))
 }
 
-// sumOfConfirms leaves out the holders: a proxy that asks a former one gets no confirmation.
+// sumOfConfirms leaves out the primaries: a proxy that asks a former one gets no confirmation.
 func (t *Table) sumOfConfirms() GuardSum {
 	confirming := map[route.Host]bool{}
 	for _, h := range t.Hosts {

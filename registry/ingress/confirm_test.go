@@ -70,7 +70,7 @@ func TestGuardSumCoversConfirmedWrites(t *testing.T) {
 	if sum(true) == sum(false) || sum(true, rows) == sum(true, rows, Dataset{Name: "files"}) {
 		t.Error("a proxy can miss confirm=, or a new dataset, unnoticed")
 	}
-	if sum(true, rows) != sum(true, Dataset{Name: "rows", Holder: "m2", Stretch: 2}) {
+	if sum(true, rows) != sum(true, Dataset{Name: "rows", Primary: "m2", Stretch: 2}) {
 		t.Error("a new holder changes the sum")
 	}
 }

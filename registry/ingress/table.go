@@ -137,13 +137,13 @@ func (r Route) IsGuarded() bool {
 // Dataset is replicated volumes of a route's application.
 type Dataset struct {
 	Name     string             `json:"name"`
-	Holder   registry.MachineID `json:"holder"`
-	Address  string             `json:"address,omitempty"` // of the holder, without a port
+	Primary  registry.MachineID `json:"holder"`
+	Address  string             `json:"address,omitempty"` // of the primary, without a port
 	Stretch  uint64             `json:"stretch,omitempty"` // see [registry.Dataset]
 	Electing bool               `json:"electing,omitempty"`
 }
 
-// IsReady reports whether the holder can be asked to confirm writes.
+// IsReady reports whether the primary can be asked to confirm writes.
 func (d Dataset) IsReady() bool { return d.Stretch != 0 && d.Address != "" && !d.Electing }
 
 // Instance is a copy of a unit that may answer on a connection. One that leaves the table has

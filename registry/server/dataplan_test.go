@@ -37,8 +37,8 @@ func (r *rig) foreseen(c *api.Client, request api.ReleaseRequest) string {
 	return strings.Join(lines, " | ")
 }
 
-func (r *rig) heldBy(holder registry.MachineID, volumes ...string) {
-	r.put(registry.DatasetKey(volumes[0]), &registry.Dataset{Volumes: volumes, Units: []string{"db.service"}, Copies: 2, Started: true, Holder: string(holder), Standbys: []string{string(machineA)}})
+func (r *rig) heldBy(primary registry.MachineID, volumes ...string) {
+	r.put(registry.DatasetKey(volumes[0]), &registry.Dataset{Volumes: volumes, Units: []string{"db.service"}, Copies: 2, Started: true, Primary: string(primary), Standbys: []string{string(machineA)}})
 }
 
 func TestPlanSaysWhatHappensToData(t *testing.T) {

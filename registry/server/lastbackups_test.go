@@ -52,7 +52,7 @@ func withLastBackups(t *testing.T, base *rig) *lastBackupRig {
 	r.released("[Container]\nImage=busybox\nSecret=pr-key\nVolume=pr-data:/a\n" + asPreview)
 	r.put(registry.VolumeKey(machineB, "pr-data"), &registry.Volume{Units: []string{string(previewUnit)}})
 	r.put(registry.DatasetKey("pr-data"), &registry.Dataset{
-		Holder: string(machineB), Volumes: []string{"pr-data"}, LastBackups: map[string]int64{"pr-data": 1},
+		Primary: string(machineB), Volumes: []string{"pr-data"}, LastBackups: map[string]int64{"pr-data": 1},
 	})
 	r.setSecret("pr-key", "value")
 	r.setSecret("backup", "wrong")

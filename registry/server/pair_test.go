@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-func TestPlanWarnsWhereTheEngineWouldPutAHolder(t *testing.T) {
+func TestPlanWarnsWhereTheEngineWouldPutAPrimary(t *testing.T) {
 	const copies = "[X-Cluster]\nCopies=2\nMaxLoss=1min\n"
 	barred := func(r *rig) { r.put(registry.GrantKey("shop"), &registry.Grant{WorkersOnly: true}) }
 	for _, test := range []struct {

@@ -125,7 +125,7 @@ func TestPurge_KeepsWhatIsNotTheSetsAlone(t *testing.T) {
 	} {
 		r.put(registry.VolumeKey(machineA, volume), &registry.Volume{Units: []string{user + ".service"}})
 	}
-	r.put(registry.DatasetKey("pr-copied"), &registry.Dataset{Holder: string(machineA), Volumes: []string{"pr-copied"}})
+	r.put(registry.DatasetKey("pr-copied"), &registry.Dataset{Primary: string(machineA), Volumes: []string{"pr-copied"}})
 	for _, name := range []string{"pr-key", "pr-shared", "mail", "pr-3-key"} {
 		r.setSecret(name, "value")
 	}

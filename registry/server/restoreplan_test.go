@@ -75,7 +75,7 @@ func newRestoreRig(t *testing.T, state string) operationRig {
 		r.change(api.Change{Name: unit.Name(u.name), Set: u.set})
 		if u.secret != "" {
 			r.setSecret(u.secret, u.secret)
-			r.put(registry.DatasetKey(volumes[0]), &registry.Dataset{Volumes: volumes, Users: []string{u.name}, Holder: string(machineB), Backup: &registry.BackupOrder{Secret: u.secret}})
+			r.put(registry.DatasetKey(volumes[0]), &registry.Dataset{Volumes: volumes, Users: []string{u.name}, Primary: string(machineB), Backup: &registry.BackupOrder{Secret: u.secret}})
 		}
 	}
 	return operationRig{rig: r}
@@ -128,7 +128,7 @@ func TestRestoreOfASetLeavesTheVolumesOfOthers(t *testing.T) {
 	r.change(api.Change{Name: "report.service", Set: "trial"})
 	r.put(registry.DatasetKey("rows"), &registry.Dataset{
 		Volumes: []string{"rows", "wal"}, Users: []string{"db.service", "report.service"},
-		Holder: string(machineB), Backup: &registry.BackupOrder{Secret: "right"},
+		Primary: string(machineB), Backup: &registry.BackupOrder{Secret: "right"},
 	})
 	const stays = "wal is left out: it belongs to the set shop"
 	r.wantRestorePlan(r.client, query{Set: "trial"}, "no volume to restore", stays)
@@ -150,7 +150,7 @@ func TestRestorePlanOfWhatHasNoBackups(t *testing.T) {
 		{"the repository can't be read", "wrong", nil, false},
 	} {
 		r.put(registry.DatasetKey("posts"), &registry.Dataset{
-			Volumes: []string{"posts"}, Users: []string{"blog.service"}, Holder: string(machineB),
+			Volumes: []string{"posts"}, Users: []string{"blog.service"}, Primary: string(machineB),
 			Backup: &registry.BackupOrder{Secret: c.secret}, LastBackups: c.recorded,
 		})
 		plan := r.wantRestorePlan(r.client, volumeop.RestoreQuery{Units: []unit.Name{"blog.service"}})
@@ -160,11 +160,11 @@ func TestRestorePlanOfWhatHasNoBackups(t *testing.T) {
 	}
 }
 
-func TestRestoreGivesUpOnlyADeadHolder(t *testing.T) {
+func TestRestoreGivesUpOnlyADeadPrimary(t *testing.T) {
 	r, shop := newRestoreRig(t, "running"), volumeop.RestoreQuery{Set: "shop"}
 	r.machine(machineC, "gamma", "127.0.0.1:1")
 	r.put(registry.AwayKey(machineC), &registry.Away{SinceUnixMs: time.Now().UnixMilli()})
-	d := &registry.Dataset{Volumes: []string{"rows", "wal"}, Users: []string{"db.service"}, Holder: string(machineC), Standbys: []string{string(machineB)},
+	d := &registry.Dataset{Volumes: []string{"rows", "wal"}, Users: []string{"db.service"}, Primary: string(machineC), Standbys: []string{string(machineB)},
 		Backup: &registry.BackupOrder{Secret: "right"}, LastBackups: map[string]int64{"rows": 1, "wal": 1}}
 	r.put(registry.DatasetKey("rows"), d)
 	r.wantRestorePlan(r.client, shop, "clusterctl machine confirm-dead gamma")
@@ -190,15 +190,15 @@ func TestRestoreWarnsOfDataThatIsNotLost(t *testing.T) {
 	r, shop := newRestoreRig(t, "running"), volumeop.RestoreQuery{Set: "shop"}
 	r.wantRestorePlan(r.client, shop, "exit 0 <nil> []")
 	order := &registry.BackupOrder{Secret: "right"}
-	r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows"}, Users: []string{"db.service"}, Holder: string(machineB), Backup: order})
-	r.put(registry.DatasetKey("wal"), &registry.Dataset{Volumes: []string{"wal"}, Users: []string{"log.service"}, Holder: string(machineC), Standbys: []string{string(machineB)}, Backup: order})
+	r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows"}, Users: []string{"db.service"}, Primary: string(machineB), Backup: order})
+	r.put(registry.DatasetKey("wal"), &registry.Dataset{Volumes: []string{"wal"}, Users: []string{"log.service"}, Primary: string(machineC), Standbys: []string{string(machineB)}, Backup: order})
 	r.has("log.service", "running", "[Container]\nImage=busybox\nVolume=wal:/wal\n")
 	r.wantRestorePlan(r.client, shop, "the data of rows is not lost", "clusterctl restore log.service]")
 }
 
-func TestRestorePlanNamesARemovedHolder(t *testing.T) {
+func TestRestorePlanNamesARemovedPrimary(t *testing.T) {
 	r := newRestoreRig(t, "running")
-	r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows", "wal"}, Holder: string(machineC), Standbys: []string{string(machineB)}, Backup: &registry.BackupOrder{Secret: "right"}})
+	r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows", "wal"}, Primary: string(machineC), Standbys: []string{string(machineB)}, Backup: &registry.BackupOrder{Secret: "right"}})
 	r.wantRestorePlan(r.client, volumeop.RestoreQuery{Set: "shop"}, "rows=aa@a removed machine")
 }
 
@@ -224,7 +224,7 @@ func TestRestoreWarnsOfDiscardedData(t *testing.T) {
 			t.Errorf("%s: got %s", c.name, got)
 		}
 	}
-	r.put(registry.DatasetKey("trial-rows"), &registry.Dataset{Volumes: []string{"trial-rows"}, Holder: string(machineB), Backup: &registry.BackupOrder{Secret: "right"}})
+	r.put(registry.DatasetKey("trial-rows"), &registry.Dataset{Volumes: []string{"trial-rows"}, Primary: string(machineB), Backup: &registry.BackupOrder{Secret: "right"}})
 	ofCopy := volumeop.RestoreQuery{Set: "trial", From: "shop", LeaveOut: []string{"trial-tmp"}}
 	if got := notes(ofCopy); !strings.Contains(got, "clusterctl volume backup trial-rows") {
 		t.Errorf("a copy with backups of its own: got %s", got)

@@ -116,7 +116,7 @@ func TestRouteConfirm_DeployerLearnsOfAMissingStandby(t *testing.T) {
 	r.put(registry.AwayKey(machineB), &registry.Away{Shutdown: true})
 	for name, volumes := range map[string][]string{"shop": {"hidden", "shop-data"}, "hidden": {"hidden-too"}} {
 		r.put(registry.DatasetKey(volumes[0]), &registry.Dataset{Volumes: volumes, Units: []string{name + "-db.service", "hidden.service"},
-			Copies: 2, Holder: string(machineA), ConfirmsFor: []string{name + "-web.service"}})
+			Copies: 2, Primary: string(machineA), ConfirmsFor: []string{name + "-web.service"}})
 	}
 	web := webRoutes("a.s.example confirm=replicated")
 	for want, change := range map[string]api.Apply{

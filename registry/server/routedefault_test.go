@@ -32,7 +32,7 @@ var defaultDB = keeping("shop-data", "Copies=2")
 func (r policyRig) hasDataset(confirmsFor ...string) {
 	db := []string{"shop-db.service"}
 	r.put(registry.DatasetKey("shop-data"), &registry.Dataset{Volumes: []string{"shop-data"}, Units: db, Users: db,
-		Copies: 2, Holder: string(machineA), ConfirmsFor: confirmsFor})
+		Copies: 2, Primary: string(machineA), ConfirmsFor: confirmsFor})
 }
 
 func (r policyRig) wantLossProblem(c *api.Client, want string) {

@@ -78,23 +78,23 @@ func newSetRig(t *testing.T) (*rig, *setKeeper) {
 		r.change(api.Change{Name: unit.Name(name), Set: v.set})
 		r.setSecret(v.name, v.name)
 		r.put(registry.DatasetKey(v.name), &registry.Dataset{
-			Volumes: []string{v.name}, Users: []string{name}, Holder: string(machineB),
+			Volumes: []string{v.name}, Users: []string{name}, Primary: string(machineB),
 			Backup: &registry.BackupOrder{Unit: name, Secret: v.name, Calendars: []string{v.calendar}},
 		})
 	}
 	r.put(registry.DatasetKey("unloaded"), &registry.Dataset{
-		Volumes: []string{"unloaded"}, Units: []string{"unloaded.service"}, Holder: string(machineB),
+		Volumes: []string{"unloaded"}, Units: []string{"unloaded.service"}, Primary: string(machineB),
 	})
 	return r, keeper
 }
 
 func TestWhichVolumesAreBackedUpTogether(t *testing.T) {
 	r, keeper := newSetRig(t)
-	holder := r.as(pki.Machine, string(machineB))
+	primary := r.as(pki.Machine, string(machineB))
 	for volume, want := range map[string]string{
 		"db": "[db html old] false", "logs": "[logs] false", "wiki": "<nil> true", "one": "<nil> true",
 	} {
-		begun, err := setbackup.BeginCall.Do(r.ctx, holder, setbackup.Question{Volume: volume})
+		begun, err := setbackup.BeginCall.Do(r.ctx, primary, setbackup.Question{Volume: volume})
 		if mark, _ := keeper.marks.Load(volume); fmt.Sprint(mark, begun.Alone) != want || err != nil {
 			t.Errorf("%s is due: got %v, %+v, %v; want %s", volume, mark, begun, err, want)
 		}
@@ -115,8 +115,8 @@ func TestWhichVolumesAreBackedUpTogether(t *testing.T) {
 
 func TestExpiryAndRestoreAgreeOnTheCompleteBackup(t *testing.T) {
 	r, _ := newSetRig(t)
-	holder := r.as(pki.Machine, string(machineB))
-	complete, err := setbackup.CompleteCall.Do(r.ctx, holder, setbackup.Question{Volume: "db"})
+	primary := r.as(pki.Machine, string(machineB))
+	complete, err := setbackup.CompleteCall.Do(r.ctx, primary, setbackup.Question{Volume: "db"})
 	if got := fmt.Sprint(complete.IDs, err); got != "[db0] <nil>" {
 		t.Errorf("complete backups: %s", got)
 	}

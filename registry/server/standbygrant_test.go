@@ -15,8 +15,8 @@ func withOpenGrant(t *testing.T, runsOn bool) *rig {
 		r.put(registry.MachineKey(id), &registry.Machine{Hostname: name})
 	}
 	standbys := []string{string(machineC)}
-	d := &registry.Dataset{Volumes: []string{"rows"}, Copies: 2, Holder: string(machineB), Standbys: standbys,
-		Grant: &registry.StandbyGrant{Holder: string(machineB), Grantors: standbys, Closers: standbys, Open: true, RunsOn: runsOn}}
+	d := &registry.Dataset{Volumes: []string{"rows"}, Copies: 2, Primary: string(machineB), Standbys: standbys,
+		Grant: &registry.StandbyGrant{Primary: string(machineB), Grantors: standbys, Closers: standbys, Open: true, RunsOn: runsOn}}
 	r.write(d.Puts("rows")...)
 	return r
 }
@@ -34,7 +34,7 @@ func TestAVolumeOnAGrantCanBePromoted(t *testing.T) {
 	}
 }
 
-func TestRemovalOfAHolderThatMayRunNeedsAConfirmation(t *testing.T) {
+func TestRemovalOfAPrimaryThatMayRunNeedsAConfirmation(t *testing.T) {
 	r := withOpenGrant(t, false)
 	for _, name := range []registry.MachineID{"beta", "gamma"} {
 		if _, err := r.client.RemoveMachine(r.ctx, name, false); err == nil || !strings.HasSuffix(err.Error(), "confirm-dead "+string(name)) {

@@ -60,13 +60,13 @@ func (m *historyMachine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func historyRig(t *testing.T, holder, standby *historyMachine) *rig {
+func historyRig(t *testing.T, primary, standby *historyMachine) *rig {
 	r := newRig(t)
 	var running sync.WaitGroup
 	ctx, cancel := context.WithCancel(r.ctx)
 	t.Cleanup(func() { cancel(); running.Wait() })
-	holder.hostname, standby.hostname = "beta", "gamma"
-	for id, m := range map[registry.MachineID]*historyMachine{machineB: holder, machineC: standby} {
+	primary.hostname, standby.hostname = "beta", "gamma"
+	for id, m := range map[registry.MachineID]*historyMachine{machineB: primary, machineC: standby} {
 		_, _, tcp := serve(t, ctx, &running, Config{Version: "test", Cluster: testCluster, Machine: id, Credentials: r.credentials(pki.Machine, string(id)), Volumes: m, Keeper: api.Within("keeper", m)})
 		if r.machine(id, m.hostname, tcp); !m.away {
 			r.alive(id)
@@ -75,7 +75,7 @@ func historyRig(t *testing.T, holder, standby *historyMachine) *rig {
 			r.put(registry.CopyReportsOf(id)+"db", m.report)
 		}
 	}
-	r.put(registry.DatasetKey("db"), &registry.Dataset{Volumes: []string{"rows"}, Copies: 2, Holder: string(machineB), Standbys: []string{string(machineC)}})
+	r.put(registry.DatasetKey("db"), &registry.Dataset{Volumes: []string{"rows"}, Copies: 2, Primary: string(machineB), Standbys: []string{string(machineC)}})
 	return r
 }
 
@@ -83,9 +83,9 @@ func TestEachSnapshotIsListedOnce(t *testing.T) {
 	type machine = historyMachine
 	reported := &registry.DatasetCopy{Kept: []string{keptPath}}
 	for _, row := range []struct {
-		name            string
-		holder, standby *machine
-		want            string
+		name             string
+		primary, standby *machine
+		want             string
 	}{
 		{"on the holder", &machine{}, &machine{}, "manual beta 2, 0 missing"},
 		{"where it is undamaged", &machine{report: &registry.DatasetCopy{DamagedSnapshots: []string{manualName}}}, &machine{}, "manual gamma 2, 0 missing"},
@@ -95,7 +95,7 @@ func TestEachSnapshotIsListedOnce(t *testing.T) {
 		{"unless the holder has compared them", &machine{complete: true}, &machine{away: true}, "manual beta 1, 0 missing"},
 		{"the holder is away", &machine{away: true}, &machine{complete: true}, "manual gamma 1, 1 missing"},
 	} {
-		r, got := historyRig(t, row.holder, row.standby), ""
+		r, got := historyRig(t, row.primary, row.standby), ""
 		list, err := api.VolumeSnapshotsCall.At("rows").Do(r.ctx, r.client, api.None{})
 		for _, s := range slices.Concat(list.Snapshots, list.Kept) {
 			got += fmt.Sprintf("%s %s %d, ", s.Kind, s.Hostname, len(s.Copies))
@@ -107,8 +107,8 @@ func TestEachSnapshotIsListedOnce(t *testing.T) {
 }
 
 func TestSnapshotsAreExportedAndDeletedWhereTheyAre(t *testing.T) {
-	holder, standby := &historyMachine{}, &historyMachine{kept: true}
-	r := historyRig(t, holder, standby)
+	primary, standby := &historyMachine{}, &historyMachine{kept: true}
+	r := historyRig(t, primary, standby)
 	for name, want := range map[string]string{manualName: "beta", keptName: "gamma"} {
 		var archive strings.Builder
 		export := api.ExportVolumeSnapshotCall.At("rows").At(name)
@@ -121,8 +121,8 @@ func TestSnapshotsAreExportedAndDeletedWhereTheyAre(t *testing.T) {
 		_, err := api.DeleteVolumeSnapshotCall.At("rows").At(name).Do(r.ctx, r.client, api.None{})
 		must(t, err)
 	}
-	if holder.deletions.Load() != 1 || standby.deletions.Load() != 2 {
-		t.Errorf("the holder deleted %d, the standby %d", holder.deletions.Load(), standby.deletions.Load())
+	if primary.deletions.Load() != 1 || standby.deletions.Load() != 2 {
+		t.Errorf("the holder deleted %d, the standby %d", primary.deletions.Load(), standby.deletions.Load())
 	}
 	_, err := api.PlanVolumeRestoreCall.At("rows").Do(r.ctx, r.client, api.VolumeRestore{Volumes: []string{"rows"}, Snapshot: keptName})
 	if !strings.Contains(fmt.Sprint(err), "--snapshot "+keptName) {

@@ -42,7 +42,7 @@ func TestReplacingSomeVolumesOfAUnit(t *testing.T) {
 			r.put(registry.VolumeKey(machineB, "wal"), &registry.Volume{Units: []string{"db.service"}})
 			r.put(registry.VolumeKey(machineB, "foreign"), &registry.Volume{Units: []string{"blog.service"}})
 			if tt.request.Backup != nil {
-				r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows", "wal"}, Unused: tt.unused, Copies: 1, Started: true, Holder: string(machineB), Backup: &registry.BackupOrder{Secret: "backup"}})
+				r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows", "wal"}, Unused: tt.unused, Copies: 1, Started: true, Primary: string(machineB), Backup: &registry.BackupOrder{Secret: "backup"}})
 			}
 			o, err := volumeop.BeginCall.At("op-1").Do(r.ctx, r.client, tt.request)
 			if got := fmt.Sprintf("%d parts, stops %v, notes %v: %v", len(o.Parts), o.Stops, o.Notes, err); !strings.Contains(got, tt.want) {

@@ -61,7 +61,7 @@ func (p *Snapshot) SetOf(name unit.Name) string {
 
 // countBackup adds a volume with Backup=. One that has never had data is neither backed up nor missed.
 func (p *Snapshot) countBackup(c *api.BackupCoverage, d Dataset, volume string) {
-	state := p.CopyReport(d, d.Holder).GetBackup()
+	state := p.CopyReport(d, d.Primary).GetBackup()
 	isAwaited := state.GetLastUnixMs() == 0 && state.GetDueUnixMs() != 0
 	last := p.lastBackup(d, volume)
 	switch {

@@ -87,16 +87,16 @@ func (p *Snapshot) regainStandby(d Dataset) string {
 
 // catchUp says what a standby needs that is in reach, and behind.
 func (p *Snapshot) catchUp(d Dataset, standby string) string {
-	for _, id := range []string{standby, d.Holder} {
+	for _, id := range []string{standby, d.Primary} {
 		if p.CopyReport(d, id).GetPressure() != "" {
 			return "make room in the pool on " + p.Called(registry.MachineID(id))
 		}
 	}
-	if p.CopyReport(d, d.Holder).GetSendProblem() != "" {
+	if p.CopyReport(d, d.Primary).GetSendProblem() != "" {
 		return p.repairSender(d)
 	}
 	on, own := p.Called(registry.MachineID(standby)), p.CopyReport(d, standby)
-	if own.GetBroken()+own.GetProblem()+p.CopyReport(d, d.Holder).GetStandbyProblems()[standby] != "" {
+	if own.GetBroken()+own.GetProblem()+p.CopyReport(d, d.Primary).GetStandbyProblems()[standby] != "" {
 		return "repair the replication to " + on + "; answers wait for that copy again once it has caught up"
 	}
 	return "wait until the copy on " + on + " has caught up"
@@ -108,7 +108,7 @@ func (p *Snapshot) findStandby(d Dataset) string {
 	if spare, _ := p.PoolMachines(d.Machines()); len(spare) > 0 && len(d.ConfirmsFor) > 0 {
 		next = "make " + phrase.SomeOf(spare) + " fit, as by ending a cordon or freeing a port that its units need, or " + next
 	}
-	if _, absent := p.PoolMachines([]string{d.Holder}); len(absent) > 0 {
+	if _, absent := p.PoolMachines([]string{d.Primary}); len(absent) > 0 {
 		return "bring " + phrase.SomeOf(absent) + " back, or " + next
 	}
 	if len(d.ConfirmsFor) > 0 && (d.Copies <= 2 || len(d.Standbys) == 0) { // confirm= needs two
@@ -136,12 +136,12 @@ func (p *Snapshot) PoolMachines(except []string) (inReach, absent []string) {
 // confirmedAtStake begins the advice for an election in which no machine in reach has all confirmed writes.
 func (p *Snapshot) confirmedAtStake(d Dataset) string {
 	hasAll := func(id string) bool {
-		return p.Machine(registry.MachineID(id)).Reachable() && (id == d.Holder || !d.lacksConfirmed(id))
+		return p.Machine(registry.MachineID(id)).Reachable() && (id == d.Primary || !d.lacksConfirmed(id))
 	}
 	if len(d.ConfirmsFor) == 0 || slices.ContainsFunc(d.Members(), hasAll) {
 		return ""
 	}
-	names := []string{p.Called(registry.MachineID(d.Holder))}
+	names := []string{p.Called(registry.MachineID(d.Primary))}
 	for _, id := range d.Confirming.GetStandbys() {
 		names = append(names, p.Called(registry.MachineID(id)))
 	}

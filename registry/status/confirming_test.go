@@ -35,7 +35,7 @@ func TestAdviceForUnconfirmedCopiesFitsTheCause(t *testing.T) {
 		{"the holder dies, too", "m2", "", electing, "confirmed writes may be only on m1; promote it", "bring"},
 		{"the standby has them all", "m2", "", func(d *dataset) { electing(d); d.Confirming.Standbys = d.Standbys }, "promote it", "confirmed"},
 	} {
-		d := &dataset{Volumes: []string{"db"}, Units: []string{"db.service"}, Copies: 2, Holder: "m1", Standbys: []string{"m2"},
+		d := &dataset{Volumes: []string{"db"}, Units: []string{"db.service"}, Copies: 2, Primary: "m1", Standbys: []string{"m2"},
 			ConfirmsFor: []string{"web.service"}, Confirming: &registry.Confirming{}}
 		if tt.change != nil {
 			tt.change(d)

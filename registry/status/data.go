@@ -110,7 +110,7 @@ func (p *Snapshot) copies(wanted func(name string) bool) []datacheck.Copy {
 	datasets := p.Datasets()
 	for rec := range p.volumeReports() {
 		id, name, _ := strings.Cut(strings.TrimPrefix(rec.Key, registry.VolumesPrefix), "/")
-		if d, replicated := datasets[name]; !wanted(name) || replicated && d.Holder != id {
+		if d, replicated := datasets[name]; !wanted(name) || replicated && d.Primary != id {
 			continue
 		}
 		v, err := registry.Decode[registry.Volume](rec)

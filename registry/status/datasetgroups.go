@@ -15,14 +15,14 @@ func (p *Snapshot) groupProblems(d Dataset) (found []api.CopyProblem) {
 	add := func(kind, what, next string) {
 		found = append(found, api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: kind, What: what, Next: next})
 	}
-	holder := registry.MachineID(d.Holder)
+	primary := registry.MachineID(d.Primary)
 	if d.InElection() || d.Removed {
 		return nil
 	}
 	running, unfenced := p.writers(d)
-	problem := p.CopyReport(d, d.Holder).GetJoinProblem()
+	problem := p.CopyReport(d, d.Primary).GetJoinProblem()
 	if problem != "" {
-		add("join", "on "+p.Called(holder)+": "+problem, "remove the cause; the next start of its units tries again")
+		add("join", "on "+p.Called(primary)+": "+problem, "remove the cause; the next start of its units tries again")
 	}
 	// Of two datasets, only the one that the other joins has these.
 	if len(d.Apart) > 0 && (d.JoinWaits != "" || len(d.Joining) > 0 && len(running) > 0) {
@@ -48,11 +48,11 @@ func (p *Snapshot) groupProblems(d Dataset) (found []api.CopyProblem) {
 
 // writers returns the units that are launched with a dataset's volumes, and those of them that lack their fencing.
 func (p *Snapshot) writers(d Dataset) (running, unfenced []string) {
-	holder := registry.MachineID(d.Holder)
+	primary := registry.MachineID(d.Primary)
 	for _, user := range d.Users {
 		name := unit.Name(user)
-		a := registry.Lookup[registry.Assignment](p.View, registry.AssignmentKey(holder, name))
-		o := registry.Lookup[registry.Observed](p.View, registry.ObservedKey(holder, name))
+		a := registry.Lookup[registry.Assignment](p.View, registry.AssignmentKey(primary, name))
+		o := registry.Lookup[registry.Observed](p.View, registry.ObservedKey(primary, name))
 		if unit.MakesVolume(name) || o.GetActive() != "active" || a == nil {
 			continue
 		}

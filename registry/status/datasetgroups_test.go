@@ -20,7 +20,7 @@ func TestRemoveFrom(t *testing.T) {
 		{"all go with the dataset", "media posts", registry.Target_INACTIVE, "[media posts] [] true"},
 		{"a stranger is refused", "media other", registry.Target_INACTIVE, "not replicated together"},
 	} {
-		rec := &registry.Dataset{Volumes: []string{"media", "posts"}, Unused: []string{"media"}, Holder: "m1", Users: []string{"db.service"}}
+		rec := &registry.Dataset{Volumes: []string{"media", "posts"}, Unused: []string{"media"}, Primary: "m1", Users: []string{"db.service"}}
 		p := snapshotOf(t, append(rec.Puts("media"),
 			registry.Op{Key: registry.MachineKey("m1"), Value: registry.Encode(&registry.Machine{})},
 			registry.Op{Key: registry.UnitKey("db.service"), Value: registry.Encode(&registry.Unit{Target: tt.target})})...)
@@ -33,9 +33,9 @@ func TestRemoveFrom(t *testing.T) {
 	}
 }
 
-func TestVolumeWithAStandbyIsNotLostWithItsHolder(t *testing.T) {
+func TestVolumeWithAStandbyIsNotLostWithItsPrimary(t *testing.T) {
 	for _, complete := range []bool{false, true} {
-		rec := &registry.Dataset{Volumes: []string{"posts"}, Holder: "m1", Standbys: []string{"m2"}}
+		rec := &registry.Dataset{Volumes: []string{"posts"}, Primary: "m1", Standbys: []string{"m2"}}
 		p := snapshotOf(t, append(rec.Puts("posts"),
 			registry.Op{Key: registry.MachineKey("m1"), Value: registry.Encode(&registry.Machine{})},
 			registry.Op{Key: registry.VolumeKey("m1", "posts"), Value: registry.Encode(&registry.Volume{SizeBytes: 1})},

@@ -38,16 +38,16 @@ func (p *Snapshot) CopyReport(d Dataset, machine string) *registry.DatasetCopy {
 	return registry.Lookup[registry.DatasetCopy](p.View, registry.CopyReportsOf(registry.MachineID(machine))+d.Name)
 }
 
-// withDatasets gives each replicated volume one entry, on its holder. Other machines' records of
+// withDatasets gives each replicated volume one entry, on its primary. Other machines' records of
 // it are from before they stopped being that.
 func (p *Snapshot) withDatasets(list []api.Volume, name string) []api.Volume {
 	for volume, d := range p.Datasets() {
 		if name != "" && volume != name {
 			continue
 		}
-		holder := registry.MachineID(d.Holder)
-		v := api.Volume{Name: volume, Machine: holder, Hostname: p.Machine(holder).Record.GetHostname(), MachineIs: p.Machine(holder).State, Units: d.UnitNames()}
-		if i := slices.IndexFunc(list, func(had api.Volume) bool { return had.Name == volume && had.Machine == holder }); i >= 0 {
+		primary := registry.MachineID(d.Primary)
+		v := api.Volume{Name: volume, Machine: primary, Hostname: p.Machine(primary).Record.GetHostname(), MachineIs: p.Machine(primary).State, Units: d.UnitNames()}
+		if i := slices.IndexFunc(list, func(had api.Volume) bool { return had.Name == volume && had.Machine == primary }); i >= 0 {
 			v = list[i]
 		}
 		v.Replication, v.Backup = p.replication(d), p.backupStatus(d, volume)
@@ -77,12 +77,12 @@ func (p *Snapshot) replication(d Dataset) *api.Replication {
 	if d.InElection() || d.Removed {
 		r.Waits = cmp.Or(d.Waits, "its copies are being compared")
 	}
-	holder := p.CopyReport(d, d.Holder)
-	if holder.GetSetBack() != nil { // a person may have to choose between two branches
+	primary := p.CopyReport(d, d.Primary)
+	if primary.GetSetBack() != nil { // a person may have to choose between two branches
 		r.Waits = cmp.Or(r.Waits, d.Waits)
 	}
-	complaints := holder.GetStandbyProblems()
-	if p.IsLost(registry.MachineID(d.Holder)) { // it can't withdraw them, and its own failure may have caused them
+	complaints := primary.GetStandbyProblems()
+	if p.IsLost(registry.MachineID(d.Primary)) { // it can't withdraw them, and its own failure may have caused them
 		complaints = nil
 	}
 	for _, id := range d.Standbys {

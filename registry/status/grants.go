@@ -26,7 +26,7 @@ func (p *Snapshot) grantsOf(m registry.MachineID) machineGrants {
 	g := machineGrants{lapsed: map[unit.Name]bool{}}
 	for name, rec := range registry.Under[string](p.View, registry.CopyOrdersOf(m)) {
 		d, err := registry.Decode[registry.Dataset](rec)
-		if err != nil || d.Holder != string(m) {
+		if err != nil || d.Primary != string(m) {
 			continue
 		}
 		if p.isGranted(Dataset{Dataset: d, Name: name}) {
@@ -44,15 +44,15 @@ func (p *Snapshot) grantsOf(m registry.MachineID) machineGrants {
 	return g
 }
 
-// isGranted says that the standbys keep a dataset's holder running. It doesn't wait until the leader
+// isGranted says that the standbys keep a dataset's primary running. It doesn't wait until the leader
 // has recorded that: callers' machines reset their connections to an instance as soon as it is lost.
 func (p *Snapshot) isGranted(d Dataset) bool {
-	if d.InElection() || p.isKnownOff(d.Holder) {
+	if d.InElection() || p.isKnownOff(d.Primary) {
 		return false
 	}
-	grant := d.HoldersGrant()
+	grant := d.PrimariesGrant()
 	isDeaf := func(id string) bool {
-		return !p.Machine(registry.MachineID(id)).Reachable() || !p.CopyReport(d, id).GetHearsHolder()
+		return !p.Machine(registry.MachineID(id)).Reachable() || !p.CopyReport(d, id).GetHearsPrimary()
 	}
 	allHear := len(grant.GetGrantors()) > 0 && !slices.ContainsFunc(grant.GetGrantors(), isDeaf)
 	return d.RunsOnGrant() || grant.GetOpen() && allHear
@@ -100,16 +100,16 @@ func (p *Snapshot) rankPlace(name unit.Name, s api.UnitState) (Rank, string) {
 	return LastResort, p.whyAvoided(s.Machine)
 }
 
-// OpenGrant returns a volume whose holder may be running on promises that involve a machine, with
-// nobody in reach who could end them; empty: there is none. Its holder and standbys may only be cut off.
+// OpenGrant returns a volume whose primary may be running on promises that involve a machine, with
+// nobody in reach who could end them; empty: there is none. Its primary and standbys may only be cut off.
 func (p *Snapshot) OpenGrant(m registry.MachineID) (volume string) {
 	isAccountedFor := func(id string) bool { return p.Machine(registry.MachineID(id)).Reachable() || p.isKnownOff(id) }
 	for _, rec := range registry.Under[string](p.View, registry.CopyOrdersOf(m)) {
 		d, err := registry.Decode[registry.Dataset](rec)
-		if err != nil || !d.HoldersGrant().GetOpen() || len(d.Volumes) == 0 {
+		if err != nil || !d.PrimariesGrant().GetOpen() || len(d.Volumes) == 0 {
 			continue
 		}
-		parties := append([]string{d.Holder}, d.Grant.Closers...)
+		parties := append([]string{d.Primary}, d.Grant.Closers...)
 		if slices.Contains(parties, string(m)) && !slices.ContainsFunc(parties, isAccountedFor) {
 			return d.Volumes[0]
 		}
@@ -117,13 +117,13 @@ func (p *Snapshot) OpenGrant(m registry.MachineID) (volume string) {
 	return ""
 }
 
-// grantProblems says that a dataset's holder runs on a grant.
+// grantProblems says that a dataset's primary runs on a grant.
 func (p *Snapshot) grantProblems(d Dataset) []api.CopyProblem {
 	if !d.RunsOnGrant() {
 		return nil
 	}
-	holder := p.Called(registry.MachineID(d.Holder))
+	primary := p.Called(registry.MachineID(d.Primary))
 	return []api.CopyProblem{{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: "grant",
-		What: "is still served by " + holder + ", which only its standbys hear; its units run, but can't be changed",
-		Next: "restart clusterd on " + holder + ", or repair its network; or let a standby take over: clusterctl volume promote " + d.Volumes[0]}}
+		What: "is still served by " + primary + ", which only its standbys hear; its units run, but can't be changed",
+		Next: "restart clusterd on " + primary + ", or repair its network; or let a standby take over: clusterctl volume promote " + d.Volumes[0]}}
 }

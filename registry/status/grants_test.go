@@ -29,11 +29,11 @@ const grantedText = "[Container]\nImage=db\nNetwork=shop.network\n"
 func newGrantCase(change func(*grantCase)) *grantCase {
 	file := string(unit.HashOf([]byte(grantedText)))
 	c := &grantCase{
-		dataset: &registry.Dataset{Volumes: []string{"rows"}, Users: []string{"db.service"}, Copies: 2, Holder: "m1", Standbys: []string{"m2"},
-			Grant: &registry.StandbyGrant{Holder: "m1", Grantors: []string{"m2"}, Closers: []string{"m2"}, Open: true, RunsOn: true}},
+		dataset: &registry.Dataset{Volumes: []string{"rows"}, Users: []string{"db.service"}, Copies: 2, Primary: "m1", Standbys: []string{"m2"},
+			Grant: &registry.StandbyGrant{Primary: "m1", Grantors: []string{"m2"}, Closers: []string{"m2"}, Open: true, RunsOn: true}},
 		assigned: &registry.Assignment{File: file, Target: registry.Target_LAUNCHED},
 		observed: &registry.Observed{File: file, Active: "active", Granted: true, Addresses: map[string]string{"shop.network": "10.48.1.2"}},
-		standby:  &registry.DatasetCopy{HearsHolder: true, Complete: true},
+		standby:  &registry.DatasetCopy{HearsPrimary: true, Complete: true},
 		living:   []registry.MachineID{"m2", "m3"},
 		away:     map[registry.MachineID]*registry.Away{},
 	}
@@ -89,12 +89,12 @@ func TestAUnitOnAGrantGetsCalls(t *testing.T) {
 		{"its machine is dead", nil, runs},
 		{"its machine is silent", func(c *grantCase) { c.silent = true }, runs},
 		{"the leader has yet to record it", func(c *grantCase) { c.dataset.Grant.RunsOn = false }, runs},
-		{"the leader has yet to take it back", func(c *grantCase) { c.standby.HearsHolder = false }, runs},
-		{"nobody hears it", func(c *grantCase) { c.dataset.Grant.RunsOn, c.standby.HearsHolder = false, false }, lost},
+		{"the leader has yet to take it back", func(c *grantCase) { c.standby.HearsPrimary = false }, runs},
+		{"nobody hears it", func(c *grantCase) { c.dataset.Grant.RunsOn, c.standby.HearsPrimary = false, false }, lost},
 		{"the standby's report is old", func(c *grantCase) { c.dataset.Grant.RunsOn, c.living = false, nil }, lost},
 		{"one of two standbys hears it", func(c *grantCase) { c.dataset.Grant.RunsOn, c.dataset.Grant.Grantors = false, []string{"m2", "m3"} }, lost},
 		{"the grant is closed", func(c *grantCase) { c.dataset.Grant.RunsOn, c.dataset.Grant.Open = false, false }, lost},
-		{"the grant is a former holder's", func(c *grantCase) { c.dataset.Grant.Holder = "m3" }, lost},
+		{"the grant is a former holder's", func(c *grantCase) { c.dataset.Grant.Primary = "m3" }, lost},
 		{"an election has begun", func(c *grantCase) { c.dataset.Phase = registry.DatasetPhase_DATASET_ELECTING }, lost},
 		{"its machine is confirmed dead", confirmedDead("m1"), lost},
 		{"an older release fences it", func(c *grantCase) { c.observed.Granted, c.observed.Fenced = false, true }, lost},

@@ -35,7 +35,7 @@ type Instance struct {
 	Unclaimed bool
 	// Up says that it is ready, or lacks only the end of its start or a passed health check.
 	Up bool
-	// Killed says that a stalled holder has killed it, and may be unable to close its connections.
+	// Killed says that a stalled primary has killed it, and may be unable to close its connections.
 	Killed bool
 	// HostName is the one that nsrun chose for a compose service; empty for other units.
 	HostName string

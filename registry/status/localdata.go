@@ -41,8 +41,8 @@ func (p *Snapshot) localDataProblems(datasets map[string]Dataset) (found []api.C
 	primaries := map[registry.MachineID]bool{}
 	for volume, d := range datasets {
 		stored[volume] = forecast.Stored{}
-		if d.Holder != "" && (d.Copies > 1 || d.Backup != nil) {
-			primaries[registry.MachineID(d.Holder)] = true
+		if d.Primary != "" && (d.Copies > 1 || d.Backup != nil) {
+			primaries[registry.MachineID(d.Primary)] = true
 		}
 	}
 	if len(primaries) == 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
-// Pause says why a dataset with confirm=always takes no writes although it has a holder. Zero: it takes them.
+// Pause says why a dataset with confirm=always takes no writes although it has a primary. Zero: it takes them.
 type Pause struct {
 	Why, Next string
 	// Lasts says that it won't end before a machine returns or a person acts. Other pauses may be
@@ -20,23 +20,23 @@ type Pause struct {
 	hasOwnProblem bool
 }
 
-// PauseOf goes by the holder's report, not by the standbys' leases: a standby needs no clusterd to confirm.
+// PauseOf goes by the primary's report, not by the standbys' leases: a standby needs no clusterd to confirm.
 func (p *Snapshot) PauseOf(d Dataset) Pause {
 	if !d.GetConfirmsAlways() || !p.isServed(d) {
 		return Pause{}
 	}
-	holder := p.Called(registry.MachineID(d.Holder))
-	report := p.CopyReport(d, d.Holder)
-	journal := "journalctl -u clusterd-copies on " + holder
+	primary := p.Called(registry.MachineID(d.Primary))
+	report := p.CopyReport(d, d.Primary)
+	journal := "journalctl -u clusterd-copies on " + primary
 	mayAnswer := func(id string) bool { return p.takesRounds(d, id) }
 	switch {
 	case p.hasTwoBranches(d):
 		_, choice, _ := strings.Cut(d.Waits, "; ")
-		return Pause{Why: "the disk of " + holder + " was set back", Next: choice, Lasts: true, hasOwnProblem: true}
+		return Pause{Why: "the disk of " + primary + " was set back", Next: choice, Lasts: true, hasOwnProblem: true}
 	case report.GetStall() != nil:
-		return Pause{Why: report.Stall.Describe(holder), Next: journal, hasOwnProblem: true}
+		return Pause{Why: report.Stall.Describe(primary), Next: journal, hasOwnProblem: true}
 	case report.GetSendProblem() != "":
-		return Pause{Why: holder + " can't send its snapshots", Next: p.repairSender(d)}
+		return Pause{Why: primary + " can't send its snapshots", Next: p.repairSender(d)}
 	case len(d.Unjoined) > 0:
 		next := cmp.Or(d.JoinWaits, "wait until they are merged")
 		return Pause{Why: "the application's volumes are not replicated together yet", Next: next}
@@ -48,22 +48,22 @@ func (p *Snapshot) PauseOf(d Dataset) Pause {
 	return p.pauseForStandby(d)
 }
 
-// isServed says that the holder's last report describes a dataset in use.
+// isServed says that the primary's last report describes a dataset in use.
 func (p *Snapshot) isServed(d Dataset) bool {
-	hasHolder := !d.InElection() && (d.RunsOnGrant() || !p.IsLost(registry.MachineID(d.Holder)))
-	return d.Started && !d.Removed && hasHolder
+	hasPrimary := !d.InElection() && (d.RunsOnGrant() || !p.IsLost(registry.MachineID(d.Primary)))
+	return d.Started && !d.Removed && hasPrimary
 }
 
-// hasTwoBranches says that a person must choose between a holder that was set back and its standby.
+// hasTwoBranches says that a person must choose between a primary that was set back and its standby.
 func (p *Snapshot) hasTwoBranches(d Dataset) bool {
 	isOpen := d.Phase == registry.DatasetPhase_DATASET_SERVING && d.Waits != "" && !d.Removed
-	return isOpen && p.CopyReport(d, d.Holder).GetSetBack() != nil
+	return isOpen && p.CopyReport(d, d.Primary).GetSetBack() != nil
 }
 
 func (p *Snapshot) isInReach(id string) bool { return p.Machine(registry.MachineID(id)).Reachable() }
 
 func (p *Snapshot) takesRounds(d Dataset, standby string) bool {
-	return p.isInReach(standby) && !slices.Contains(p.CopyReport(d, d.Holder).GetFailing(), standby)
+	return p.isInReach(standby) && !slices.Contains(p.CopyReport(d, d.Primary).GetFailing(), standby)
 }
 
 func (p *Snapshot) someCalled(ids []string) string {
@@ -75,16 +75,16 @@ func (p *Snapshot) someCalled(ids []string) string {
 }
 
 func (p *Snapshot) pauseForWitness(d Dataset) Pause {
-	holder := p.Called(registry.MachineID(d.Holder))
-	why := holder + " has rebooted, and only " + p.someCalled(d.Witnesses) + " can show that it still has all confirmed writes"
+	primary := p.Called(registry.MachineID(d.Primary))
+	why := primary + " has rebooted, and only " + p.someCalled(d.Witnesses) + " can show that it still has all confirmed writes"
 	isReadable := func(id string) bool { return p.isInReach(id) && p.CopyReport(d, id).GetBroken() == "" }
 	if i := slices.IndexFunc(d.Witnesses, isReadable); i >= 0 {
 		return Pause{Why: why, Next: p.repairStandby(d, d.Witnesses[i])}
 	}
 	first := p.Called(registry.MachineID(d.Witnesses[0]))
-	next := "bring " + first + " back; or, if the disk of " + holder + " was not reverted: clusterctl machine confirm-dead " + first
+	next := "bring " + first + " back; or, if the disk of " + primary + " was not reverted: clusterctl machine confirm-dead " + first
 	if p.isInReach(d.Witnesses[0]) {
-		next = "repair the pool on " + first + "; or, if the disk of " + holder + " was not reverted: clusterctl machine drain " + first
+		next = "repair the pool on " + first + "; or, if the disk of " + primary + " was not reverted: clusterctl machine drain " + first
 	}
 	return Pause{Why: why, Next: next, Lasts: true}
 }
@@ -136,13 +136,13 @@ func (p *Snapshot) repairStandby(d Dataset, id string) string {
 	if p.CopyReport(d, id).GetPressure() != "" {
 		return "make room in the pool on " + on
 	}
-	return "check that " + on + " runs, and that " + p.Called(registry.MachineID(d.Holder)) + " reaches it; see journalctl -u clusterd-copies on " + on
+	return "check that " + on + " runs, and that " + p.Called(registry.MachineID(d.Primary)) + " reaches it; see journalctl -u clusterd-copies on " + on
 }
 
-// repairSender is for a holder whose rounds fail by its own fault.
+// repairSender is for a primary whose rounds fail by its own fault.
 func (p *Snapshot) repairSender(d Dataset) string {
-	on := p.Called(registry.MachineID(d.Holder))
-	if p.CopyReport(d, d.Holder).GetPressure() != "" {
+	on := p.Called(registry.MachineID(d.Primary))
+	if p.CopyReport(d, d.Primary).GetPressure() != "" {
 		return "make room in the pool on " + on
 	}
 	return "journalctl -u clusterd-copies on " + on

@@ -11,22 +11,22 @@ import (
 // strictPair is a sound dataset with confirm=always on m1 and m2.
 type strictPair struct {
 	*registry.Dataset
-	holder, standby *registry.DatasetCopy
-	states          map[string]string
+	primary, standby *registry.DatasetCopy
+	states           map[string]string
 }
 
 func (s strictPair) loseStandby() {
 	s.states["m2"] = "dead"
-	s.holder.Failing = []string{"m2"}
-	s.holder.Pause = "no standby"
+	s.primary.Failing = []string{"m2"}
+	s.primary.Pause = "no standby"
 }
 
 func describePair(t *testing.T, change func(strictPair)) string {
 	s := strictPair{
-		Dataset: &registry.Dataset{Volumes: []string{"db"}, Copies: 2, Holder: "m1", Standbys: []string{"m2"}, Started: true,
+		Dataset: &registry.Dataset{Volumes: []string{"db"}, Copies: 2, Primary: "m1", Standbys: []string{"m2"}, Started: true,
 			ConfirmsFor: []string{"web.service"}, ConfirmsAlways: true,
 			Confirming: &registry.Confirming{Standbys: []string{"m2"}}},
-		holder:  &registry.DatasetCopy{InSync: []string{"m2"}},
+		primary: &registry.DatasetCopy{InSync: []string{"m2"}},
 		standby: &registry.DatasetCopy{Boot: "1", SeenBoot: "1", Complete: true},
 		states:  map[string]string{"m1": "alive", "m2": "alive"},
 	}
@@ -35,7 +35,7 @@ func describePair(t *testing.T, change func(strictPair)) string {
 	put := func(key string, m registry.Message) {
 		records = append(records, registry.Op{Key: key, Value: registry.Encode(m)})
 	}
-	put(registry.CopyReportsOf("m1")+"db", s.holder)
+	put(registry.CopyReportsOf("m1")+"db", s.primary)
 	put(registry.CopyReportsOf("m2")+"db", s.standby)
 	facts := map[string]string{registry.FactPool: registry.PoolBtrfs}
 	for m := range s.states {
@@ -73,16 +73,16 @@ func TestPausesAndLapsesNameTheirCause(t *testing.T) {
 			s.standby.Pressure = "full"
 		}, "m2 takes no data; make room in the pool on m2", "bring"},
 		{"a burst beyond the default MaxLoss=", func(s strictPair) {
-			s.holder.Pause = "a burst"
-			s.holder.InSync = nil
+			s.primary.Pause = "a burst"
+			s.primary.InSync = nil
 		}, "m2 is still receiving", "no current copy"},
 		{"the holder's fault", func(s strictPair) {
-			s.holder.SendProblem = "btrfs fails"
-			s.holder.StandbyProblems = map[string]string{"m2": "btrfs fails"}
+			s.primary.SendProblem = "btrfs fails"
+			s.primary.StandbyProblems = map[string]string{"m2": "btrfs fails"}
 		}, "m1 can't send its snapshots: btrfs fails", "m2"},
 		{"a dead holder's complaint", func(s strictPair) {
 			s.states["m1"] = "dead"
-			s.holder.StandbyProblems = map[string]string{"m2": "it does not answer"}
+			s.primary.StandbyProblems = map[string]string{"m2": "it does not answer"}
 		}, "lasts false", "does not answer"},
 		{"no witness", func(s strictPair) {
 			s.loseStandby()
@@ -90,7 +90,7 @@ func TestPausesAndLapsesNameTheirCause(t *testing.T) {
 		}, "clusterctl machine confirm-dead m2", "add a machine"},
 		{"a standby has rebooted", func(s strictPair) { s.standby.Boot = "2" }, "since its reboot", "pauses"},
 		{"two branches", func(s strictPair) {
-			s.holder.SetBack = &registry.SetBack{Standby: "m2"}
+			s.primary.SetBack = &registry.SetBack{Standby: "m2"}
 			s.Waits = "it was set back; choose"
 		}, "it was set back; choose; urgent true", "lacks a standby"},
 		{"a lapse", func(s strictPair) {

@@ -14,12 +14,12 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
-// holds is what a dataset's holder has said of new volumes; nil: nothing, or it no longer counts.
+// holds is what a dataset's primary has said of new volumes; nil: nothing, or it no longer counts.
 func (p *Snapshot) holds(d Dataset) *registry.Holds {
 	if d.InElection() || d.Removed {
 		return nil
 	}
-	return p.CopyReport(d, d.Holder).GetHolds()
+	return p.CopyReport(d, d.Primary).GetHolds()
 }
 
 // HeldVolumes are the new volumes whose units wait for a restore or another choice, sorted.
@@ -77,10 +77,10 @@ func (p *Snapshot) hasOtherData(set string, but Dataset) bool {
 	return false
 }
 
-// lastBackup is that of one volume, in Unix milliseconds. The holder's report may be ahead of the
+// lastBackup is that of one volume, in Unix milliseconds. The primary's report may be ahead of the
 // record.
 func (p *Snapshot) lastBackup(d Dataset, volume string) int64 {
-	report := p.CopyReport(d, d.Holder)
+	report := p.CopyReport(d, d.Primary)
 	last := max(d.LastBackups[volume], d.LastUnnamedBackup, report.GetHolds().GetHeld()[volume])
 	last = max(last, report.GetBackup().GetPartial()[volume])
 	if named := report.GetBackup().GetVolumes(); len(named) == 0 || slices.Contains(named, volume) {
@@ -113,7 +113,7 @@ func (p *Snapshot) backupStatus(d Dataset, volume string) *api.BackupStatus {
 	if d.Removed || d.Backup == nil && d.LastBackup() == 0 {
 		return nil
 	}
-	report, holds := p.CopyReport(d, d.Holder), p.holds(d)
+	report, holds := p.CopyReport(d, d.Primary), p.holds(d)
 	s := &api.BackupStatus{Volume: volume, Units: d.allUnits(), Unchecked: holds.GetUnchecked()[volume], Warning: report.GetBackup().GetWarning()}
 	_, s.Held = holds.GetHeld()[volume]
 	if last := p.lastBackup(d, volume); last != 0 {
@@ -159,13 +159,13 @@ func (p *Snapshot) whyLost(d Dataset) string {
 	return strings.Join(slices.Compact(causes), ", and ")
 }
 
-// deadHolder returns the name of a dataset's holder if that machine is dead; otherwise it is empty.
-func (p *Snapshot) deadHolder(d Dataset) string {
-	holder := registry.MachineID(d.Holder)
-	if m := p.Machine(holder); !m.known || m.State != api.StateDead {
+// deadPrimary returns the name of a dataset's primary if that machine is dead; otherwise it is empty.
+func (p *Snapshot) deadPrimary(d Dataset) string {
+	primary := registry.MachineID(d.Primary)
+	if m := p.Machine(primary); !m.known || m.State != api.StateDead {
 		return ""
 	}
-	return p.Called(holder)
+	return p.Called(primary)
 }
 
 func (p *Snapshot) isRebooting(m registry.MachineID) bool {
@@ -190,9 +190,9 @@ func (p *Snapshot) lostProblem(d Dataset) (api.CopyProblem, bool) {
 		found.What += "; its last backup is " + age
 		found.Kind, found.Next, found.Bad = api.ProblemRestore, p.RestoreCommand(d), true
 		found.Restores = true
-		found.DeadHolder = p.deadHolder(d)
+		found.DeadHolder = p.deadPrimary(d)
 	}
-	if warning := p.CopyReport(d, d.Holder).GetBackup().GetWarning(); warning != "" {
+	if warning := p.CopyReport(d, d.Primary).GetBackup().GetWarning(); warning != "" {
 		found.What += "; " + warning
 	}
 	return found, why != ""
@@ -225,7 +225,7 @@ func (p *Snapshot) heldProblem(d Dataset) (api.CopyProblem, bool) {
 		found.Next = "clusterctl volume backups " + held[0]
 	case d.Backup == nil:
 		found.Next = "give its unit Backup= again; then: " + found.Next
-	case p.CopyReport(d, d.Holder).GetBackup().GetLastUnixMs() != 0 && len(held) < len(d.Volumes): // the other volumes must not go back in time
+	case p.CopyReport(d, d.Primary).GetBackup().GetLastUnixMs() != 0 && len(held) < len(d.Volumes): // the other volumes must not go back in time
 		isHeld := func(volume string) bool { return slices.Contains(held, volume) }
 		others := slices.DeleteFunc(slices.Clone(d.Volumes), isHeld)
 		found.Next = fmt.Sprintf("clusterctl stop %s; clusterctl volume restore %s --from-backup --replace --leave-out %s; clusterctl start %[1]s",

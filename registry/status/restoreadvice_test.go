@@ -23,7 +23,7 @@ type backedUpSite struct {
 func newBackedUpSite() *backedUpSite {
 	term, last := &registry.Term{Epoch: 1, Count: 2}, time.Now().Add(-3*time.Hour).UnixMilli()
 	return &backedUpSite{
-		dataset: &registry.Dataset{Volumes: []string{"rows"}, Holder: "m1", Term: term, Users: []string{"db.service", "rows-volume.service"},
+		dataset: &registry.Dataset{Volumes: []string{"rows"}, Primary: "m1", Term: term, Users: []string{"db.service", "rows-volume.service"},
 			Backup: &registry.BackupOrder{}, LastBackups: map[string]int64{"rows": last}},
 		report:  &registry.DatasetCopy{Term: term, Live: term, Backup: &registry.BackupState{}, Holds: &registry.Holds{}},
 		machine: &registry.Machine{Hostname: "m1"}, set: "shop",
@@ -60,7 +60,7 @@ func TestAdviceAboutBackedUpVolumes(t *testing.T) {
 	elect := func(s *site) { s.dataset.Phase = registry.DatasetPhase_DATASET_ELECTING }
 	hold := func(s *site) { s.report.Holds.Held = s.dataset.LastBackups }
 	addWiki := func(s *site) {
-		s.other = &registry.Dataset{Volumes: []string{"wiki"}, Holder: "m1", Users: []string{"wiki.service"}, Backup: s.dataset.Backup, LastBackups: map[string]int64{"wiki": 1}}
+		s.other = &registry.Dataset{Volumes: []string{"wiki"}, Primary: "m1", Users: []string{"wiki.service"}, Backup: s.dataset.Backup, LastBackups: map[string]int64{"wiki": 1}}
 	}
 	const restore = "restore: clusterctl restore --set shop"
 	for _, row := range []struct {

@@ -10,12 +10,12 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// LacksCopies says that a dataset has no holder, and that no member which answers could become one.
+// LacksCopies says that a dataset has no primary, and that no member which answers could become one.
 func (p *Snapshot) LacksCopies(d Dataset) bool {
 	works := func(id string) bool {
 		return p.Machine(registry.MachineID(id)).Reachable() && p.CopyReport(d, id).GetBroken() == ""
 	}
-	if d.Dataset == nil || works(d.Holder) && !d.InElection() {
+	if d.Dataset == nil || works(d.Primary) && !d.InElection() {
 		return false
 	}
 	return !slices.ContainsFunc(d.Members(), func(id string) bool { return works(id) && p.CopyReport(d, id).HasData() })

@@ -26,7 +26,7 @@ func (p *Snapshot) spaceProblems(d Dataset) (found []api.CopyProblem) {
 			}
 			add("room "+id, false, role+" the pool on "+p.Called(m)+", which is short of room: "+text, next)
 		}
-		isListed := id != d.Holder && d.Unready[id] != "" // as a standby that is not ready
+		isListed := id != d.Primary && d.Unready[id] != "" // as a standby that is not ready
 		if m := registry.MachineID(id); p.CopyReport(d, id).GetLacksFree() && p.Machine(m).Reachable() && !isListed {
 			size := phrase.Size(uint64(p.CopyReport(d, id).DataFreeBytes))
 			add("room "+id+" reserved", false, "lacks its "+size+" of free room on "+p.Called(m),
@@ -36,17 +36,17 @@ func (p *Snapshot) spaceProblems(d Dataset) (found []api.CopyProblem) {
 	if d.InElection() || d.Removed {
 		return found
 	}
-	holder, report := registry.MachineID(d.Holder), p.CopyReport(d, d.Holder)
+	primary, report := registry.MachineID(d.Primary), p.CopyReport(d, d.Primary)
 	switch {
 	case d.DataMaxBytes == 0:
 	case report.GetLimitProblem() != "":
-		add("limit", true, "is not limited on "+p.Called(holder)+": "+report.LimitProblem, "choose a machine whose pool has quotas: clusterctl volume move "+d.Volumes[0]+" MACHINE")
+		add("limit", true, "is not limited on "+p.Called(primary)+": "+report.LimitProblem, "choose a machine whose pool has quotas: clusterctl volume move "+d.Volumes[0]+" MACHINE")
 	case report.GetAtLimit():
 		add("limit", true, "is at the limit of "+phrase.Size(uint64(d.DataMaxBytes))+", beyond which the writes of "+phrase.FirstOf(d.writers(), phrase.NamesMax)+" fail",
 			"delete files in it, or raise DataMax=")
 	}
 	if cause, fix, _ := strings.Cut(report.GetFlushProblem(), "; "); cause != "" {
-		add("flush", false, "can have an empty file in its copies and backups after a rename without fsync on "+p.Called(holder)+": "+cause,
+		add("flush", false, "can have an empty file in its copies and backups after a rename without fsync on "+p.Called(primary)+": "+cause,
 			"on that machine: "+fix)
 	}
 	if left := report.GetLeftOut(); len(left) > 0 {

@@ -27,7 +27,7 @@ func TestSpaceProblems(t *testing.T) {
 			registry.Op{Key: registry.CopyReportsOf("m1") + "db", Value: registry.Encode(tt.report)})
 		got := ""
 		for _, problem := range p.spaceProblems(Dataset{Name: "db", Dataset: &registry.Dataset{
-			Volumes: []string{"db"}, Holder: "m1", DataMaxBytes: tt.limit, Units: []string{"db-volume.service"}, Users: []string{"db-volume.service", "db.service"},
+			Volumes: []string{"db"}, Primary: "m1", DataMaxBytes: tt.limit, Units: []string{"db-volume.service"}, Users: []string{"db-volume.service", "db.service"},
 		}}) {
 			got += problem.What
 		}

@@ -32,11 +32,11 @@ func (p *Snapshot) stallProblems(d Dataset) (found []api.CopyProblem) {
 		if stall.Cause == registry.StallCause_STALL_DISK {
 			problem.Next = "thaw or repair that disk; see journalctl -k on " + on
 		}
-		if id == d.Holder {
+		if id == d.Primary {
 			problem.What = "has a stalled holder: " + stall.Describe(on)
 			problem.Bad = true
 		}
-		if id == d.Holder && len(d.Standbys) > 0 && !d.InElection() {
+		if id == d.Primary && len(d.Standbys) > 0 && !d.InElection() {
 			const promote = "; if no standby has taken over after %.0f s, you can give up the writes that it lacks: " +
 				"clusterctl volume promote %s"
 			problem.Next += fmt.Sprintf(promote, registry.StallMax.Seconds(), d.Volumes[0])
@@ -50,12 +50,12 @@ func (p *Snapshot) stallProblems(d Dataset) (found []api.CopyProblem) {
 func (p *Snapshot) isStalled(d Dataset, machine string) bool {
 	stall := p.StallOf(d, machine)
 	if stall.GetCause() == registry.StallCause_STALL_SERVICE {
-		return machine == d.Holder && len(d.ConfirmsFor) > 0
+		return machine == d.Primary && len(d.ConfirmsFor) > 0
 	}
 	return stall != nil
 }
 
-// isKilled says that a dismissed holder has killed a unit that is leaving it. Its sockets stay open
+// isKilled says that a dismissed primary has killed a unit that is leaving it. Its sockets stay open
 // while the disk hangs, so only the callers' machines can end their connections.
 func (p *Snapshot) isKilled(name unit.Name, s api.UnitState) bool {
 	if s.Assigned != api.TargetGone {

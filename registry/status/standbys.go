@@ -15,27 +15,27 @@ func (p *Snapshot) memberProblems(d Dataset, standbys []api.Standby) (found []ap
 	}
 	for _, id := range d.Machines() {
 		if why, on := p.CopyReport(d, id).GetBroken(), p.Called(registry.MachineID(id)); why != "" {
-			add("pool "+id, id == d.Holder, "can't use the pool on "+on+": "+why, "repair or replace that disk, and reboot "+on+"; see clusterctl help replication")
+			add("pool "+id, id == d.Primary, "can't use the pool on "+on+": "+why, "repair or replace that disk, and reboot "+on+"; see clusterctl help replication")
 		}
 	}
 	found = append(found, p.stallProblems(d)...)
-	holder, report := p.Called(registry.MachineID(d.Holder)), p.CopyReport(d, d.Holder)
+	primary, report := p.Called(registry.MachineID(d.Primary)), p.CopyReport(d, d.Primary)
 	if report.GetBroken() != "" { // no standby is to blame
 		return found
 	}
 	if report.GetProblem() != "" {
-		add("service", false, "on "+holder+": "+report.Problem, "journalctl -u clusterd-copies on "+holder)
+		add("service", false, "on "+primary+": "+report.Problem, "journalctl -u clusterd-copies on "+primary)
 	}
-	if d.InElection() || d.Removed || p.isStalled(d, d.Holder) {
+	if d.InElection() || d.Removed || p.isStalled(d, d.Primary) {
 		return found
 	}
 	const list = "clusterctl volume list"
-	if why := d.Unready[d.Holder]; why != "" && report.GetDamage() == "" {
-		add("stranded", true, "is on "+holder+", which "+why, "it moves as soon as a machine that fits has a copy: "+list)
+	if why := d.Unready[d.Primary]; why != "" && report.GetDamage() == "" {
+		add("stranded", true, "is on "+primary+", which "+why, "it moves as soon as a machine that fits has a copy: "+list)
 	}
 	isSenderAtFault := report.GetSendProblem() != ""
 	if isSenderAtFault && report.Problem == "" {
-		add("sender", false, "is not replicated, because "+holder+" can't send its snapshots: "+report.SendProblem, p.repairSender(d))
+		add("sender", false, "is not replicated, because "+primary+" can't send its snapshots: "+report.SendProblem, p.repairSender(d))
 	}
 	for _, s := range standbys {
 		id, on := string(s.Machine), p.Called(s.Machine)
@@ -50,7 +50,7 @@ func (p *Snapshot) memberProblems(d Dataset, standbys []api.Standby) (found []ap
 		case s.Unready != "":
 			add("standby "+id, false, "has a standby that is not ready: "+on+" "+s.Unready, "remove that cause, or wait until a machine that fits has replaced it: "+list)
 		case d.ConfirmsAlways && !d.lacksConfirmed(id) && !p.CopyReport(d, id).WasSeenInThisBoot():
-			add("standby "+id, false, "has a standby that would not take over by itself: "+on+" was not compared with "+holder+" since its reboot",
+			add("standby "+id, false, "has a standby that would not take over by itself: "+on+" was not compared with "+primary+" since its reboot",
 				"wait for the next round; if this lasts, see journalctl -u clusterd-copies on "+on)
 		case !s.InSync:
 			add("standby "+id, false, "has no current copy on "+on+": it is catching up, or can't keep up with the writes", list)

@@ -11,9 +11,9 @@ func TestTheRightMemberIsBlamed(t *testing.T) {
 	type report = registry.DatasetCopy
 	well, broken := &report{InSync: []string{"m2"}}, &report{Broken: "bad disk", Problem: "bad disk"}
 	for _, tt := range []struct {
-		holder, standby *report
-		unready         map[string]string
-		want            string
+		primary, standby *report
+		unready          map[string]string
+		want             string
 	}{
 		{well, &report{}, nil, ""},
 		{well, &report{}, map[string]string{"m2": "is cordoned"}, "has a standby that is not ready: m2 is cordoned"},
@@ -22,9 +22,9 @@ func TestTheRightMemberIsBlamed(t *testing.T) {
 		{&report{}, broken, map[string]string{"m2": "has a broken pool"}, "can't use the pool on m2: bad disk"},
 		{&report{StandbyProblems: map[string]string{"m2": "port"}}, &report{Problem: "no socket"}, nil, "is not replicated to m2: no socket"},
 	} {
-		d := &registry.Dataset{Volumes: []string{"db"}, Copies: 2, Holder: "m1", Standbys: []string{"m2"}, Unready: tt.unready}
+		d := &registry.Dataset{Volumes: []string{"db"}, Copies: 2, Primary: "m1", Standbys: []string{"m2"}, Unready: tt.unready}
 		records := d.Puts("db")
-		for m, r := range map[registry.MachineID]*report{"m1": tt.holder, "m2": tt.standby} {
+		for m, r := range map[registry.MachineID]*report{"m1": tt.primary, "m2": tt.standby} {
 			records = append(records,
 				registry.Op{Key: registry.MachineKey(m), Value: registry.Encode(&registry.Machine{Hostname: string(m)})},
 				registry.Op{Key: registry.AliveKey(m), Value: registry.Encode(&registry.Alive{})},

@@ -7,15 +7,15 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Successors returns the standbys whose copies would be promoted without an operator, if the holder
+// Successors returns the standbys whose copies would be promoted without an operator, if the primary
 // died now. hasMaxLoss says whether a unit sets MaxLoss= itself.
 func Successors(d *registry.Dataset, reportOf func(id string) *registry.DatasetCopy, hasMaxLoss func() bool) []string {
 	if d.AwaitsSkippedBarrier() {
 		return nil
 	}
-	holder := reportOf(d.GetHolder())
+	primary := reportOf(d.GetPrimary())
 	if !d.GetConfirmsAlways() {
-		return holder.GetInSync()
+		return primary.GetInSync()
 	}
 	var found []string
 	for _, id := range d.Confirming.GetStandbys() {
@@ -24,7 +24,7 @@ func Successors(d *registry.Dataset, reportOf func(id string) *registry.DatasetC
 			continue
 		}
 		mayBeBehind := own.Complete && !d.ConfirmsImplied
-		if slices.Contains(holder.GetInSync(), id) || mayBeBehind && !hasMaxLoss() {
+		if slices.Contains(primary.GetInSync(), id) || mayBeBehind && !hasMaxLoss() {
 			found = append(found, id)
 		}
 	}

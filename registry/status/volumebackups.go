@@ -53,7 +53,7 @@ func lastOfAll(d Dataset, reports []*registry.BackupState) int64 {
 
 // LastBackupOf is the time of one volume's last backup, given the state of its dataset.
 func (p *Snapshot) LastBackupOf(d Dataset, volume string, b Backups) time.Time {
-	if at := p.CopyReport(d, d.Holder).GetBackup().GetPartial()[volume]; at != 0 {
+	if at := p.CopyReport(d, d.Primary).GetBackup().GetPartial()[volume]; at != 0 {
 		return time.UnixMilli(at)
 	}
 	return b.Last
@@ -68,13 +68,13 @@ func backupTime(unixMs int64) string {
 	return time.UnixMilli(unixMs).UTC().Format("2006-01-02 15:04 MST")
 }
 
-// judgeBackups goes by the holder's report. A new holder that has none yet hides nothing: then
+// judgeBackups goes by the primary's report. A new primary that has none yet hides nothing: then
 // the report with the latest news counts.
-func judgeBackups(holder *registry.BackupState, all []*registry.BackupState, now time.Time) (b Backups) {
+func judgeBackups(primary *registry.BackupState, all []*registry.BackupState, now time.Time) (b Backups) {
 	news := func(s *registry.BackupState) int64 { return max(s.GetLastUnixMs(), s.GetFailedUnixMs()) }
-	state, last := holder, int64(0)
+	state, last := primary, int64(0)
 	for _, s := range all {
-		if last = max(last, s.GetLastUnixMs()); holder == nil && news(s) > news(state) {
+		if last = max(last, s.GetLastUnixMs()); primary == nil && news(s) > news(state) {
 			state = s
 		}
 	}
@@ -101,7 +101,7 @@ func judgeBackups(holder *registry.BackupState, all []*registry.BackupState, now
 func (p *Snapshot) backupProblems(d Dataset) []api.CopyProblem {
 	b, ordered := p.Backups(d)
 	found := api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Next: cmp.Or(b.Next, "clusterctl volume backup "+d.Volumes[0])}
-	switch expiry := p.CopyReport(d, d.Holder).GetBackup().GetExpiryFailure(); {
+	switch expiry := p.CopyReport(d, d.Primary).GetBackup().GetExpiryFailure(); {
 	case b.Problem != "":
 		found.Kind, found.What = "backup", b.Problem
 	case ordered && expiry != "":

@@ -13,9 +13,9 @@ func TestJudgeBackups(t *testing.T) {
 	const since = "has not been backed up since 1970-01-01 01:00 UTC: "
 	failed := &state{LastUnixMs: hour, DueUnixMs: 2 * hour, Failure: "wrong password", FailedUnixMs: 3 * hour}
 	for _, row := range []struct {
-		name           string
-		holder, former *state
-		want           string
+		name            string
+		primary, former *state
+		want            string
 	}{
 		{"a volume without data needs none", &state{}, nil, ""},
 		{"one may take an hour", &state{DueUnixMs: 9 * hour}, nil, ""},
@@ -24,7 +24,7 @@ func TestJudgeBackups(t *testing.T) {
 		{"the new holder's success ends it", &state{LastUnixMs: 9 * hour, DueUnixMs: 20 * hour}, failed, ""},
 		{"silence is no success", nil, nil, "is not being backed up: its holder has not scheduled one yet"},
 	} {
-		if got := judgeBackups(row.holder, []*state{row.holder, row.former}, time.UnixMilli(10*hour)).Problem; got != row.want {
+		if got := judgeBackups(row.primary, []*state{row.primary, row.former}, time.UnixMilli(10*hour)).Problem; got != row.want {
 			t.Errorf("%s: got %q, want %q", row.name, got, row.want)
 		}
 	}

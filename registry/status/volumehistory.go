@@ -19,8 +19,8 @@ func (p *Snapshot) historyProblems(d Dataset) (found []api.CopyProblem) {
 	volume := d.Volumes[0]
 	for _, id := range d.Machines() {
 		r, on := p.CopyReport(d, id), p.Called(registry.MachineID(id))
-		if id == d.Holder && r.GetDamage() != "" {
-			add("damage", true, fmt.Sprintf("is damaged on its holder %s: %s can't be read", on, r.Damage), p.repairOfHolder(d))
+		if id == d.Primary && r.GetDamage() != "" {
+			add("damage", true, fmt.Sprintf("is damaged on its holder %s: %s can't be read", on, r.Damage), p.repairOfPrimary(d))
 		}
 		if names := r.GetDamagedSnapshots(); len(names) > 0 {
 			add("damaged snapshots "+id, false, fmt.Sprintf("has damaged snapshots on %s: %s", on, strings.Join(names, ", ")),
@@ -46,9 +46,9 @@ func saveKept(volumes []string, snapshot string) string {
 	return next + fmt.Sprintf("then: clusterctl volume snapshot %s --delete %s", volumes[0], snapshot)
 }
 
-func (p *Snapshot) repairOfHolder(d Dataset) string {
+func (p *Snapshot) repairOfPrimary(d Dataset) string {
 	for _, id := range d.Standbys {
-		m, inSync := registry.MachineID(id), slices.Contains(p.CopyReport(d, d.Holder).GetInSync(), id)
+		m, inSync := registry.MachineID(id), slices.Contains(p.CopyReport(d, d.Primary).GetInSync(), id)
 		if inSync && p.Machine(m).Reachable() && p.CopyReport(d, id).GetDamage() == "" {
 			return fmt.Sprintf("check that machine's disk, and use the standby's copy: clusterctl volume move %s %s", d.Volumes[0], p.Called(m))
 		}

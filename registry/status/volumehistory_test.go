@@ -9,7 +9,7 @@ import (
 
 func TestAdviceExportsAllKeptWritesBeforeItDeletesThem(t *testing.T) {
 	p := snapshotOf(t, registry.Op{Key: registry.CopyReportsOf("m2") + "rows", Value: registry.Encode(&registry.DatasetCopy{Kept: []string{"kept/1"}})})
-	found := p.historyProblems(Dataset{Name: "rows", Dataset: &registry.Dataset{Volumes: []string{"rows", "wal"}, Holder: "m1", Standbys: []string{"m2"}}})
+	found := p.historyProblems(Dataset{Name: "rows", Dataset: &registry.Dataset{Volumes: []string{"rows", "wal"}, Primary: "m1", Standbys: []string{"m2"}}})
 	if len(found) != 1 {
 		t.Fatalf("got %+v, want one problem", found)
 	}

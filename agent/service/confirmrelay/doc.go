@@ -1,5 +1,5 @@
 // Package confirmrelay is clusterd-confirm.service, which carries the proxy's calls for
-// confirmations to the holders of replicated volumes.
+// confirmations to the primaries of replicated volumes.
 //
 // The proxy has no credentials, and clusterd may be stopped. So systemd holds a socket in the
 // directory that the proxy has mounted, and starts this service at the first call. A [Relay] makes

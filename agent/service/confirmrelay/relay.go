@@ -18,22 +18,22 @@ import (
 )
 
 const (
-	// silenceMax is how long a holder's kernel may acknowledge nothing before the connection is dead.
+	// silenceMax is how long a primary's kernel may acknowledge nothing before the connection is dead.
 	silenceMax = 3 * time.Second
-	// clientsMax bounds the clients that are kept, since holders change and datasets end.
+	// clientsMax bounds the clients that are kept, since primaries change and datasets end.
 	clientsMax = 4096
 )
 
-// Holders makes the clients for other machines.
-type Holders interface {
+// Primaries makes the clients for other machines.
+type Primaries interface {
 	Connect(own pki.Dir, machine string, address func() string) host.Client
 }
 
 // Relay is the http.Handler for the proxy's calls.
 type Relay struct {
 	http.ServeMux
-	holders Holders
-	own     pki.Dir
+	primaries Primaries
+	own       pki.Dir
 
 	mu      sync.Mutex
 	clients map[destination]host.Client
@@ -41,18 +41,18 @@ type Relay struct {
 
 // destination has a client of its own. The proxy makes one call and one check at a time for a
 // dataset, so each keeps at most two connections open.
-type destination struct{ dataset, holder, address string }
+type destination struct{ dataset, primary, address string }
 
 // New returns a relay that calls with the certificate in own.
-func New(holders Holders, own pki.Dir) *Relay {
-	r := &Relay{holders: holders, own: own, clients: map[destination]host.Client{}}
+func New(primaries Primaries, own pki.Dir) *Relay {
+	r := &Relay{primaries: primaries, own: own, clients: map[destination]host.Client{}}
 	r.HandleFunc(confirm.Pattern, r.forward)
 	r.HandleFunc(confirm.CheckPattern, r.forward)
 	return r
 }
 
 func (r *Relay) forward(w http.ResponseWriter, call *http.Request) {
-	to := destination{call.PathValue("name"), call.Header.Get(ingress.HolderHeader), call.Header.Get(ingress.AddressHeader)}
+	to := destination{call.PathValue("name"), call.Header.Get(ingress.PrimaryHeader), call.Header.Get(ingress.AddressHeader)}
 	asked, err := confirm.Read(call)
 	if err != nil || !to.isValid() {
 		http.Error(w, "the call needs a dataset, a stretch, a holder and its address", http.StatusBadRequest)
@@ -63,9 +63,9 @@ func (r *Relay) forward(w http.ResponseWriter, call *http.Request) {
 	confirm.Answer(w, result, err)
 }
 
-// isValid also keeps the dataset's name from leading to another call of the holder.
+// isValid also keeps the dataset's name from leading to another call of the primary.
 func (d destination) isValid() bool {
-	return run.IsName(d.dataset) && d.holder != "" && d.address != ""
+	return run.IsName(d.dataset) && d.primary != "" && d.address != ""
 }
 
 func (r *Relay) client(to destination) host.Client {
@@ -80,12 +80,12 @@ func (r *Relay) client(to destination) host.Client {
 		}
 		clear(r.clients)
 	}
-	r.clients[to] = r.holders.Connect(r.own, to.holder, func() string { return to.address })
+	r.clients[to] = r.primaries.Connect(r.own, to.primary, func() string { return to.address })
 	return r.clients[to]
 }
 
 // watchForSilence has the kernel end a connection whose other end is gone. A timeout for the call
-// could not tell that from a holder that waits for its standbys.
+// could not tell that from a primary that waits for its standbys.
 func watchForSilence(got httptrace.GotConnInfo) {
 	conn := got.Conn
 	if secure, ok := conn.(*tls.Conn); ok {

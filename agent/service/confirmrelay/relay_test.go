@@ -22,22 +22,22 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
-// rig is a relay on a socket, and one holder, which is m1 at its-address.
+// rig is a relay on a socket, and one primary, which is m1 at its-address.
 type rig struct {
-	holder *httptest.Server
-	call   confirmwait.Ask
-	dials  atomic.Int64
-	conn   atomic.Pointer[net.TCPConn] // the last one to the holder
+	primary *httptest.Server
+	call    confirmwait.Ask
+	dials   atomic.Int64
+	conn    atomic.Pointer[net.TCPConn] // the last one to the primary
 }
 
 func (r *rig) Connect(_ pki.Dir, machine string, address func() string) host.Client {
-	transport := r.holder.Client().Transport.(*http.Transport).Clone()
+	transport := r.primary.Client().Transport.(*http.Transport).Clone()
 	transport.TLSClientConfig.ServerName = "example.com"
 	transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
 		if machine != "m1" || address() != "its-address" {
 			return nil, errors.New("no such machine")
 		}
-		conn, err := net.DialTCP("tcp", nil, r.holder.Listener.Addr().(*net.TCPAddr))
+		conn, err := net.DialTCP("tcp", nil, r.primary.Listener.Addr().(*net.TCPAddr))
 		r.dials.Add(1)
 		r.conn.Store(conn)
 		return conn, err
@@ -45,13 +45,13 @@ func (r *rig) Connect(_ pki.Dir, machine string, address func() string) host.Cli
 	return transport
 }
 
-func newRig(t *testing.T, holder http.HandlerFunc) *rig {
+func newRig(t *testing.T, primary http.HandlerFunc) *rig {
 	calls := http.NewServeMux()
-	calls.Handle(confirm.Pattern, holder)
-	calls.Handle(confirm.CheckPattern, holder)
+	calls.Handle(confirm.Pattern, primary)
+	calls.Handle(confirm.CheckPattern, primary)
 	calls.HandleFunc("/", func(_ http.ResponseWriter, r *http.Request) { t.Errorf("the holder got %s", r.URL) })
-	r := &rig{holder: httptest.NewTLSServer(calls)}
-	t.Cleanup(r.holder.Close)
+	r := &rig{primary: httptest.NewTLSServer(calls)}
+	t.Cleanup(r.primary.Close)
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)
 	if err != nil {
@@ -70,7 +70,7 @@ func (r *rig) ask(ctx context.Context, d ingress.Dataset) error {
 }
 
 func atM1(name string, stretch uint64) ingress.Dataset {
-	return ingress.Dataset{Name: name, Holder: "m1", Address: "its-address", Stretch: stretch}
+	return ingress.Dataset{Name: name, Primary: "m1", Address: "its-address", Stretch: stretch}
 }
 
 func TestCalls(t *testing.T) {
@@ -86,8 +86,8 @@ func TestCalls(t *testing.T) {
 		{"it confirms", atM1("db", 2), "<nil>"},
 		{"the stretch has ended", atM1("db", 1), confirm.ErrLost.Error()},
 		{"it can't confirm now", atM1("db", 3), "no standby"},
-		{"another holder", ingress.Dataset{Name: "db", Holder: "m2", Address: "its-address", Stretch: 2}, "no such machine"},
-		{"no address", ingress.Dataset{Name: "db", Holder: "m1", Stretch: 2}, "the call needs"},
+		{"another holder", ingress.Dataset{Name: "db", Primary: "m2", Address: "its-address", Stretch: 2}, "no such machine"},
+		{"no address", ingress.Dataset{Name: "db", Primary: "m1", Stretch: 2}, "the call needs"},
 		{"a name with a path", atM1("db%2Fhistory%3F", 2), "the call needs"},
 	} {
 		err := r.ask(t.Context(), tt.to)

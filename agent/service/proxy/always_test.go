@@ -28,7 +28,7 @@ func TestAlways_APauseRefusesWritesUnsent(t *testing.T) {
 	r := newRig(t, waitsBriefly)
 	var requests atomic.Int64
 	r.confirmingAlways(r.counting(&requests))
-	r.holder.failsChecks.Store(true)
+	r.primary.failsChecks.Store(true)
 	res, err := r.h2.Post("https://shop.test/", "", nil)
 	r.check(err)
 	r.wantRefusal(describe(res, nil), cannotStore)
@@ -52,11 +52,11 @@ func TestAlways_ALongFailoverAsksForARetry(t *testing.T) {
 func TestAlways_AShortPauseFailsNothing(t *testing.T) {
 	r := newRig(t)
 	r.confirmingAlways(r.named("a"))
-	r.holder.failsChecks.Store(true)
+	r.primary.failsChecks.Store(true)
 	answer := r.start("POST", "/", "order")
 	r.untilWaiting(1)
-	r.holder.answers <- nil
-	r.holder.failsChecks.Store(false)
+	r.primary.answers <- nil
+	r.primary.failsChecks.Store(false)
 	r.want(receive(r, answer), "200 a / order")
 }
 
@@ -65,9 +65,9 @@ func TestConfirm_AnswersWithoutAStandbyAreCounted(t *testing.T) {
 	long := func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, 64<<10)) }
 	r.confirming(r.instance("a", long), ordersIn(1))
 	for count, isAlone := range []bool{false, true} {
-		r.holder.isAlone.Store(isAlone)
-		r.holder.answers <- nil
-		r.holder.answers <- nil
+		r.primary.isAlone.Store(isAlone)
+		r.primary.answers <- nil
+		r.primary.answers <- nil
 		receive(r, r.start("POST", "/", ""))
 		r.wantMetric(fmt.Sprint(`confirmed_alone_total{route="shop.test"} `, count))
 	}
@@ -77,7 +77,7 @@ func TestConfirmGet_AllMethodsWait(t *testing.T) {
 	r := newRig(t)
 	r.confirmingAlways(r.named("a"))
 	for _, method := range []string{"GET", "HEAD", "OPTIONS"} {
-		r.holder.answers <- confirm.ErrLost
+		r.primary.answers <- confirm.ErrLost
 		r.want(receive(r, r.start(method, "/paid", ""))[:3], "504")
 	}
 	for target := range r.p.routing.Load().targets {
@@ -94,7 +94,7 @@ func TestConfirmGet_IsNotRepeated(t *testing.T) {
 		}
 		fmt.Fprint(w, req.TransferEncoding, req.Header["Content-Length"])
 	}))
-	r.holder.answers <- nil
+	r.primary.answers <- nil
 	r.want(receive(r, r.start("GET", "/paid", "")), "200 [] []") // it leaves a connection to use again
 	r.wantRefusal(receive(r, r.start("GET", "/paid", "")), noAnswer)
 	r.want(fmt.Sprint(requests.Load()), "2")

@@ -18,17 +18,17 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-// fakeHolder gives each call the next of its answers.
-type fakeHolder struct {
+// fakePrimary gives each call the next of its answers.
+type fakePrimary struct {
 	calls   atomic.Int64
 	answers chan error
 
 	failsChecks, isAlone atomic.Bool
 }
 
-func newFakeHolder() *fakeHolder { return &fakeHolder{answers: make(chan error, 16)} }
+func newFakePrimary() *fakePrimary { return &fakePrimary{answers: make(chan error, 16)} }
 
-func (h *fakeHolder) ask(ctx context.Context, _ ingress.Dataset, call confirm.Call) (confirm.Result, error) {
+func (h *fakePrimary) ask(ctx context.Context, _ ingress.Dataset, call confirm.Call) (confirm.Result, error) {
 	if call.Check && h.failsChecks.Load() {
 		return "", errors.New("its standby is silent")
 	}
@@ -48,7 +48,7 @@ func (h *fakeHolder) ask(ctx context.Context, _ ingress.Dataset, call confirm.Ca
 }
 
 func ordersIn(stretch uint64) ingress.Dataset {
-	return ingress.Dataset{Name: "orders", Holder: "m1", Address: "192.0.2.1", Stretch: stretch}
+	return ingress.Dataset{Name: "orders", Primary: "m1", Address: "192.0.2.1", Stretch: stretch}
 }
 
 // confirming routes shop.test with the option, and shop.test/search without.
@@ -60,12 +60,12 @@ func (r *rig) confirming(to ingress.Instance, datasets ...ingress.Dataset) {
 
 func (r *rig) untilAsked(n int64) {
 	r.Helper()
-	r.until(fmt.Sprint("the holder has had ", n, " calls"), func() bool { return r.holder.calls.Load() == n })
+	r.until(fmt.Sprint("the holder has had ", n, " calls"), func() bool { return r.primary.calls.Load() == n })
 }
 
 func (r *rig) wantCalls(n int64) {
 	r.Helper()
-	r.want(fmt.Sprint(r.holder.calls.Load(), " calls"), fmt.Sprint(n, " calls"))
+	r.want(fmt.Sprint(r.primary.calls.Load(), " calls"), fmt.Sprint(n, " calls"))
 }
 
 func (r *rig) wantMetric(line string) {
@@ -105,9 +105,9 @@ func TestConfirm_WhichRequestsWait(t *testing.T) {
 		"GET / 200": false, "HEAD / 200": false, "OPTIONS / 200": false, "POST /search 200": false,
 		"POST / 200": true, "PUT / 204": true, "PATCH / 303": true, "DELETE / 404": true, "MKCOL / 500": true, "TRACE / 200": true,
 	} {
-		words, before := strings.Fields(request), r.holder.calls.Load()
+		words, before := strings.Fields(request), r.primary.calls.Load()
 		if waits {
-			r.holder.answers <- nil
+			r.primary.answers <- nil
 			before++
 		}
 		r.want(call(r.h1, words[0], "https://shop.test"+words[1]+"?status="+words[2], ""), words[2])
@@ -132,7 +132,7 @@ func TestConfirm_CompleteAnswersWaitOnce(t *testing.T) {
 			r.untilAsked(1)
 			r.wantMetric(`held_answers{route="shop.test"} 1`)
 			r.confirming(r.named("b"), ordersIn(1)) // its instance leaves the table
-			r.holder.answers <- nil
+			r.primary.answers <- nil
 			r.want(receive(r, answer), "200 done")
 			r.wantCalls(1)
 			r.wantMetric(`held_answers{route="shop.test"} 0`)
@@ -153,7 +153,7 @@ func TestConfirm_TheEndWaitsAgain(t *testing.T) {
 					w.Write(make([]byte, size))
 					w.Header().Set("Sum", "1")
 				}), ordersIn(1))
-				r.holder.answers <- nil
+				r.primary.answers <- nil
 				res, err := c.Post("https://shop.test/", "", nil)
 				r.check(err)
 				defer res.Body.Close()
@@ -162,7 +162,7 @@ func TestConfirm_TheEndWaitsAgain(t *testing.T) {
 					return fmt.Sprint(n == size && err == nil, " ", res.Trailer.Get("Sum"))
 				})
 				r.untilAsked(2)
-				r.holder.answers <- second
+				r.primary.answers <- second
 				switch got := receive(r, read); {
 				case second != nil:
 					r.want(got, "false ")
@@ -182,9 +182,9 @@ func TestConfirm_Failures(t *testing.T) {
 		fail           func(*rig, ingress.Instance)
 		reason, logged string
 	}{
-		"the holder says so":  {func(r *rig, _ ingress.Instance) { r.holder.answers <- confirm.ErrLost }, "lost", "has changed or rebooted"},
+		"the holder says so":  {func(r *rig, _ ingress.Instance) { r.primary.answers <- confirm.ErrLost }, "lost", "has changed or rebooted"},
 		"the stretch changes": {func(r *rig, a ingress.Instance) { r.confirming(a, ordersIn(2)) }, "lost", "has changed or rebooted"},
-		"no confirmation":     {func(r *rig, _ ingress.Instance) { r.holder.answers <- errors.New("no quorum") }, "timeout", "orders at 192.0.2.1: no quorum"},
+		"no confirmation":     {func(r *rig, _ ingress.Instance) { r.primary.answers <- errors.New("no quorum") }, "timeout", "orders at 192.0.2.1: no quorum"},
 	} {
 		inBothProtocols(t, name, func(r *rig, c *http.Client) {
 			var requests atomic.Int64
@@ -225,7 +225,7 @@ func TestConfirm_NoEarlyHintsGoOut(t *testing.T) {
 		w.Header().Set("Link", "</orders/7>")
 		w.WriteHeader(http.StatusEarlyHints)
 	}), ordersIn(1))
-	r.holder.answers <- confirm.ErrLost
+	r.primary.answers <- confirm.ErrLost
 	text, _ := io.ReadAll(r.dial(r.secure, "POST / HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\n\r\n"))
 	if !bytes.HasPrefix(text, []byte("HTTP/1.1 504")) || bytes.Contains(text, []byte("orders")) {
 		t.Errorf("got %s", text)
@@ -246,7 +246,7 @@ func TestConfirm_RequestsWaitUnsent(t *testing.T) {
 			answer := r.start("POST", "/", "order")
 			r.untilWaiting(1)
 			r.want(receive(r, r.start("GET", "/", "")), "200 a /")
-			r.holder.answers <- nil
+			r.primary.answers <- nil
 			r.confirming(a, ordersIn(2))
 			r.want(receive(r, answer), "200 a / order")
 		})
@@ -267,7 +267,7 @@ func TestConfirm_ARequestThatWaitsForAnInstanceNotesTheLaterStretch(t *testing.T
 	r.confirming(withdrawn(a), ordersIn(1))
 	answer := r.start("POST", "/", "order")
 	r.untilWaiting(1)
-	r.holder.answers <- nil
+	r.primary.answers <- nil
 	r.confirming(a, ordersIn(2))
 	r.want(receive(r, answer), "200 a / order")
 }
@@ -282,9 +282,9 @@ func TestConfirm_HeldAnswersAreBounded(t *testing.T) {
 	r.want(fmt.Sprint(requests.Load()), "1")
 	r.want(receive(r, r.start("GET", "/", "")), "200 a /")
 	r.wantMetric(`confirmation_failures_total{reason="full",route="shop.test"} 1`)
-	r.holder.answers <- nil
+	r.primary.answers <- nil
 	r.want(receive(r, first), "200 a / 1")
-	r.holder.answers <- nil
+	r.primary.answers <- nil
 	r.want(receive(r, r.start("POST", "/", "3")), "200 a / 3")
 }
 
@@ -304,8 +304,8 @@ func TestConfirm_RequestsUnderWayAreBoundedToo(t *testing.T) {
 	r.until("all are forwarded", func() bool { return requests.Load() == 3 })
 	close(answer)
 	r.wantRefusal(receive(r, results), notConfirmed)
-	r.holder.answers <- nil
-	r.holder.answers <- nil
+	r.primary.answers <- nil
+	r.primary.answers <- nil
 	r.want(receive(r, results)+" "+receive(r, results), "200 200")
 }
 
@@ -351,7 +351,7 @@ func TestConfirm_GRPC(t *testing.T) {
 			t.Cleanup(func() { server.Close() })
 			r.confirming(instanceAt("a", l.Addr()), ordersIn(1))
 			for _, err := range tt.answers {
-				r.holder.answers <- err
+				r.primary.answers <- err
 			}
 			res, err := r.h2.Post("https://shop.test/", "application/grpc", strings.NewReader("call"))
 			r.check(err)
@@ -367,8 +367,8 @@ func TestConfirm_AnOldClientSeesThatItsAnswerIsCutOff(t *testing.T) {
 	r := newRig(t)
 	for _, second := range []error{nil, confirm.ErrLost} {
 		r.confirming(r.instance("a", func(w http.ResponseWriter, _ *http.Request) { w.Write(make([]byte, 64<<10)) }), ordersIn(1))
-		r.holder.answers <- nil
-		r.holder.answers <- second
+		r.primary.answers <- nil
+		r.primary.answers <- second
 		_, err := io.ReadAll(r.dial(r.secure, "POST / HTTP/1.0\r\nHost: shop.test\r\nContent-Length: 0\r\n\r\n"))
 		if (err == nil) != (second == nil) {
 			t.Errorf("the holder says %v, and the answer ends with %v", second, err)
@@ -392,7 +392,7 @@ func TestConfirm_AStuckApplicationLeavesRoomForOthers(t *testing.T) {
 	r.untilAsked(2)
 	r.wantRefusal(receive(r, r.start("POST", "/blog", "2")), tooManyHeld)
 	for range 3 { // the shop needs up to two calls
-		r.holder.answers <- nil
+		r.primary.answers <- nil
 	}
 	r.want(receive(r, post), "200 a /blog 1")
 }
@@ -413,7 +413,7 @@ func TestConfirm_NoHeaderAvoidsTheWaitOrRepeatsTheRequest(t *testing.T) {
 				w.WriteHeader(http.StatusSwitchingProtocols)
 			}
 		}), ordersIn(1))
-		r.holder.answers <- confirm.ErrLost
+		r.primary.answers <- confirm.ErrLost
 		answers := bufio.NewReader(r.dial(r.secure, "POST / HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 1\r\n"+header+"\r\n\r\n1"))
 		res, err := http.ReadResponse(answers, nil)
 		if err == nil && res.StatusCode == http.StatusContinue {

@@ -15,13 +15,13 @@ import (
 func TestAlways_EachMessageOfAWebSocketWaits(t *testing.T) {
 	r := newRig(t)
 	r.confirmingAlways(r.streaming())
-	r.holder.answers <- nil // the handshake
-	r.holder.answers <- nil
+	r.primary.answers <- nil // the handshake
+	r.primary.answers <- nil
 	ws, beneath := r.webSocket()
 	r.wantCalls(2)
 	r.check(websocket.Message.Send(ws, "order"))
 	r.untilAsked(3)
-	r.holder.answers <- confirm.ErrLost
+	r.primary.answers <- confirm.ErrLost
 	r.want(rest(beneath.NetConn()), "<reset>")
 }
 
@@ -37,7 +37,7 @@ func TestReplicated_AWebSocketDoesNotWaitUntilItsRouteGetsAlways(t *testing.T) {
 
 func TestAlways_AWebSocketOutlastsAChangeOfRoutes(t *testing.T) {
 	r := newRig(t)
-	close(r.holder.answers) // it confirms everything
+	close(r.primary.answers) // it confirms everything
 	streaming := r.streaming()
 	r.confirmingAlways(streaming)
 	ws, beneath := r.webSocket()
@@ -78,7 +78,7 @@ func TestAlways_AUnaryCallWaitsOnce(t *testing.T) {
 	messages <- "reply"
 	close(messages)
 	r.confirmingAlways(r.replying(messages))
-	r.holder.answers <- nil
+	r.primary.answers <- nil
 	res := r.callGRPC()
 	r.want(describe(res, nil)+", status "+res.Trailer.Get("Grpc-Status"), "200 reply, status 0")
 	r.wantCalls(1)
@@ -89,25 +89,25 @@ func TestAlways_EachMessageOfAGRPCStreamWaits(t *testing.T) {
 	messages := make(chan string, 1)
 	messages <- "one"
 	r.confirmingAlways(r.replying(messages))
-	r.holder.answers <- nil
+	r.primary.answers <- nil
 	res := r.callGRPC()
 	first := later(func() error {
 		_, err := io.ReadFull(res.Body, make([]byte, len("one")))
 		return err
 	})
 	r.until("the first message has come", func() bool {
-		if r.holder.calls.Load() == 2 && len(first) == 0 { // it came too late for the header's confirmation
-			r.holder.answers <- nil
+		if r.primary.calls.Load() == 2 && len(first) == 0 { // it came too late for the header's confirmation
+			r.primary.answers <- nil
 			r.check(receive(r, first))
 			return true
 		}
 		return len(first) > 0
 	})
-	calls := r.holder.calls.Load()
+	calls := r.primary.calls.Load()
 	messages <- "two"
 	close(messages)
 	r.untilAsked(calls + 1)
-	r.holder.answers <- confirm.ErrLost
+	r.primary.answers <- confirm.ErrLost
 	r.want(describe(res, nil)+", status "+res.Trailer.Get("Grpc-Status"), "200, status 14")
 }
 
@@ -121,7 +121,7 @@ func TestAlways_WhatResetsAWebSocket(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
-			close(r.holder.answers) // it confirms everything
+			close(r.primary.answers) // it confirms everything
 			streaming := r.streaming()
 			r.confirmingAlways(streaming)
 			_, beneath := r.webSocket()

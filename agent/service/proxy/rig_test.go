@@ -46,7 +46,7 @@ type rig struct {
 	trusted       []netip.Prefix
 	machines      []netip.Addr
 	options       options
-	holder        *fakeHolder
+	primary       *fakePrimary
 	access        lockedBuffer
 }
 
@@ -91,10 +91,10 @@ func newRig(t *testing.T, adjust ...func(*Proxy)) *rig {
 }
 
 func startRig(t *testing.T, adjust ...func(*Proxy)) *rig {
-	r := &rig{T: t, tables: make(chan ingress.Table), holder: newFakeHolder()}
+	r := &rig{T: t, tables: make(chan ingress.Table), primary: newFakePrimary()}
 	r.p = New(Config{
 		StateDir: t.TempDir(), RunDir: t.TempDir(), Relay: r.onSocket(http.HandlerFunc(r.relay)), Certificates: oneChallenge{},
-		Confirm: r.holder.ask, Access: accesslog.New(&r.access), Log: slog.New(slog.DiscardHandler),
+		Confirm: r.primary.ask, Access: accesslog.New(&r.access), Log: slog.New(slog.DiscardHandler),
 	})
 	r.p.Relay.SilenceMax, r.p.limits.refollow = time.Hour, time.Millisecond
 	for _, change := range adjust {

@@ -163,7 +163,7 @@ func TestTCP_LargeStreamsArriveWhole(t *testing.T) {
 	for name, entry := range map[string]ingress.Route{"plain": {}, "confirmed": confirmedIn(1)} {
 		t.Run(name, func(t *testing.T) {
 			r := newTCPRig(t)
-			close(r.holder.answers) // it confirms everything
+			close(r.primary.answers) // it confirms everything
 			a := r.program("a")
 			r.routeTo(entry, a.Instance)
 			caller, served := r.connect(a)
@@ -344,22 +344,22 @@ func TestTCP_BytesWaitForARoundThatBeganAfterThem(t *testing.T) {
 	r.untilAsked(1)
 	io.WriteString(served, "second")
 	r.getsNothing(caller)
-	r.holder.answers <- nil
+	r.primary.answers <- nil
 	r.reads(caller, "first")
 	r.untilAsked(2)
 	served.Close()
 	r.getsNothing(caller)
-	r.holder.answers <- nil
+	r.primary.answers <- nil
 	r.reads(caller, "second")
 	r.untilAsked(3)
 	r.getsNothing(caller)
-	r.holder.answers <- nil
+	r.primary.answers <- nil
 	r.want(rest(caller), "<close>")
 }
 
 func TestTCP_AFailedConfirmationDropsTheBytesAndTheClose(t *testing.T) {
 	for name, fail := range map[string]func(tcpRig, program){
-		"the holder has lost the stretch": func(r tcpRig, _ program) { r.holder.answers <- confirm.ErrLost },
+		"the holder has lost the stretch": func(r tcpRig, _ program) { r.primary.answers <- confirm.ErrLost },
 		"the table has another stretch":   func(r tcpRig, a program) { r.routeTo(confirmedIn(2), a.Instance) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -385,7 +385,7 @@ func TestTCP_AFailedConfirmationDropsTheBytesAndTheClose(t *testing.T) {
 // The program may be a front end that has outlived its database, and would acknowledge what that had.
 func TestTCP_AConnectionBelongsToTheStretchInWhichItBegan(t *testing.T) {
 	r := newTCPRig(t)
-	close(r.holder.answers)
+	close(r.primary.answers)
 	a := r.program("a")
 	r.routeTo(confirmedIn(1), a.Instance)
 	caller, served := r.connect(a)
@@ -412,7 +412,7 @@ func TestTCP_TheOptionCanGoAndComeBack(t *testing.T) {
 
 func TestTCP_WithoutAStandbyNoConnectionReachesTheProgram(t *testing.T) {
 	r := newTCPRig(t, waitsBriefly)
-	r.holder.failsChecks.Store(true)
+	r.primary.failsChecks.Store(true)
 	a := r.program("a")
 	r.routeTo(confirmedIn(1), a.Instance)
 	r.want(r.refusal("INSERT"), "<reset>")

@@ -57,7 +57,7 @@ func TestTCP_AnAnswerArrivesAlthoughASlowCallerSendsOn(t *testing.T) {
 	for name, entry := range map[string]ingress.Route{"plain": {}, "confirmed": confirmedIn(1)} {
 		t.Run(name, func(t *testing.T) {
 			r := newTCPRig(t)
-			close(r.holder.answers) // it confirms everything
+			close(r.primary.answers) // it confirms everything
 			a := r.program("a")
 			r.routeTo(entry, a.Instance)
 			caller, served := r.connect(a)

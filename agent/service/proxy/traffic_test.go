@@ -40,13 +40,13 @@ func TestTrafficCountsServerErrors(t *testing.T) {
 //
 //test:slow it waits for real timeouts
 func TestWritersWhoGiveUpOnSlowConfirmations(t *testing.T) {
-	slowHolder := func(ctx context.Context, _ ingress.Dataset, call confirm.Call) (confirm.Result, error) {
+	slowPrimary := func(ctx context.Context, _ ingress.Dataset, call confirm.Call) (confirm.Result, error) {
 		if !call.Check && !backoff.Sleep(ctx, 3*time.Second) {
 			return "", ctx.Err()
 		}
 		return confirm.Replicated, nil
 	}
-	r := newRig(t, func(p *Proxy) { p.barriers = confirmwait.NewSet(slowHolder) })
+	r := newRig(t, func(p *Proxy) { p.barriers = confirmwait.NewSet(slowPrimary) })
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()

@@ -20,7 +20,7 @@ type ageState struct {
 	awakeAt                time.Time // when the dataset's lock was last known to be free, and the process to run
 	stalledFrom, stalledTo time.Time // the last long time without that
 
-	floor   registry.SnapshotID // on the holder: the report's InSyncFrom
+	floor   registry.SnapshotID // on the primary: the report's InSyncFrom
 	floorAt time.Time           // when that was last known to be current
 	until   time.Time           // the report's InSyncUntil
 }
@@ -37,7 +37,7 @@ func (a *ageState) noteAwake() {
 	a.awakeAt = time.Now()
 }
 
-// sentAfter dates the holder's present request. Just after a stall, as for a disk that hung, it may
+// sentAfter dates the primary's present request. Just after a stall, as for a disk that hung, it may
 // have waited here all that time.
 func (a *ageState) sentAfter() time.Time {
 	if a.noteAwake(); time.Since(a.stalledTo) < roundEvery/2 {
@@ -97,13 +97,13 @@ func (d *dataset) noteAge(o order, next *registry.DatasetCopy) {
 		next.BehindMs = elapsed(d.takenAt).Milliseconds() + 1
 	case next.CurrentUnixMs != 0:
 		next.BehindMs, next.Restarted = max(time.Now().UnixMilli()-next.CurrentUnixMs+1, 0), true
-		if d.age.wentOverdue { // no news was due from a holder without a lease
+		if d.age.wentOverdue { // no news was due from a primary without a lease
 			next.Overdue = elapsed(d.age.waitsSince).Milliseconds()-silentMs > o.MaxLossMs
 		}
 	}
 }
 
-// reportAge takes out of a report what changes with each snapshot. The holder adds a snapshot by
+// reportAge takes out of a report what changes with each snapshot. The primary adds a snapshot by
 // which the leader can tell that a standby was set back, and renews it only when it gets too old.
 func (d *dataset) reportAge(r *registry.DatasetCopy) {
 	if !d.order.InElection() {

@@ -58,7 +58,7 @@ func (k *disk) loadArrival() (err error) {
 	if k.arrival.file == "" || k.arrival.incomplete != "" || exists(k.live()) {
 		return nil
 	}
-	// The last process may have ended within markComplete, and the holder relies on what this one lists.
+	// The last process may have ended within markComplete, and the primary relies on what this one lists.
 	// A writable copy was committed after that, and must be reported even if its pool has become read-only.
 	return k.host.SyncDir(arrivalDir(k.dir))
 }

@@ -150,7 +150,7 @@ func TestSnapshotThatCannotBeMarkedLeavesTheAge(t *testing.T) {
 }
 
 // A pool that btrfs has made read-only refuses each flush.
-func TestHolderReportsItsCopyWithoutAFlush(t *testing.T) {
+func TestPrimaryReportsItsCopyWithoutAFlush(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
 		r.a.PowerCut()

@@ -27,7 +27,7 @@ func (k *disk) historyFile(volume string) string {
 }
 
 // firstHistoryFile has the name for volumes without a historyFile. It is as old as the dataset, so
-// a standby has it even if the holder dies just after a first backup. A dataset may lack it.
+// a standby has it even if the primary dies just after a first backup. A dataset may lack it.
 func (k *disk) firstHistoryFile() string { return filepath.Join(k.live(), ".backup-first-history") }
 
 func (k *disk) newHistory() string {

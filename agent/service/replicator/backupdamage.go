@@ -6,7 +6,7 @@ import (
 )
 
 // readBackFile exists from a failure to unpack a backup until a backup of all volumes has been read
-// back. It is replicated with the data, so that the next holder distrusts the repository too.
+// back. It is replicated with the data, so that the next primary distrusts the repository too.
 func (k *disk) readBackFile() string { return filepath.Join(k.live(), ".backup-read-back") }
 
 // setReadBack only logs an error: the result of the restore or the backup stands.

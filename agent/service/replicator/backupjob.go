@@ -66,13 +66,13 @@ func (b *backups) report(o order) *registry.BackupState {
 
 func (k *disk) backupPath(name string) string { return filepath.Join(k.dir, "backup", name) }
 
-func (d *dataset) isHolder(o order) bool {
-	return o.GetHolder() == d.keeper.machine && !o.InElection() && !o.Removed
+func (d *dataset) isPrimary(o order) bool {
+	return o.GetPrimary() == d.keeper.machine && !o.InElection() && !o.Removed
 }
 
 // checkWritable returns an error unless what is written now stays in the dataset. The lock is held.
 func (d *dataset) checkWritable() error {
-	if !d.serves || !d.isHolder(*d.next.Load()) || d.order.Phase != registry.DatasetPhase_DATASET_SERVING {
+	if !d.serves || !d.isPrimary(*d.next.Load()) || d.order.Phase != registry.DatasetPhase_DATASET_SERVING {
 		return api.Conflict("this machine does not hold the volume now, or is handing it over; try again")
 	}
 	return nil
@@ -171,7 +171,7 @@ func (d *dataset) tendBackups(ctx context.Context) {
 		d.tendExpiry(ctx)
 		return
 	}
-	// On a new holder, the order can be here before the unit's secrets.
+	// On a new primary, the order can be here before the unit's secrets.
 	if end := cmp.Or(waitsUntil, now.Add(backupOrderWait)); now.Before(end) && !set.actAlone && d.lacksSecret() {
 		b.waitsUntil = end
 		return
@@ -209,14 +209,14 @@ func (d *dataset) isLockedByOperation() bool {
 }
 
 // mayBeDeposed says that the machine has fenced itself, and that no standby still takes it for the
-// holder. Its old data must not become the latest backup. The lock is held.
+// primary. Its old data must not become the latest backup. The lock is held.
 func (d *dataset) mayBeDeposed() bool {
 	for _, s := range d.standbys {
 		if s.problem == nil {
 			return false
 		}
 	}
-	return len(d.standbys) > 0 && (exists(d.keeper.fenceEnded) || d.order.HoldersGrant().GetOpen() && !d.hasLease())
+	return len(d.standbys) > 0 && (exists(d.keeper.fenceEnded) || d.order.PrimariesGrant().GetOpen() && !d.hasLease())
 }
 
 // planBackup keeps the due time current. A machine that has made no backup makes one at once,

@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/repository"
 )
 
-// failOverBeforeSecrets makes b the holder, with a unit whose secret has yet to be written.
+// failOverBeforeSecrets makes b the primary, with a unit whose secret has yet to be written.
 // The secret that deliver writes names no repository, so restic is never run.
 func failOverBeforeSecrets(r *rig) (deliver func()) {
 	dir := r.TempDir()

@@ -80,7 +80,7 @@ type takeOverError struct{ error }
 
 func (e takeOverError) Unwrap() error { return e.error }
 
-// needsTakeOver says that a backup was refused because another cluster or holder has its series.
+// needsTakeOver says that a backup was refused because another cluster or primary has its series.
 func needsTakeOver(err error) bool {
 	return errors.As(err, &takeOverError{})
 }

@@ -14,7 +14,7 @@ import (
 )
 
 //test:slow it runs the real restic
-func TestRepositoryTakesNothingFromAFormerHolderOrADrill(t *testing.T) {
+func TestRepositoryTakesNothingFromAFormerPrimaryOrADrill(t *testing.T) {
 	needs.Program(t, "restic", "restic")
 	repo, err := restic.Parse([]byte("RESTIC_PASSWORD=horse\nRESTIC_REPOSITORY=" + t.TempDir()))
 	must(t, err)

@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// barriers are those of the holder's present term. Only run changes them, with the dataset's lock.
+// barriers are those of the primary's present term. Only run changes them, with the dataset's lock.
 type barriers struct {
 	protocol.Barriers
 	failed error // why the next one has not begun

@@ -70,7 +70,7 @@ func (d *dataset) checkConfirms(stretch uint64) error {
 	return d.pause()
 }
 
-// pause is [protocol.Confirmations.Pause] with the holder's own errors. The lock is held.
+// pause is [protocol.Confirmations.Pause] with the primary's own errors. The lock is held.
 func (d *dataset) pause() error {
 	return cmp.Or(d.sendProblem(), d.confirmations.Pause(d.allProgress()))
 }
@@ -84,7 +84,7 @@ func (d *dataset) confirm(ctx context.Context, call confirm.Call) (confirm.Resul
 	if err := d.flush(); err != nil {
 		return "", err
 	}
-	if !d.hasLease() { // the caller may not know of a later holder, which then has the write
+	if !d.hasLease() { // the caller may not know of a later primary, which then has the write
 		return "", errNoLease
 	}
 	return confirm.Alone, nil
@@ -150,7 +150,7 @@ func (d *dataset) awaitNews(ctx context.Context, number uint64) error {
 	return ctx.Err()
 }
 
-// checkOwnDisk is due before a standby is excused. Rounds also fail or hang when the holder's disk
+// checkOwnDisk is due before a standby is excused. Rounds also fail or hang when the primary's disk
 // dies, and the standby must then stay fit for promotion. It gives up the lock meanwhile.
 func (d *dataset) checkOwnDisk() error {
 	d.mu.Unlock()
@@ -183,8 +183,8 @@ func (d *dataset) excuse(standbys []string) (excused bool) {
 
 // followConfirmations is called after each order. The lock is held.
 func (d *dataset) followConfirmations() {
-	holder := protocol.Holder{Serves: d.serves, Boot: d.host.BootID, InUse: d.order.inUse}
-	d.confirmations.Follow(d.order.Dataset, holder, time.Now())
+	primary := protocol.Primary{Serves: d.serves, Boot: d.host.BootID, InUse: d.order.inUse}
+	d.confirmations.Follow(d.order.Dataset, primary, time.Now())
 	d.confirmations.notify()
 }
 

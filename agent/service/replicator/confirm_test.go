@@ -28,7 +28,7 @@ func withConfirms(t *testing.T, test func(*rig)) {
 	})
 }
 
-// record is the leader that takes the holder's list.
+// record is the leader that takes the primary's list.
 func (r *rig) record() {
 	r.tell(func(o *registry.Dataset) { o.Confirming = r.a.report("data").Confirming })
 }
@@ -140,7 +140,7 @@ func TestStandbyIsListedAgainOnlyWithAllWrites(t *testing.T) {
 	})
 }
 
-func TestHolderThatMayHaveBeenReplacedConfirmsNothing(t *testing.T) {
+func TestPrimaryThatMayHaveBeenReplacedConfirmsNothing(t *testing.T) {
 	alone := func(r *rig) { r.tell(func(o *registry.Dataset) { o.Standbys = nil }) }
 	for name, tt := range map[string]struct {
 		happens func(*rig)
@@ -168,7 +168,7 @@ func TestHolderThatMayHaveBeenReplacedConfirmsNothing(t *testing.T) {
 }
 
 // The standby has all confirmed writes, and must stay fit for the promotion that follows.
-func TestHolderWithAFailingDiskKeepsItsStandbyListed(t *testing.T) {
+func TestPrimaryWithAFailingDiskKeepsItsStandbyListed(t *testing.T) {
 	for name, fail := range map[string]func(*rig){
 		"it turns read-only": func(r *rig) { r.a.Break() },
 		"it hangs first": func(r *rig) {

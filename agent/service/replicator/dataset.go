@@ -54,14 +54,14 @@ type dataset struct {
 
 	history historyState
 	promise promise // on a standby
-	granted granted // on the holder
+	granted granted // on the primary
 	stall   stallState
 
 	mu sync.Mutex
 	disk
 	order     order // that was carried out last
 	failed    error // why that is not complete
-	serves    bool  // it is the holder, and all volumes are in place
+	serves    bool  // it is the primary, and all volumes are in place
 	descent   descent
 	age       ageState
 	streams   *streams
@@ -83,14 +83,14 @@ type dataset struct {
 	sending       atomic.Pointer[api.BackupProgress] // nil: no backup is being sent
 
 	abortReceiving func()    // on a standby, while a stream arrives
-	askedAt        time.Time // on a standby: when the holder last made a request
+	askedAt        time.Time // on a standby: when the primary last made a request
 
-	standbys  map[string]*standby   // on the holder
-	inherited []registry.SnapshotID // on the holder: those from before, which a standby may have
+	standbys  map[string]*standby   // on the primary
+	inherited []registry.SnapshotID // on the primary: those from before, which a standby may have
 	takenAt   time.Time             // when the newest snapshot was last known to be current
 	final     registry.SnapshotID   // the last one before a hand-over
 
-	// lastOffered is the holder's newest snapshot when the standbys last changed. No former standby has a later one.
+	// lastOffered is the primary's newest snapshot when the standbys last changed. No former standby has a later one.
 	lastOffered registry.SnapshotID
 }
 
@@ -165,7 +165,7 @@ func (d *dataset) follow(ctx context.Context, o order) {
 		return
 	}
 	d.look(ctx, o)
-	if !d.isHolder(o) {
+	if !d.isPrimary(o) {
 		d.endBackupJob()
 	}
 	if !protocol.RoundsGoOn(d.order.Dataset, o.Dataset) {
@@ -237,7 +237,7 @@ func (d *dataset) remember(o order) error {
 	if o.Term.Compare(d.state.Term) != 0 {
 		d.noteAge(o, next)
 	}
-	if o.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && o.Holder == d.keeper.machine {
+	if o.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && o.Primary == d.keeper.machine {
 		next.SeenBoot = d.host.BootID // it will be a listed standby before its first round
 	}
 	return d.save(next)
@@ -284,7 +284,7 @@ func (d *dataset) hold(o order, p host.Pool) error {
 	return plain
 }
 
-// standBy makes the dataset ready for the holder's streams.
+// standBy makes the dataset ready for the primary's streams.
 func (d *dataset) standBy(o order) error {
 	if err := errors.Join(d.remember(o), d.demote(o)); err != nil {
 		return err
@@ -297,7 +297,7 @@ func (d *dataset) standBy(o order) error {
 	return nil
 }
 
-// demote turns a former holder's writable copy into its newest snapshot.
+// demote turns a former primary's writable copy into its newest snapshot.
 func (d *dataset) demote(o order) error {
 	if !d.hasLive {
 		return nil
@@ -336,8 +336,8 @@ func (d *dataset) drop(o order) error {
 		return err
 	}
 	newest := d.newest()
-	beganAnew := o.Origin == "" && d.state.Holder != "" && d.state.Holder != o.Holder // from backups, and not from a copy
-	isUnique := beganAnew || protocol.IsBeyondOrigin(newest, d.state.Live, o.Origin) || d.holderLacksCopy(o)
+	beganAnew := o.Origin == "" && d.state.Primary != "" && d.state.Primary != o.Primary // from backups, and not from a copy
+	isUnique := beganAnew || protocol.IsBeyondOrigin(newest, d.state.Live, o.Origin) || d.primaryLacksCopy(o)
 	if isUnique && !o.Removed {
 		if err := d.keep(newest); err != nil {
 			return err
@@ -393,11 +393,11 @@ func (d *dataset) report() (_ replica.Report, empty bool) {
 	d.reportBroken(r)
 	d.reportStall(r)
 	d.reportPromise(r)
-	if d.isHolder(d.order) {
+	if d.isPrimary(d.order) {
 		r.GrantNumber = d.granted.publishedNumber()
 	}
 	report := replica.Report{Record: registry.Encode(r), Attempt: d.order.attempt, Serves: d.serves && r.SetBack == nil, InSyncUntil: d.inSyncUntil(r.InSync)}
-	if r.HearsHolder {
+	if r.HearsPrimary {
 		report.InSyncUntil = vouchesUntil()
 	}
 	report.CanHold = true

@@ -22,7 +22,7 @@ type disk struct {
 	dir    string
 	loaded bool
 	// state has the volumes and terms of a report. Its Live is the last term in which this machine
-	// was the holder. Its BehindMs is the report's. For its Newest and CurrentUnixMs, see [arrival].
+	// was the primary. Its BehindMs is the report's. For its Newest and CurrentUnixMs, see [arrival].
 	state     *registry.DatasetCopy
 	arrival   arrival
 	leftOut   leftOut
@@ -176,7 +176,7 @@ func (k *disk) prune(needed []registry.SnapshotID) error {
 	return k.host.Delete(paths...)
 }
 
-// deleteSnapshots is for a holder without standbys, where they would only hold on to old data.
+// deleteSnapshots is for a primary without standbys, where they would only hold on to old data.
 func (k *disk) deleteSnapshots() error {
 	var unwritten error
 	if len(k.snapshots) > 0 { // a former standby may return with one of them

@@ -12,7 +12,7 @@ func TestHungStandbyIsSilentAndStillPromises(t *testing.T) {
 	for delay, hangs := range map[hostsim.Delay]bool{hostsim.Frozen: true, hostsim.Dead: true, hostsim.Busy: false} {
 		withRig(t, func(r *rig) {
 			o := r.orders["data"]
-			o.Grant = &registry.StandbyGrant{Holder: "a", Term: o.Term, Number: 1, Grantors: []string{"b"}, Open: true}
+			o.Grant = &registry.StandbyGrant{Primary: "a", Term: o.Term, Number: 1, Grantors: []string{"b"}, Open: true}
 			r.replicate("one")
 			want := func(hangs bool) {
 				silence := r.a.keeper.find("data").granted.silence("b")

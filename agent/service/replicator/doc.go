@@ -12,23 +12,23 @@
 //	ledger        which of them a holder has deleted, and what the last scrub has found
 //	backup/       the snapshot that restic is reading, and the backups that it has unpacked
 //
-// The holder sends each standby the difference to the last snapshot that both have. A standby takes
-// streams only from the holder of the term that it knows. Who that is, package engine/controller/volume/replica decides.
+// The primary sends each standby the difference to the last snapshot that both have. A standby takes
+// streams only from the primary of the term that it knows. Who that is, package engine/controller/volume/replica decides.
 //
-// The holder also sends heartbeats, which the standbys answer with promises; package fence keeps its
+// The primary also sends heartbeats, which the standbys answer with promises; package fence keeps its
 // units running on them. And it confirms writes for the ingress, with rounds that begin at once.
 //
 // The decisions on which safety rests are in package protocol. README.md explains them.
 //
 // A machine keeps at least space.HeadroomBytes free in a pool file, and deletes snapshots below
 // space.LowBytes. Once the pool is full, a standby takes only increments that free more than they add, and
-// a holder stops keeping deleted data for a standby that is away, which then needs a whole new copy.
+// a primary stops keeping deleted data for a standby that is away, which then needs a whole new copy.
 //
 // A scrub covers the pool's whole file system, and begins again after a reboot. A standby's damaged
-// snapshot is sent again. If the holder's snapshot is damaged, an export reads another machine's copy.
+// snapshot is sent again. If the primary's snapshot is damaged, an export reads another machine's copy.
 //
 // After a restore or a check has failed to unpack a backup, the dataset's next backups are read back in
 // full until one is sound. That does not follow a restore on another cluster, into another set, or while
-// the holder was lost. A holder's restore reads directories from restic's cache, and can miss damage to
+// the primary was lost. A primary's restore reads directories from restic's cache, and can miss damage to
 // them; verification does not use that cache.
 package replicator

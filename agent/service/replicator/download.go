@@ -167,7 +167,7 @@ func (k *disk) removeDownload() (err error) {
 	return errors.Join(err, os.RemoveAll(filepath.Join(k.live(), downloadName)))
 }
 
-// removeAbandonedDownload deletes what a crash or a former holder has left. The lock is held.
+// removeAbandonedDownload deletes what a crash or a former primary has left. The lock is held.
 func (d *dataset) removeAbandonedDownload() error {
 	if d.download != nil && !isClosed(d.download.removed) {
 		return nil

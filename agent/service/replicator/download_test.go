@@ -86,12 +86,12 @@ func TestFormerMembersKeepTheirDataAfterARescue(t *testing.T) {
 		r.c.hasDownloaded(in)
 		r.tell(func(o *registry.Dataset) {
 			o.Term.Count++
-			o.Holder, o.Started, o.Standbys, o.Dropped = "c", false, nil, []string{"a", "b"}
+			o.Primary, o.Started, o.Standbys, o.Dropped = "c", false, nil, []string{"a", "b"}
 		})
 		r.until("it serves", func() bool { return r.c.serves("data") })
 		must(r.T, r.c.swap(in))
 		r.c.bothHave("saved")
-		for _, m := range []*rigMachine{r.a, r.b} { // even before the holder has reported its line of descent
+		for _, m := range []*rigMachine{r.a, r.b} { // even before the primary has reported its line of descent
 			m.start()
 			kept := r.await(m, "it gives its copy up", func(c *registry.DatasetCopy) bool { return !c.HasData() }).Kept
 			if len(kept) != 1 || m.read("data") != "" {

@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// flushCheckEvery is how often the holder looks whether a remount has taken flushoncommit away.
+// flushCheckEvery is how often the primary looks whether a remount has taken flushoncommit away.
 const flushCheckEvery = time.Minute
 
 // flushState says whether snapshots have the data of renamed files. The dataset's lock guards it.
@@ -16,7 +16,7 @@ type flushState struct {
 	checkedAt time.Time
 }
 
-// ensure must precede the holder's first snapshot. A failure is only reported: a copy with that
+// ensure must precede the primary's first snapshot. A failure is only reported: a copy with that
 // risk is better than none.
 func (f *flushState) ensure(p host.Pool) {
 	if time.Since(f.checkedAt) < flushCheckEvery {

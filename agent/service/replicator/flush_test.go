@@ -23,7 +23,7 @@ func TestRenamedFileSurvivesAFailover(t *testing.T) {
 	})
 }
 
-func TestHolderReportsAPoolThatDoesNotFlush(t *testing.T) {
+func TestPrimaryReportsAPoolThatDoesNotFlush(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.a.Inject(func(operation, _ string) error {
 			return map[string]error{"FlushOnCommit": errors.New("refused")}[operation]

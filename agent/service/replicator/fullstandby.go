@@ -11,7 +11,7 @@ import (
 )
 
 // A full standby takes no streams, and so would never learn that the data which fills it is
-// deleted. The holder therefore says when an increment frees more than it takes.
+// deleted. The primary therefore says when an increment frees more than it takes.
 const (
 	freesParameter = "frees"
 	// advanceBytes is how much such an increment may take before it frees anything.

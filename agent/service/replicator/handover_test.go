@@ -35,9 +35,9 @@ func (r *rig) handOverToUnlisted(standbys []string) (origin string) {
 	return r.await(r.a, "it has handed over", func(c *registry.DatasetCopy) bool { return c.HandedOver != "" }).HandedOver
 }
 
-// A hand-over ends neither the stretch nor the former holder's lease. Here only the successor
-// learns of the new term, so the ingress asks the former holder about a write at the successor.
-func TestFormerHolderConfirmsNothingAfterAHandOver(t *testing.T) {
+// A hand-over ends neither the stretch nor the former primary's lease. Here only the successor
+// learns of the new term, so the ingress asks the former primary about a write at the successor.
+func TestFormerPrimaryConfirmsNothingAfterAHandOver(t *testing.T) {
 	for name, standbys := range map[string][]string{
 		"no standby is listed":      {"b"},
 		"another standby is listed": {"b", "c"},
@@ -50,7 +50,7 @@ func TestFormerHolderConfirmsNothingAfterAHandOver(t *testing.T) {
 				r.tell(func(o *registry.Dataset) {
 					o.Term.Count++
 					o.Phase = registry.DatasetPhase_DATASET_SERVING
-					o.Holder = "b"
+					o.Primary = "b"
 					o.Standbys[0] = "a"
 					o.Successor = ""
 					o.Origin = origin
@@ -65,7 +65,7 @@ func TestFormerHolderConfirmsNothingAfterAHandOver(t *testing.T) {
 	}
 }
 
-func TestHolderConfirmsUntilItsSuccessorTakesOver(t *testing.T) {
+func TestPrimaryConfirmsUntilItsSuccessorTakesOver(t *testing.T) {
 	withConfirms(t, func(r *rig) {
 		r.handOverToUnlisted([]string{"b"})
 		must(r.T, <-r.ask(stretch))

@@ -35,7 +35,7 @@ type beat struct {
 	Dataset string `json:"dataset"`
 	Term    string `json:"term"`
 	Idle    bool   `json:"idle,omitempty"`   // its units don't run
-	HungMs  int64  `json:"hungMs,omitempty"` // for how long the holder's disk has hung
+	HungMs  int64  `json:"hungMs,omitempty"` // for how long the primary's disk has hung
 }
 
 // heartbeats asks the grantors of all datasets that this machine holds for their promises, with one
@@ -121,7 +121,7 @@ func (h *heartbeats) findHeld() {
 	defer k.mu.Unlock()
 	h.held = map[string]*held{}
 	for name, d := range k.datasets {
-		if o := d.next.Load(); o.GetHolder() == k.machine {
+		if o := d.next.Load(); o.GetPrimary() == k.machine {
 			one := before[name]
 			if one == nil {
 				one = &held{promises: protocol.Lease{}}
@@ -247,7 +247,7 @@ func (h *heartbeats) publish() {
 	}
 	h.published = grants
 	for _, d := range h.held {
-		if d.granted.setNumber(d.order.HoldersGrant().GetNumber()) {
+		if d.granted.setNumber(d.order.PrimariesGrant().GetNumber()) {
 			hook.Signal(d.wake)
 		}
 	}
@@ -276,7 +276,7 @@ func (g *granted) silence(grantor string) time.Duration {
 	return 0
 }
 
-// hasLease says that no other machine can have become the holder yet.
+// hasLease says that no other machine can have become the primary yet.
 func (d *dataset) hasLease() bool {
 	if users := d.next.Load().users; len(users) > 0 {
 		return d.keeper.leases.Holds(users[0])

@@ -24,7 +24,7 @@ type historyState struct {
 	served   bool // at that time
 
 	// The dataset's lock guards these.
-	followers      map[string]*follower // on the holder, by machine
+	followers      map[string]*follower // on the primary, by machine
 	followersOf    *streams
 	abortReceiving func() // on a standby, while a snapshot arrives
 	scrub          scrubState
@@ -94,7 +94,7 @@ func (k *disk) differsFrom(s history.Snapshot) bool {
 }
 
 // tendHistory takes the periodic snapshot and deletes the expired ones: in the first round of each
-// hour, when the machine becomes the holder, and each minute after a failure. Only run calls it.
+// hour, when the machine becomes the primary, and each minute after a failure. Only run calls it.
 func (d *dataset) tendHistory(now time.Time) {
 	h, period := &d.history, time.Hour
 	if h.problem() != nil {
@@ -208,7 +208,7 @@ func (d *dataset) takeForCaller(ctx context.Context, in api.SnapshotRequest) (s 
 func (d *dataset) deleteForCaller(_ context.Context, s history.Snapshot) (history.Snapshot, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if _, ok := history.Parse(s.String()); !ok { // one that is gone is no error: a standby may have followed its holder
+	if _, ok := history.Parse(s.String()); !ok { // one that is gone is no error: a standby may have followed its primary
 		return s, api.NotFound("it has no snapshot %s", s)
 	}
 	if err := d.deleteFromHistory(s); err != nil {

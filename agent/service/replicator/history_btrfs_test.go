@@ -98,28 +98,28 @@ func (s *site) scrub(m *machine) api.CopyScrub {
 }
 
 func TestReplicatedSnapshotsShareTheirExtents(t *testing.T) {
-	s, holder, standby := newSite(t)
-	s.write(holder, "one")
+	s, primary, standby := newSite(t)
+	s.write(primary, "one")
 	s.tell(func(o *registry.Dataset) { o.Standbys = nil })
-	s.await(holder, "it serves", (*registry.DatasetCopy).HasData)
-	s.putBlob(holder, "constant")
-	oldest := s.putBlob(holder, "changing")
-	names := []string{s.takeManual(holder), s.takeManual(holder)}
-	s.putBlob(holder, "changing")
+	s.await(primary, "it serves", (*registry.DatasetCopy).HasData)
+	s.putBlob(primary, "constant")
+	oldest := s.putBlob(primary, "changing")
+	names := []string{s.takeManual(primary), s.takeManual(primary)}
+	s.putBlob(primary, "changing")
 	s.tell(func(o *registry.Dataset) { o.Standbys = []string{standby.id} })
 	s.awaitSnapshots(standby, names...)
 	s.storesBlobs(standby, 3)
 
-	s.putBlob(holder, "added")
-	s.awaitSnapshots(standby, s.takeManual(holder))
-	last := s.takeManual(holder)
-	must(t, os.Remove(holder.store.VolumeDir("data")+"/constant"))
+	s.putBlob(primary, "added")
+	s.awaitSnapshots(standby, s.takeManual(primary))
+	last := s.takeManual(primary)
+	must(t, os.Remove(primary.store.VolumeDir("data")+"/constant"))
 	s.awaitSnapshots(standby, last)
 	s.storesBlobs(standby, 4)
 
 	s.elect(standby)
-	s.awaitSnapshots(holder, s.takeManual(standby))
-	s.storesBlobs(holder, 4)
+	s.awaitSnapshots(primary, s.takeManual(standby))
+	s.storesBlobs(primary, 4)
 	if got, err := os.ReadFile(standby.find("data").pathOf(names[0]) + "/data/changing"); !bytes.Equal(got, oldest) {
 		t.Errorf("the oldest snapshot has other data: %v", err)
 	}
@@ -127,13 +127,13 @@ func TestReplicatedSnapshotsShareTheirExtents(t *testing.T) {
 
 //test:slow it waits for scrubs
 func TestChangedBytesInAPoolAreFoundAndRepaired(t *testing.T) {
-	s, holder, standby := newSite(t)
-	s.write(holder, "one")
-	blob := s.putBlob(holder, "blob")
-	must(t, os.Truncate(holder.store.VolumeDir("data")+"/file", 1<<20+1)) // a hole, and an end within a block
+	s, primary, standby := newSite(t)
+	s.write(primary, "one")
+	blob := s.putBlob(primary, "blob")
+	must(t, os.Truncate(primary.store.VolumeDir("data")+"/file", 1<<20+1)) // a hole, and an end within a block
 	s.tell(func(*registry.Dataset) {})
-	s.await(holder, "it is replicated", inSync)
-	name := s.takeManual(holder)
+	s.await(primary, "it is replicated", inSync)
+	name := s.takeManual(primary)
 	isIntact := func(m *machine) {
 		t.Helper()
 		s.awaitSnapshots(m, name)
@@ -149,7 +149,7 @@ func TestChangedBytesInAPoolAreFoundAndRepaired(t *testing.T) {
 	if found := s.scrub(standby); found.Damage != `"data/blob"` || len(found.DamagedSnapshots) < 2 {
 		t.Fatalf("a scrub of the standby finds %+v", found)
 	}
-	if found := s.scrub(holder); found.Damage != "" {
+	if found := s.scrub(primary); found.Damage != "" {
 		t.Fatalf("a scrub of the holder finds %+v", found)
 	}
 	isIntact(standby)
@@ -164,32 +164,32 @@ func TestChangedBytesInAPoolAreFoundAndRepaired(t *testing.T) {
 	before := renewals()
 	s.tell(func(o *registry.Dataset) { o.Term.Count++; o.Successor = standby.id })
 	s.await(standby, "a move finds the damage without a scrub", func(*registry.DatasetCopy) bool { return renewals() > before })
-	s.await(holder, "the move goes on", func(r *registry.DatasetCopy) bool { return r.CaughtUp == standby.id })
+	s.await(primary, "the move goes on", func(r *registry.DatasetCopy) bool { return r.CaughtUp == standby.id })
 	isIntact(standby)
 
-	s.changeBytes(holder, blob)
-	s.scrub(holder)
-	s.await(holder, "a damaged holder is named", func(r *registry.DatasetCopy) bool { return r.Damage == `"data/blob"` })
+	s.changeBytes(primary, blob)
+	s.scrub(primary)
+	s.await(primary, "a damaged holder is named", func(r *registry.DatasetCopy) bool { return r.Damage == `"data/blob"` })
 }
 
 // After a merge, the snapshots of two former datasets alternate, and there are more than one would keep.
 func TestSnapshotsOfMergedDatasetsShareTheirExtents(t *testing.T) {
-	s, holder, standby := newSite(t)
-	s.write(holder, "one")
-	must(t, os.MkdirAll(holder.store.VolumeDir("wal"), 0o755))
-	blobs := map[string][]byte{"data": s.putBlob(holder, "blob"), "wal": s.putBlob(holder, "../wal/blob")}
+	s, primary, standby := newSite(t)
+	s.write(primary, "one")
+	must(t, os.MkdirAll(primary.store.VolumeDir("wal"), 0o755))
+	blobs := map[string][]byte{"data": s.putBlob(primary, "blob"), "wal": s.putBlob(primary, "../wal/blob")}
 	s.tell(func(o *registry.Dataset) { o.Volumes, o.Standbys = []string{"data", "wal"}, nil })
-	s.await(holder, "it serves", (*registry.DatasetCopy).HasData)
-	d := holder.find("data")
+	s.await(primary, "it serves", (*registry.DatasetCopy).HasData)
+	d := primary.find("data")
 	for _, volume := range s.order.Volumes {
-		former := holder.store.Path("pool", "former-"+volume)
+		former := primary.store.Path("pool", "former-"+volume)
 		must(t, d.host.Create(former))
 		must(t, d.host.CopyTree(filepath.Join(d.live(), volume), filepath.Join(former, volume)))
 	}
 	var names []string
 	for i := range 12 {
 		names = append(names, history.Snapshot{Taken: time.Unix(int64(i), 0), Kind: history.Release, Release: "r"}.String())
-		must(t, d.host.Snapshot(holder.store.Path("pool", "former-"+s.order.Volumes[i%2]), d.pathOf(names[i])))
+		must(t, d.host.Snapshot(primary.store.Path("pool", "former-"+s.order.Volumes[i%2]), d.pathOf(names[i])))
 	}
 	s.tell(func(o *registry.Dataset) { o.Standbys = []string{standby.id} })
 	s.awaitSnapshots(standby, names...)

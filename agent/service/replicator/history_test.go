@@ -77,7 +77,7 @@ func (m *rigMachine) failAt(operation, part string) {
 	})
 }
 
-// slowHistory makes each stream of a manual snapshot from the holder take a while.
+// slowHistory makes each stream of a manual snapshot from the primary take a while.
 func (r *rig) slowHistory(each time.Duration) {
 	r.a.keeper.host.Storage = slowSender{r.a.keeper.host.Storage, each}
 }
@@ -96,7 +96,7 @@ func (s slowSender) Send(ctx context.Context, snapshot, parent string, w io.Writ
 
 func addStandbyC(o *registry.Dataset) { o.Copies, o.Standbys = 3, append(o.Standbys, "c") }
 
-func TestSnapshotsOfEveryKindSurviveTheHolder(t *testing.T) {
+func TestSnapshotsOfEveryKindSurviveThePrimary(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("zero")
 		first := r.a.takeManual("one")
@@ -139,7 +139,7 @@ func TestDeletionReachesAStandbyThatWasAway(t *testing.T) {
 	})
 }
 
-func TestNewHolderThatLacksASnapshotDeletesNone(t *testing.T) {
+func TestNewPrimaryThatLacksASnapshotDeletesNone(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.tell(addStandbyC)
 		r.replicate("zero")
@@ -155,12 +155,12 @@ func TestNewHolderThatLacksASnapshotDeletesNone(t *testing.T) {
 	})
 }
 
-func TestSetBackHolderDeletesNoSnapshot(t *testing.T) {
+func TestSetBackPrimaryDeletesNoSnapshot(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
 		r.pass(time.Minute)
 		before := r.a.Image()
-		r.a.takeManual("one") // the data is the same, so the holder goes on
+		r.a.takeManual("one") // the data is the same, so the primary goes on
 		r.b.getsSnapshots("one")
 		r.a.SetBack(before)
 		r.a.start()
@@ -234,7 +234,7 @@ func TestSnapshotThatCannotBeSentIsReported(t *testing.T) {
 	})
 }
 
-func TestDroppedMachineKeepsOnlyWhatTheHolderLacks(t *testing.T) {
+func TestDroppedMachineKeepsOnlyWhatThePrimaryLacks(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.tell(addStandbyC)
 		r.replicate("zero")
@@ -283,7 +283,7 @@ func TestPowerCutLeavesNoPartOfASnapshot(t *testing.T) {
 	}
 }
 
-func TestOnlyTheHolderDeletesSnapshots(t *testing.T) {
+func TestOnlyThePrimaryDeletesSnapshots(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.tell(addStandbyC)
 		r.replicate("zero")

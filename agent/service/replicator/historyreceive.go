@@ -32,7 +32,7 @@ func (k *keeper) takeOffer(w http.ResponseWriter, r *http.Request) {
 	if o.Dropped {
 		role = (*registry.Dataset).GetDropped
 	}
-	k.fromHolderTo(role, func(d *dataset, w http.ResponseWriter, _ *http.Request) {
+	k.fromPrimaryTo(role, func(d *dataset, w http.ResponseWriter, _ *http.Request) {
 		answer, err := d.followOffer(o)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusConflict)
@@ -40,7 +40,7 @@ func (k *keeper) takeOffer(w http.ResponseWriter, r *http.Request) {
 		}
 		d.checkAsSuccessor(o.Successor)
 		answer.Damaged = d.ledger.Damage != ""
-		_ = json.NewEncoder(w).Encode(answer) // an error means that the holder is gone
+		_ = json.NewEncoder(w).Encode(answer) // an error means that the primary is gone
 	})(w, r)
 }
 
@@ -55,7 +55,7 @@ func (d *dataset) followOffer(o offer) (answer offerAnswer, err error) {
 	}
 	own = slices.DeleteFunc(own, func(s history.Snapshot) bool { return slices.Contains(obsolete, s) })
 	all := o.With(own)
-	// Its own further snapshots may displace some. After a merge, the holder too keeps more than the limits.
+	// Its own further snapshots may displace some. After a merge, the primary too keeps more than the limits.
 	beyondLimits := history.Expired(o.With(nil), time.Now(), true)
 	expired := slices.DeleteFunc(history.Expired(all, time.Now(), true), func(s history.Snapshot) bool { return slices.Contains(beyondLimits, s) })
 	answer.HasMore = len(all) > len(o.Has)
@@ -90,7 +90,7 @@ func (d *dataset) receiveHistory(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case !isName:
 		refusal = errors.New("that is not the name of a snapshot")
-	case d.history.abortReceiving != nil: // the holder has given that stream up
+	case d.history.abortReceiving != nil: // the primary has given that stream up
 		d.history.abortReceiving()
 		refusal = errors.New("it is still ending an earlier stream")
 	case !exists(base):

@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	// offerEvery is how often the holder compares snapshots with a machine if it has no news, and
+	// offerEvery is how often the primary compares snapshots with a machine if it has no news, and
 	// how long a standby may lack one before that is reported.
 	offerEvery = time.Minute
-	// offerAttempts is how many failures hold up a move. The snapshots then stay on the former holder.
+	// offerAttempts is how many failures hold up a move. The snapshots then stay on the former primary.
 	offerAttempts = 3
 	// renewEvery spaces the whole streams to a standby that stays damaged.
 	renewEvery = 10 * time.Minute
@@ -51,7 +51,7 @@ type occasion struct {
 	version int
 }
 
-// follower is what the holder knows of another machine's history. The dataset's lock guards it.
+// follower is what the primary knows of another machine's history. The dataset's lock guards it.
 type follower struct {
 	busy       bool
 	offered    occasion
@@ -181,7 +181,7 @@ func (p *peer) below(path string) *peer {
 	return &peer{machine: p.machine, dataset: p.dataset + "/" + path, term: p.term, client: p.client, holes: p.holes}
 }
 
-// judgeComplete keeps its last result while a machine is silent, as the former holder is after a failover.
+// judgeComplete keeps its last result while a machine is silent, as the former primary is after a failover.
 func (d *dataset) judgeComplete() {
 	complete := true
 	for _, id := range slices.Concat(d.order.Standbys, d.order.Dropped) {
@@ -285,7 +285,7 @@ func (d *dataset) sendSnapshot(ctx context.Context, p *peer, name, older, newer 
 	return errors.Join(err, d.finishDeletions(), d.pruneSent())
 }
 
-// reportFollowers adds missing snapshots to the holder's report, and holds a move back until the
+// reportFollowers adds missing snapshots to the primary's report, and holds a move back until the
 // successor has checked its copy and has the history. The lock is held.
 func (d *dataset) reportFollowers(r *registry.DatasetCopy) {
 	for _, id := range d.order.Standbys {

@@ -16,7 +16,7 @@ import (
 // A new volume whose name has backups holds its units until somebody chooses. The hold is derived from
 // the data in each round, so a restore ends it, and the undoing of a restore brings it back.
 
-// holds is what a holder knows of its new volumes. The dataset's lock guards it.
+// holds is what a primary knows of its new volumes. The dataset's lock guards it.
 type holds struct {
 	lookups  map[string]*lookup // by volume
 	report   *registry.Holds    // never changed; nil: there is nothing to say
@@ -42,7 +42,7 @@ type holdNote struct {
 	Phase        holdPhase `json:"phase"`
 	BackupUnixMs int64     `json:"backupUnixMs,omitempty"` // with holdWaiting
 	Failure      string    `json:"failure,omitempty"`      // with holdLockedOut
-	Seed         bool      `json:"seed,omitempty"`         // its files are only from an import; a later holder can't tell
+	Seed         bool      `json:"seed,omitempty"`         // its files are only from an import; a later primary can't tell
 }
 
 func (n holdNote) blocks() bool {

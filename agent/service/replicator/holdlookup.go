@@ -71,7 +71,7 @@ func (d *dataset) noteRunningVolumes(o order) {
 	defer d.mu.Unlock()
 	known := d.holds.wasRunning
 	d.holds.wasRunning = nil
-	if o.GetBackup() == nil || !d.isHolder(o) {
+	if o.GetBackup() == nil || !d.isPrimary(o) {
 		return
 	}
 	d.holds.wasRunning = map[string]bool{}

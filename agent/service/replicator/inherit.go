@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/volume/history"
 )
 
-// fetch gives a new holder a volume that had joined after its newest snapshot, from its copy of the
+// fetch gives a new primary a volume that had joined after its newest snapshot, from its copy of the
 // volume's former dataset. An operator has accepted that this is of another instant, or missing.
 func (d *dataset) fetch(volume string) error {
 	source := d.keeper.find(d.order.Sources[volume])
@@ -124,7 +124,7 @@ func (d *dataset) inheritKept(source *disk, volume string) error {
 	return err
 }
 
-// notYetKept returns the snapshot, if any, that a source would set aside at its holder's next
+// notYetKept returns the snapshot, if any, that a source would set aside at its primary's next
 // stream, which never comes after a merge. It needs no lock of the source.
 func (d *dataset) notYetKept(source *disk) ([]string, error) {
 	other, file := d.keeper.find(filepath.Base(source.dir)), filepath.Join(source.dir, stateFile)
@@ -166,11 +166,11 @@ func (d *dataset) inheritOne(from, to, volume string) error {
 }
 
 // expired counts the snapshots of each volume: those from before a merge have only some volumes.
-func (d *dataset) expired(all []history.Snapshot, now time.Time, holder bool) []history.Snapshot {
-	expired := history.Expired(all, now, holder)
+func (d *dataset) expired(all []history.Snapshot, now time.Time, primary bool) []history.Snapshot {
+	expired := history.Expired(all, now, primary)
 	for _, volume := range d.order.GetVolumes() {
 		own := slices.DeleteFunc(slices.Clone(all), func(s history.Snapshot) bool { return !exists(filepath.Join(d.historyPath(s), volume)) })
-		old := history.Expired(own, now, holder)
+		old := history.Expired(own, now, primary)
 		expired = slices.DeleteFunc(expired, func(s history.Snapshot) bool { return slices.Contains(own, s) && !slices.Contains(old, s) })
 	}
 	return expired

@@ -8,15 +8,15 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// A former holder sets its last writes aside when the next holder's first snapshot arrives. After
+// A former primary sets its last writes aside when the next primary's first snapshot arrives. After
 // a merge, none arrives.
-func TestMergeKeepsAFormerHoldersWrites(t *testing.T) {
+func TestMergeKeepsAFormerPrimariesWrites(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.apart()
 		wal, origin := r.orders["wal"], r.b.keeper.find("wal").newest().String()
 		r.a.cut.Store(true)
 		r.a.write("wal", "only on a")
-		wal.Term.Count, wal.Holder, wal.Standbys, wal.Origin = 3, "b", []string{"a"}, origin
+		wal.Term.Count, wal.Primary, wal.Standbys, wal.Origin = 3, "b", []string{"a"}, origin
 		r.elect(r.b)
 		r.until("a stands by", func() bool { return r.a.report("wal").Live == nil })
 		r.tell(orderJoin)

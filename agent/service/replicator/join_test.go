@@ -125,7 +125,7 @@ func TestJoinThatIsCalledOffLeavesNoOldCopy(t *testing.T) {
 	})
 }
 
-func TestFormerHolderGetsItsStagedPlainVolumeBack(t *testing.T) {
+func TestFormerPrimaryGetsItsStagedPlainVolumeBack(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.apart()
 		r.tell(orderJoin)

@@ -49,17 +49,17 @@ type machine struct {
 	id, pkiDir, address string
 }
 
-func newSite(t *testing.T) (s *site, holder, standby *machine) {
+func newSite(t *testing.T) (s *site, primary, standby *machine) {
 	needs.Root(t)
 	needs.Program(t, "btrfs", "btrfs-progs")
 	t.Parallel()
 	authority, err := pki.NewAuthority("test", "cluster", time.Now())
 	must(t, err)
 	s = &site{T: t, ctx: t.Context(), authority: authority, port: storetest.FreePort()}
-	holder, standby = s.add("a", "127.0.0.2"), s.add("b", "127.0.0.3")
+	primary, standby = s.add("a", "127.0.0.2"), s.add("b", "127.0.0.3")
 	s.order = &registry.Dataset{Volumes: []string{"data"}, Copies: 2, MaxLossMs: 60_000, Term: &registry.Term{Epoch: 1, Count: 1},
-		Holder: holder.id, Standbys: []string{standby.id}, Addresses: map[string]string{holder.id: holder.address, standby.id: standby.address}}
-	return s, holder, standby
+		Primary: primary.id, Standbys: []string{standby.id}, Addresses: map[string]string{primary.id: primary.address, standby.id: standby.address}}
+	return s, primary, standby
 }
 
 func (s *site) add(letter, address string) *machine {
@@ -79,7 +79,7 @@ func (s *site) add(letter, address string) *machine {
 	return m
 }
 
-// tell changes the order, and gives it to the holder and the standby.
+// tell changes the order, and gives it to the primary and the standby.
 func (s *site) tell(change func(o *registry.Dataset)) {
 	s.order = proto.CloneOf(s.order)
 	change(s.order)
@@ -115,7 +115,7 @@ func (s *site) elect(m *machine) (text string) {
 	origin := s.await(m, "it reports its snapshot", func(r *registry.DatasetCopy) bool { return r.Newest != "" }).Newest
 	s.tell(func(o *registry.Dataset) {
 		o.Term.Count++
-		o.Phase, o.Holder, o.Standbys, o.Origin, o.Started = registry.DatasetPhase_DATASET_SERVING, m.id, []string{o.Holder}, origin, true
+		o.Phase, o.Primary, o.Standbys, o.Origin, o.Started = registry.DatasetPhase_DATASET_SERVING, m.id, []string{o.Primary}, origin, true
 	})
 	s.await(m, "the new holder replicates", inSync)
 	got, err := os.ReadFile(m.store.VolumeDir("data") + "/file")
@@ -123,15 +123,15 @@ func (s *site) elect(m *machine) (text string) {
 	return string(got)
 }
 
-// Streams that are cut, damaged or not the holder's leave the last good copy whole.
+// Streams that are cut, damaged or not the primary's leave the last good copy whole.
 func TestBadStreamsChangeNothing(t *testing.T) {
-	s, holder, standby := newSite(t)
-	s.write(holder, "good")
+	s, primary, standby := newSite(t)
+	s.write(primary, "good")
 	s.tell(func(*registry.Dataset) {})
-	s.await(holder, "the plain volume is replicated", inSync)
-	d := holder.find("data")
+	s.await(primary, "the plain volume is replicated", inSync)
+	d := primary.find("data")
 	d.endStreams() // the test sends from here on
-	s.write(holder, strings.Repeat("bad", 100_000))
+	s.write(primary, strings.Repeat("bad", 100_000))
 	d.mu.Lock()
 	known := d.newest()
 	id, err := d.snapshot()
@@ -153,12 +153,12 @@ func TestBadStreamsChangeNothing(t *testing.T) {
 		cut    error
 	}{
 		{"of another machine", stranger, 1, id, whole, nil},
-		{"of another term", holder, 2, id, whole, nil},
-		{"of an older snapshot", holder, 1, registry.SnapshotID{Epoch: 1, Count: 1}, whole, nil},
-		{"damaged", holder, 1, id, damaged, nil},
-		{"cut in a command", holder, 1, id, whole[:len(whole)/2], io.ErrClosedPipe},
-		{"cut between two commands", holder, 1, id, whole[:len(whole)-endCommand], io.ErrClosedPipe},
-		{"empty", holder, 1, id, nil, nil},
+		{"of another term", primary, 2, id, whole, nil},
+		{"of an older snapshot", primary, 1, registry.SnapshotID{Epoch: 1, Count: 1}, whole, nil},
+		{"damaged", primary, 1, id, damaged, nil},
+		{"cut in a command", primary, 1, id, whole[:len(whole)/2], io.ErrClosedPipe},
+		{"cut between two commands", primary, 1, id, whole[:len(whole)-endCommand], io.ErrClosedPipe},
+		{"empty", primary, 1, id, nil, nil},
 	} {
 		p := tt.from.newPeer(standby.id, "data", &registry.Term{Epoch: 1, Count: tt.term}, func() string { return standby.address })
 		err := p.send(s.ctx, transfer{id: tt.id, known: known, at: time.Now()}, func(_ context.Context, w io.Writer) error {
@@ -172,63 +172,63 @@ func TestBadStreamsChangeNothing(t *testing.T) {
 	if got := s.elect(standby); got != "good" {
 		t.Errorf("the standby has %.20q", got)
 	}
-	kept := s.await(holder, "the former holder keeps its writes", func(r *registry.DatasetCopy) bool { return len(r.Kept) == 1 && r.Live == nil }).Kept[0]
+	kept := s.await(primary, "the former holder keeps its writes", func(r *registry.DatasetCopy) bool { return len(r.Kept) == 1 && r.Live == nil }).Kept[0]
 	if got, _ := os.ReadFile(kept + "/data/file"); !bytes.HasPrefix(got, []byte("bad")) {
 		t.Errorf("the kept snapshot has %.20q", got)
 	}
-	if _, err := holder.store.Volume("data"); err == nil || !strings.Contains(err.Error(), "does not hold it") {
+	if _, err := primary.store.Volume("data"); err == nil || !strings.Contains(err.Error(), "does not hold it") {
 		t.Errorf("the former holder gives out its volume: %v", err)
 	}
 }
 
 func TestAnotherVolumeOfTheNameIsLeftAlone(t *testing.T) {
-	s, holder, standby := newSite(t)
-	s.write(holder, "ours")
+	s, primary, standby := newSite(t)
+	s.write(primary, "ours")
 	s.write(standby, "theirs")
 	s.tell(func(*registry.Dataset) {})
-	s.await(holder, "the holder names the cause", func(r *registry.DatasetCopy) bool {
+	s.await(primary, "the holder names the cause", func(r *registry.DatasetCopy) bool {
 		return strings.Contains(r.StandbyProblems[standby.id], "another volume of that name") && len(r.InSync) == 0
 	})
 	if got, _ := os.ReadFile(standby.store.VolumeDir("data") + "/file"); string(got) != "theirs" {
 		t.Fatalf("the standby's own volume has %q", got)
 	}
 	must(t, os.RemoveAll(standby.store.VolumeDir("data")))
-	s.await(holder, "it is replicated once that is gone", inSync)
+	s.await(primary, "it is replicated once that is gone", inSync)
 	if got := s.elect(standby); got != "ours" {
 		t.Errorf("the standby has %q", got)
 	}
 }
 
-// A holder with a new disk must not replicate an empty volume over its standby.
-func TestHolderWithoutDataDoesNotBeginEmpty(t *testing.T) {
-	s, holder, _ := newSite(t)
+// A primary with a new disk must not replicate an empty volume over its standby.
+func TestPrimaryWithoutDataDoesNotBeginEmpty(t *testing.T) {
+	s, primary, _ := newSite(t)
 	s.tell(func(o *registry.Dataset) { o.Started = true })
-	s.await(holder, "it says so", func(r *registry.DatasetCopy) bool {
+	s.await(primary, "it says so", func(r *registry.DatasetCopy) bool {
 		return strings.Contains(r.Problem, "lacks the data") && !r.HasData()
 	})
-	if reports, _ := holder.allReports(); reports["data"].Serves {
+	if reports, _ := primary.allReports(); reports["data"].Serves {
 		t.Error("units may start on it")
 	}
 }
 
 // Taking Copies= out again must let a unit start whose volume can't be put into the pool.
 func TestUnwantedVolumeStaysPlain(t *testing.T) {
-	s, holder, _ := newSite(t)
-	s.write(holder, "plain")
+	s, primary, _ := newSite(t)
+	s.write(primary, "plain")
 	s.tell(func(o *registry.Dataset) { o.Unwanted = true })
-	r := s.await(holder, "it says so", func(r *registry.DatasetCopy) bool { return strings.Contains(r.Problem, "stays a plain directory") })
-	reports, _ := holder.allReports()
-	if _, pooled := holder.store.Pooled("data"); pooled || !reports["data"].Serves || len(r.InSync) > 0 {
+	r := s.await(primary, "it says so", func(r *registry.DatasetCopy) bool { return strings.Contains(r.Problem, "stays a plain directory") })
+	reports, _ := primary.allReports()
+	if _, pooled := primary.store.Pooled("data"); pooled || !reports["data"].Serves || len(r.InSync) > 0 {
 		t.Errorf("in the pool: %v; units may start: %v; in sync: %v", pooled, reports["data"].Serves, r.InSync)
 	}
 }
 
-// Without the age of a copy, the leader trusts the holder's last report, which may be out of date.
+// Without the age of a copy, the leader trusts the primary's last report, which may be out of date.
 func TestAgeOfCopySurvivesRestartDuringElection(t *testing.T) {
-	s, holder, standby := newSite(t)
-	s.write(holder, "one")
+	s, primary, standby := newSite(t)
+	s.write(primary, "one")
 	s.tell(func(*registry.Dataset) {})
-	s.await(holder, "the volume is replicated", inSync)
+	s.await(primary, "the volume is replicated", inSync)
 	s.tell(func(o *registry.Dataset) { o.Term.Count++; o.Phase = registry.DatasetPhase_DATASET_ELECTING })
 	before := s.await(standby, "it reports its age", func(r *registry.DatasetCopy) bool { return r.BehindMs > 0 })
 

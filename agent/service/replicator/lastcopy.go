@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// verifyLastCopy reads the holder's data if it is to become the only copy: after a move without
+// verifyLastCopy reads the primary's data if it is to become the only copy: after a move without
 // standbys, or when Copies= is taken out. A standby that replaces another needs no such check,
 // since sending all data to it is one. The lock is held.
 func (d *dataset) verifyLastCopy(ctx context.Context) {

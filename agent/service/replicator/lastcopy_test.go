@@ -11,7 +11,7 @@ func wantOneCopy(o *registry.Dataset) { o.Copies = 1 }
 
 func isVerified(c *registry.DatasetCopy) bool { return !c.Unverified }
 
-func TestHolderReadsItsDataBeforeItIsTheOnlyCopy(t *testing.T) {
+func TestPrimaryReadsItsDataBeforeItIsTheOnlyCopy(t *testing.T) {
 	for _, damaged := range []bool{false, true} {
 		withRig(t, func(r *rig) {
 			if r.replicate("one"); damaged {

@@ -15,7 +15,7 @@ import (
 // ledger is what a copy knows of its snapshots besides their names. To lose it loses no data:
 // snapshots stay for longer, and the next scrub finds the damage again.
 type ledger struct {
-	Deleted    []string  `json:"deleted,omitempty"`  // by a holder
+	Deleted    []string  `json:"deleted,omitempty"`  // by a primary
 	Complete   bool      `json:"complete,omitempty"` // no other machine had further ones
 	Unshared   []string  `json:"unshared,omitempty"` // they share no data with a renewed copy
 	Damaged    []string  `json:"damaged,omitempty"`
@@ -24,7 +24,7 @@ type ledger struct {
 
 	stored   []byte
 	complete atomic.Bool // for calls that don't take the lock
-	version  int         // rises when the holder has news for the other machines
+	version  int         // rises when the primary has news for the other machines
 	addedAt  time.Time   // of the last snapshot that was taken here
 	pins     []*pin
 }
@@ -79,7 +79,7 @@ func (k *disk) isPinned(path string) bool {
 	return slices.ContainsFunc(k.ledger.pins, func(p *pin) bool { return slices.Contains(p.paths, path) })
 }
 
-// deleteFromHistory deletes snapshots; on the holder, the other machines follow. btrfs can't delete
+// deleteFromHistory deletes snapshots; on the primary, the other machines follow. btrfs can't delete
 // one that is being sent, so that transfer ends and then deletes it.
 func (k *disk) deleteFromHistory(snapshots ...history.Snapshot) error {
 	if len(snapshots) == 0 {

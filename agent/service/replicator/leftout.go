@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
-// leftOutEvery is how often the holder looks for nested subvolumes, and at most for long paths.
+// leftOutEvery is how often the primary looks for nested subvolumes, and at most for long paths.
 const leftOutEvery = 10 * time.Second
 
 // leftOut is the data that copies and backups lack. The dataset's lock guards it.

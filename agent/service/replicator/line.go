@@ -23,7 +23,7 @@ import (
 const (
 	// lineFile is in the writable copy, and so in each snapshot. No volume has such a name.
 	lineFile = ".line"
-	// lookMax is how long a holder waits for its standbys after a boot. They may be booting, too.
+	// lookMax is how long a primary waits for its standbys after a boot. They may be booting, too.
 	lookMax = 5 * time.Second
 )
 
@@ -36,7 +36,7 @@ type descent struct {
 	marked   *registry.Term      // in which this process drew a mark
 	markedAt time.Time           // when it drew its first
 	stored   string              // the line in the writable copy
-	answered registry.SnapshotID // on a standby: the newest snapshot that the holder has heard of
+	answered registry.SnapshotID // on a standby: the newest snapshot that the primary has heard of
 }
 
 // theirCopy is a standby's answer.
@@ -93,13 +93,13 @@ func (d *dataset) mark(o order) error {
 }
 
 // look asks the standbys for their copies, if the first order after a boot is to hold the dataset.
-// A machine that becomes the holder later has been compared with the others. Only run calls it.
+// A machine that becomes the primary later has been compared with the others. Only run calls it.
 func (d *dataset) look(ctx context.Context, o order) {
 	if d.descent.looked || o.Dataset == nil {
 		return
 	}
 	d.descent.looked = true
-	holds := o.Holder == d.keeper.machine && !o.InElection() && !o.Removed
+	holds := o.Primary == d.keeper.machine && !o.InElection() && !o.Removed
 	if !holds || o.inUse { // in use: only the service was restarted
 		return
 	}
@@ -132,7 +132,7 @@ func (d *dataset) awaitAnswer(ctx context.Context, id string, term *registry.Ter
 	}
 }
 
-// checkNotSetBack returns errSetBack if the holder lacks writes that nobody has given up. That is
+// checkNotSetBack returns errSetBack if the primary lacks writes that nobody has given up. That is
 // stored until the leader has decided, since the standby may not answer again. The lock is held.
 func (d *dataset) checkNotSetBack(o order, copies ...theirCopy) error {
 	if d.state.SetBack != nil && d.state.Term.Compare(o.Term) == 0 {
@@ -175,7 +175,7 @@ func (d *dataset) findSetBack(o order, copies []theirCopy) *registry.SetBack {
 	return nil
 }
 
-// compareWithWitness notes whether the holder has all writes of a witness. A witness whose pool is
+// compareWithWitness notes whether the primary has all writes of a witness. A witness whose pool is
 // full or read-only fails the round, but its answer still has its line.
 func (d *dataset) compareWithWitness(s *standby, theirs theirCopy) {
 	d.mu.Lock()
@@ -192,7 +192,7 @@ func (d *dataset) compareWithWitness(s *standby, theirs theirCopy) {
 }
 
 // keepUnlessAncestor sets a standby's former snapshot aside if the one that has just arrived does
-// not descend from it. known is the newest one that the holder has, too. The lock is held.
+// not descend from it. known is the newest one that the primary has, too. The lock is held.
 func (d *dataset) keepUnlessAncestor(former, arrived, known registry.SnapshotID) error {
 	if former == known {
 		return nil
@@ -207,10 +207,10 @@ func (d *dataset) keepUnlessAncestor(former, arrived, known registry.SnapshotID)
 	return d.keep(former)
 }
 
-// holderLacksCopy says that the holder has gone on from an older state than this copy's.
-func (d *dataset) holderLacksCopy(o order) bool {
-	holder, own := lineage.Parse(o.Line), d.line()
-	return own.Marked() && holder.Marked() && holder.Lacks(own, nil) && !own.Contains(holder)
+// primaryLacksCopy says that the primary has gone on from an older state than this copy's.
+func (d *dataset) primaryLacksCopy(o order) bool {
+	primary, own := lineage.Parse(o.Line), d.line()
+	return own.Marked() && primary.Marked() && primary.Lacks(own, nil) && !own.Contains(primary)
 }
 
 // reportLine adds the descent to a report. It must not change with each snapshot. The lock is held.

@@ -14,15 +14,15 @@ import (
 
 func isSetBack(c *registry.DatasetCopy) bool { return c.SetBack != nil }
 
-// revertHolder leaves a turned off with "old", and its standbys with "new".
-func (r *rig) revertHolder() {
+// revertPrimary leaves a turned off with "old", and its standbys with "new".
+func (r *rig) revertPrimary() {
 	r.replicate("old")
 	image := r.a.Image()
 	r.replicate("new")
 	r.a.SetBack(image)
 }
 
-// refusesToServe starts a holder, which must find out before any unit can start.
+// refusesToServe starts a primary, which must find out before any unit can start.
 func (r *rig) refusesToServe(m *rigMachine) *registry.SetBack {
 	r.Helper()
 	m.start()
@@ -46,7 +46,7 @@ func (m *rigMachine) wantKept(want string) {
 	}
 }
 
-func TestRevertedHolderLooksBeforeItServes(t *testing.T) {
+func TestRevertedPrimaryLooksBeforeItServes(t *testing.T) {
 	for name, standby := range map[string]func(*rig){
 		"answers":  func(*rig) {},
 		"is full":  func(r *rig) { r.b.Resize(0); r.pass(2 * time.Second) },
@@ -54,7 +54,7 @@ func TestRevertedHolderLooksBeforeItServes(t *testing.T) {
 	} {
 		t.Run("its standby "+name, func(t *testing.T) {
 			withRig(t, func(r *rig) {
-				r.revertHolder()
+				r.revertPrimary()
 				standby(r)
 				if back := r.refusesToServe(r.a); back.Standby != "b" || back.ServedMs != 0 {
 					r.Errorf("it reports %v", back)
@@ -74,7 +74,7 @@ func TestRevertedHolderLooksBeforeItServes(t *testing.T) {
 	}
 }
 
-// serveOldData lets a reverted holder count past its standby b, which is away.
+// serveOldData lets a reverted primary count past its standby b, which is away.
 func (r *rig) serveOldData() {
 	r.orders["data"].Standbys, r.orders["data"].Copies = []string{"b", "c"}, 3
 	r.replicate("old")
@@ -123,7 +123,7 @@ func TestStandbyThatReturnsLaterIsNotOverwritten(t *testing.T) {
 	}
 }
 
-// The second revert brings back a branch that the holder had left before the standby's began.
+// The second revert brings back a branch that the primary had left before the standby's began.
 func TestAbandonedBranchDoesNotCountAsServed(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("old")
@@ -149,7 +149,7 @@ func TestAbandonedBranchDoesNotCountAsServed(t *testing.T) {
 	})
 }
 
-func TestDroppedStandbyKeepsOnlyWhatTheHolderLacks(t *testing.T) {
+func TestDroppedStandbyKeepsOnlyWhatThePrimaryLacks(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.serveOldData()
 		r.tell(func(o *registry.Dataset) { o.Standbys, o.Dropped, o.Line = nil, o.Standbys, r.a.report("data").Line })
@@ -158,7 +158,7 @@ func TestDroppedStandbyKeepsOnlyWhatTheHolderLacks(t *testing.T) {
 	})
 }
 
-func TestHolderRevertedToBeforeItTookOver(t *testing.T) {
+func TestPrimaryRevertedToBeforeItTookOver(t *testing.T) {
 	for _, was := range []string{"holder", "standby"} {
 		withRig(t, func(r *rig) {
 			r.replicate("one")
@@ -190,7 +190,7 @@ func TestOrdinaryRebootsNeitherWaitNorKeep(t *testing.T) {
 	})
 }
 
-// The holder no longer has the standby's snapshot, which is an ancestor all the same.
+// The primary no longer has the standby's snapshot, which is an ancestor all the same.
 func TestRevertedStandbyCatchesUpWithoutAFalseAlarm(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
@@ -205,7 +205,7 @@ func TestRevertedStandbyCatchesUpWithoutAFalseAlarm(t *testing.T) {
 	})
 }
 
-func TestFormerStandbyIsNoNewerThanAHolderWithoutSnapshots(t *testing.T) {
+func TestFormerStandbyIsNoNewerThanAPrimaryWithoutSnapshots(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
 		r.b.deaf = true
@@ -217,7 +217,7 @@ func TestFormerStandbyIsNoNewerThanAHolderWithoutSnapshots(t *testing.T) {
 	})
 }
 
-// A stream of the holder's previous process ends between its question and its next stream.
+// A stream of the primary's previous process ends between its question and its next stream.
 func TestStreamNeedsAFreshComparison(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
@@ -243,7 +243,7 @@ func TestStreamNeedsAFreshComparison(t *testing.T) {
 	})
 }
 
-func TestHolderWithAFullPoolServes(t *testing.T) {
+func TestPrimaryWithAFullPoolServes(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
 		r.a.Resize(0)

@@ -42,7 +42,7 @@ func (m *rigMachine) keepsAside(text string) bool {
 	})
 }
 
-func TestHolderServesWithSpoiledMetadata(t *testing.T) {
+func TestPrimaryServesWithSpoiledMetadata(t *testing.T) {
 	for _, name := range []string{stateFile, "ledger", "live/" + lineFile} {
 		t.Run(name, func(t *testing.T) {
 			withSpoiled(t, func(r *rig, spoil spoiler) {
@@ -62,7 +62,7 @@ func TestHolderServesWithSpoiledMetadata(t *testing.T) {
 	}
 }
 
-func TestFormerHolderKeepsItsWritesWithSpoiledMetadata(t *testing.T) {
+func TestFormerPrimaryKeepsItsWritesWithSpoiledMetadata(t *testing.T) {
 	for _, name := range []string{stateFile, "live/" + lineFile} {
 		t.Run(name, func(t *testing.T) {
 			withSpoiled(t, func(r *rig, spoil spoiler) {

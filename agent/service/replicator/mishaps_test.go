@@ -34,7 +34,7 @@ func TestIdleStandbyWhoseCopyWasDeletedGetsANewOne(t *testing.T) {
 	})
 }
 
-func TestHolderWhoseParentWasDeletedSendsAll(t *testing.T) {
+func TestPrimaryWhoseParentWasDeletedSendsAll(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
 		r.a.loseSnapshots()
@@ -168,7 +168,7 @@ func TestRestoredVolumeReplicatesInBothDirections(t *testing.T) {
 	})
 }
 
-func TestHealthyHolderRenewsItsWordSeldomAndInTime(t *testing.T) {
+func TestHealthyPrimaryRenewsItsWordSeldomAndInTime(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
 		seen := map[time.Time]bool{}

@@ -37,7 +37,7 @@ var (
 	errSendHangs  = fmt.Errorf("reading the snapshot has produced no data for %.0f minutes", stallMax.Minutes())
 )
 
-// peer is the holder's connection to a standby, for one dataset and term.
+// peer is the primary's connection to a standby, for one dataset and term.
 type peer struct {
 	machine string
 	dataset string

@@ -58,7 +58,7 @@ func TestInterruptedStandbyHasAWholeCopy(t *testing.T) {
 	})
 }
 
-func TestInterruptedFormerHolderKeepsItsWrites(t *testing.T) {
+func TestInterruptedFormerPrimaryKeepsItsWrites(t *testing.T) {
 	atEachStep(t, func(r *rig, interrupt func(*rigMachine, func())) {
 		r.replicate("one")
 		r.a.write("data", "only on a")

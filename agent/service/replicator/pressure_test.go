@@ -178,7 +178,7 @@ func TestReplicationGoesOnWithoutALongPath(t *testing.T) {
 	})
 }
 
-func TestAFormerHolderKeepsItsLongPaths(t *testing.T) {
+func TestAFormerPrimaryKeepsItsLongPaths(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
 		must(t, r.a.Write(r.a.Store.VolumeDir("data")+"/"+hostsim.LongName, "deep", true))

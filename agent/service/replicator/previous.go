@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/version"
 )
 
-// reportRelease is for a leader of 0.5. Without the number, that leader would give the holder no
+// reportRelease is for a leader of 0.5. Without the number, that leader would give the primary no
 // grantors, and pass its barriers unanswered.
 func reportRelease(r *registry.DatasetCopy) { r.Release = uint32(version.Current) }
 

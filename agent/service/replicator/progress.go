@@ -31,7 +31,7 @@ func (f faults) lasted(answeredAt time.Time) time.Duration {
 	return time.Since(f.first)
 }
 
-// isOwnFault says that a round has failed on the holder.
+// isOwnFault says that a round has failed on the primary.
 func isOwnFault(err error) bool {
 	_, is := errors.AsType[sourceError](err)
 	return is
@@ -41,7 +41,7 @@ func isOwnFault(err error) bool {
 func (d *dataset) progressOf(id string) (p protocol.Progress) {
 	s := d.standbys[id]
 	// The leader takes a dead standby off the grantors. That ends its heartbeats, but not its silence.
-	if slices.Contains(d.order.HoldersGrant().GetGrantors(), id) || s != nil && s.isSilent {
+	if slices.Contains(d.order.PrimariesGrant().GetGrantors(), id) || s != nil && s.isSilent {
 		p.SilentFor = d.granted.silence(id)
 	}
 	if s == nil {

@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	// roundsSilentMax is how long a holder counts as heard without a round. Heartbeats go on when its disk hangs.
+	// roundsSilentMax is how long a primary counts as heard without a round. Heartbeats go on when its disk hangs.
 	roundsSilentMax = 3 * idleEvery
-	// vouchEvery is how often a standby tells clusterd again that it hears the holder.
+	// vouchEvery is how often a standby tells clusterd again that it hears the primary.
 	vouchEvery = 10 * time.Second
 	// heartbeatMax bounds a heartbeat's size.
 	heartbeatMax = 1 << 20
 )
 
-// promise is what a standby has told the holder. It has a lock of its own, so that no heartbeat
+// promise is what a standby has told the primary. It has a lock of its own, so that no heartbeat
 // waits for a disk.
 type promise struct {
 	mu    sync.Mutex
 	state protocol.Promise
 	timer *time.Timer // wakes the dataset when time alone changes its report
 
-	holderHungMs int64  // of the last heartbeat that got a promise
-	hungIn       string // the term of that heartbeat
+	primaryHungMs int64  // of the last heartbeat that got a promise
+	hungIn        string // the term of that heartbeat
 }
 
 // answerHeartbeat returns the datasets for which this machine promises not to be promoted.
@@ -59,7 +59,7 @@ func (d *dataset) makePromise(caller string, b beat) bool {
 	heartbeat := protocol.Heartbeat{Sender: protocol.Sender{Machine: caller, Term: b.Term}, Idle: b.Idle}
 	promised := p.state.Renew(d.next.Load().Dataset, d.keeper.machine, heartbeat, time.Now())
 	if promised {
-		p.holderHungMs = b.HungMs
+		p.primaryHungMs = b.HungMs
 		p.hungIn = b.Term
 	}
 	if promised && !b.Idle {
@@ -87,15 +87,15 @@ func (d *dataset) noteStoredTerm() {
 	}
 }
 
-// reportPromise tells the leader whether the holder is heard, or may still run. The dataset's lock is held.
+// reportPromise tells the leader whether the primary is heard, or may still run. The dataset's lock is held.
 func (d *dataset) reportPromise(r *registry.DatasetCopy) {
 	reportRelease(r)
 	if !d.order.InElection() {
 		getsRounds := d.abortReceiving != nil || time.Since(d.askedAt) < roundsSilentMax
-		r.HearsHolder = d.promise.hearsUnits() && getsRounds
+		r.HearsPrimary = d.promise.hearsUnits() && getsRounds
 		return
 	}
-	r.HolderHungMs = d.promise.holderHungMsIn(r.HolderTerm)
+	r.PrimaryHungMs = d.promise.primaryHungMsIn(r.PrimaryTerm)
 	bindsFor := d.lastPromise(d.order).BindsFor(time.Now())
 	r.Promised = bindsFor > 0
 	if r.Promised {
@@ -103,7 +103,7 @@ func (d *dataset) reportPromise(r *registry.DatasetCopy) {
 	}
 }
 
-// vouchesUntil is when clusterd takes back that the holder is heard, unless another report follows.
+// vouchesUntil is when clusterd takes back that the primary is heard, unless another report follows.
 // It changes seldom, since each change wakes clusterd.
 func vouchesUntil() time.Time { return time.Now().Truncate(vouchEvery).Add(2 * vouchEvery) }
 
@@ -113,12 +113,12 @@ func (p *promise) hearsUnits() bool {
 	return p.state.HearsUnits(time.Now())
 }
 
-// holderHungMsIn returns for how long the disk of a term's holder had hung at its last heartbeat.
-func (p *promise) holderHungMsIn(term *registry.Term) int64 {
+// primaryHungMsIn returns for how long the disk of a term's primary had hung at its last heartbeat.
+func (p *promise) primaryHungMsIn(term *registry.Term) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if term == nil || p.hungIn != protocol.TermText(term) {
 		return 0
 	}
-	return p.holderHungMs
+	return p.primaryHungMs
 }

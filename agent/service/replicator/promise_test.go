@@ -15,7 +15,7 @@ func withGrant(t *testing.T, test func(*rig)) {
 		r.replicate("first")
 		r.a.runContainer("data")
 		r.tell(func(o *registry.Dataset) {
-			o.Grant = &registry.StandbyGrant{Holder: "a", Term: o.Term, Number: 3, Grantors: []string{"b", "c"}, Open: true}
+			o.Grant = &registry.StandbyGrant{Primary: "a", Term: o.Term, Number: 3, Grantors: []string{"b", "c"}, Open: true}
 		})
 		r.await(r.a, "it follows the grant", func(c *registry.DatasetCopy) bool { return c.GrantNumber == 3 })
 		test(r)
@@ -24,7 +24,7 @@ func withGrant(t *testing.T, test func(*rig)) {
 
 func (r *rig) mayRun() bool { return r.a.Leases.Holds(rigUnit) }
 
-// closeTerm begins an election that the holder doesn't hear of.
+// closeTerm begins an election that the primary doesn't hear of.
 func (r *rig) closeTerm() {
 	r.a.deaf = true
 	r.tell(func(o *registry.Dataset) {
@@ -34,7 +34,7 @@ func (r *rig) closeTerm() {
 	})
 }
 
-func TestHolderNeedsAllItsGrantors(t *testing.T) {
+func TestPrimaryNeedsAllItsGrantors(t *testing.T) {
 	withGrant(t, func(r *rig) {
 		for range 300 {
 			if r.pass(100 * time.Millisecond); !r.mayRun() {
@@ -42,7 +42,7 @@ func TestHolderNeedsAllItsGrantors(t *testing.T) {
 			}
 		}
 		r.c.cut.Store(true)
-		if r.pass(registry.PromiseLasts); r.mayRun() || r.c.report("data").HearsHolder {
+		if r.pass(registry.PromiseLasts); r.mayRun() || r.c.report("data").HearsPrimary {
 			t.Fatalf("it may run without c, or c hears it: %v", r.c.report("data"))
 		}
 		r.tell(func(o *registry.Dataset) { o.Grant.Grantors = []string{"b"} })
@@ -98,7 +98,7 @@ func TestUnreadOrdersKeepTheLabelOfBackups(t *testing.T) {
 	})
 }
 
-func TestStandbyIsFreeOnlyAfterTheHoldersDeadline(t *testing.T) {
+func TestStandbyIsFreeOnlyAfterThePrimariesDeadline(t *testing.T) {
 	for name, then := range map[string]func(*rig){
 		"it closes the term": func(*rig) {},
 		"it restarts":        func(r *rig) { r.b.start() },
@@ -113,7 +113,7 @@ func TestStandbyIsFreeOnlyAfterTheHoldersDeadline(t *testing.T) {
 				r.closeTerm()
 				then(r)
 				r.await(r.b, "b may be promoted", func(c *registry.DatasetCopy) bool { return !c.Promised })
-				r.wantHolderFrozen()
+				r.wantPrimaryFrozen()
 			})
 		})
 	}
@@ -133,7 +133,7 @@ func TestClosedTermIsNotRenewedUnderAnOldOrder(t *testing.T) {
 	})
 }
 
-func TestStandbyDoesNotVouchForAHolderThatDoesNoWork(t *testing.T) {
+func TestStandbyDoesNotVouchForAPrimaryThatDoesNoWork(t *testing.T) {
 	for name, happens := range map[string]func(*rig){
 		"its units have ended": func(r *rig) { r.a.runContainer() },
 		"its disk hangs": func(r *rig) {
@@ -150,9 +150,9 @@ func TestStandbyDoesNotVouchForAHolderThatDoesNoWork(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withGrant(t, func(r *rig) {
-				r.await(r.b, "b hears the holder", (*registry.DatasetCopy).GetHearsHolder)
+				r.await(r.b, "b hears the holder", (*registry.DatasetCopy).GetHearsPrimary)
 				happens(r)
-				r.await(r.b, "b no longer does", func(c *registry.DatasetCopy) bool { return !c.HearsHolder })
+				r.await(r.b, "b no longer does", func(c *registry.DatasetCopy) bool { return !c.HearsPrimary })
 				if !r.mayRun() {
 					t.Error("its units can't start again")
 				}
@@ -166,21 +166,21 @@ func TestStandbyDoesNotVouchForAFrozenUnit(t *testing.T) {
 	withGrant(t, func(r *rig) {
 		term := r.orders["data"].Term
 		r.orders["logs"] = &registry.Dataset{
-			Volumes: []string{"logs"}, Copies: 2, MaxLossMs: 60_000, Term: term, Holder: "a", Standbys: []string{"c"},
-			Grant: &registry.StandbyGrant{Holder: "a", Term: term, Grantors: []string{"c"}}, Addresses: r.orders["data"].Addresses,
+			Volumes: []string{"logs"}, Copies: 2, MaxLossMs: 60_000, Term: term, Primary: "a", Standbys: []string{"c"},
+			Grant: &registry.StandbyGrant{Primary: "a", Term: term, Grantors: []string{"c"}}, Addresses: r.orders["data"].Addresses,
 		}
 		r.tell(func(o *registry.Dataset) { o.Standbys, o.Grant.Grantors = []string{"b"}, []string{"b"} })
-		r.await(r.b, "b hears the holder", (*registry.DatasetCopy).GetHearsHolder)
+		r.await(r.b, "b hears the holder", (*registry.DatasetCopy).GetHearsPrimary)
 		r.c.cut.Store(true)
-		r.await(r.b, "b no longer does", func(c *registry.DatasetCopy) bool { return !c.HearsHolder })
+		r.await(r.b, "b no longer does", func(c *registry.DatasetCopy) bool { return !c.HearsPrimary })
 	})
 }
 
-func TestFormerHolderKeepsItsPromiseAcrossARestart(t *testing.T) {
+func TestFormerPrimaryKeepsItsPromiseAcrossARestart(t *testing.T) {
 	withGrant(t, func(r *rig) {
 		r.elect(r.b) // a keeps its writable copy, because a container still has it
 		r.tell(func(o *registry.Dataset) {
-			o.Grant = &registry.StandbyGrant{Holder: "b", Term: o.Term, Number: 4, Grantors: []string{"a", "c"}, Open: true}
+			o.Grant = &registry.StandbyGrant{Primary: "b", Term: o.Term, Number: 4, Grantors: []string{"a", "c"}, Open: true}
 		})
 		r.until("b has a lease", func() bool { return r.b.Leases.Holds(rigUnit) })
 		r.a.Crash()
@@ -194,10 +194,10 @@ func TestFormerHolderKeepsItsPromiseAcrossARestart(t *testing.T) {
 	})
 }
 
-// A stored order may lack the holder's address until the leader's first pass.
-func TestPromisesBindWithoutTheHoldersAddress(t *testing.T) {
+// A stored order may lack the primary's address until the leader's first pass.
+func TestPromisesBindWithoutThePrimariesAddress(t *testing.T) {
 	withGrant(t, func(r *rig) {
-		r.tell(func(o *registry.Dataset) { delete(o.Addresses, o.Holder) })
+		r.tell(func(o *registry.Dataset) { delete(o.Addresses, o.Primary) })
 		r.pass(time.Minute)
 		if !r.mayRun() {
 			t.Error("the holder has no lease")
@@ -205,11 +205,11 @@ func TestPromisesBindWithoutTheHoldersAddress(t *testing.T) {
 		r.closeTerm()
 		r.await(r.b, "b reports its promise", (*registry.DatasetCopy).GetPromised)
 		r.await(r.b, "b may be promoted", func(c *registry.DatasetCopy) bool { return !c.Promised })
-		r.wantHolderFrozen()
+		r.wantPrimaryFrozen()
 	})
 }
 
-func (r *rig) wantHolderFrozen() {
+func (r *rig) wantPrimaryFrozen() {
 	r.Helper()
 	now, _ := r.a.Leases.Clock()
 	if since := time.Duration(now - r.a.Leases.Read().Of(rigUnit)); since < registry.FreezeMargin {

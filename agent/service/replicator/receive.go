@@ -28,24 +28,24 @@ const standbyKeeps = 3
 // peerServer answers other keepers.
 func (k *keeper) peerServer() *http.Server {
 	routes := http.NewServeMux()
-	routes.HandleFunc("POST /datasets/{name}", k.fromHolder((*dataset).answer))
-	routes.HandleFunc("PUT /datasets/{name}", k.fromHolder((*dataset).receive))
+	routes.HandleFunc("POST /datasets/{name}", k.fromPrimary((*dataset).answer))
+	routes.HandleFunc("PUT /datasets/{name}", k.fromPrimary((*dataset).receive))
 	routes.HandleFunc("POST /datasets/{name}/history", k.takeOffer)
-	routes.HandleFunc("PUT /datasets/{name}/history", k.fromHolder((*dataset).receiveHistory))
+	routes.HandleFunc("PUT /datasets/{name}/history", k.fromPrimary((*dataset).receiveHistory))
 	routes.HandleFunc("POST /heartbeat", k.answerHeartbeat)
 	routes.HandleFunc(confirm.Pattern, k.answerConfirm)
 	routes.HandleFunc(confirm.CheckPattern, k.answerConfirm)
 	return &http.Server{Handler: routes, ReadHeaderTimeout: answerMax, IdleTimeout: stallMax, ErrorLog: slog.NewLogLogger(k.log.Handler(), slog.LevelDebug)}
 }
 
-// fromHolder admits only the holder of the term that this machine stands by in. The handler is
+// fromPrimary admits only the primary of the term that this machine stands by in. The handler is
 // called with the dataset's lock.
-func (k *keeper) fromHolder(handle func(*dataset, http.ResponseWriter, *http.Request)) http.HandlerFunc {
-	return k.fromHolderTo((*registry.Dataset).GetStandbys, handle)
+func (k *keeper) fromPrimary(handle func(*dataset, http.ResponseWriter, *http.Request)) http.HandlerFunc {
+	return k.fromPrimaryTo((*registry.Dataset).GetStandbys, handle)
 }
 
-// fromHolderTo is fromHolder for the machines that have a role in the order.
-func (k *keeper) fromHolderTo(role func(*registry.Dataset) []string, handle func(*dataset, http.ResponseWriter, *http.Request)) http.HandlerFunc {
+// fromPrimaryTo is fromPrimary for the machines that have a role in the order.
+func (k *keeper) fromPrimaryTo(role func(*registry.Dataset) []string, handle func(*dataset, http.ResponseWriter, *http.Request)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		d := k.find(r.PathValue("name"))
 		if d == nil {
@@ -56,7 +56,7 @@ func (k *keeper) fromHolderTo(role func(*registry.Dataset) []string, handle func
 		defer d.mu.Unlock()
 		sender := protocol.Sender{Machine: k.host.Peers.Caller(r), Term: r.URL.Query().Get("term")}
 		switch o := d.order; {
-		case !sender.IsHolderIn(o.Dataset) || !slices.Contains(role(o.Dataset), k.machine):
+		case !sender.IsPrimaryIn(o.Dataset) || !slices.Contains(role(o.Dataset), k.machine):
 			http.Error(w, errOtherOrder.Error(), http.StatusForbidden)
 		case d.failed != nil:
 			w.Header().Set(lineHeader, d.line().String())
@@ -90,7 +90,7 @@ func (d *dataset) answer(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// noteSeen stores that the holder has found this copy current in the present boot. A disk that is
+// noteSeen stores that the primary has found this copy current in the present boot. A disk that is
 // reverted later comes back with the ID of an earlier boot.
 func (d *dataset) noteSeen() {
 	next := proto.CloneOf(d.state)
@@ -101,7 +101,7 @@ func (d *dataset) noteSeen() {
 }
 
 // pruneIfFull deletes the older snapshots, which may hold on to deleted data. Otherwise only a later
-// stream would, and a full pool takes none. After a change of holder, they may be needed as parents.
+// stream would, and a full pool takes none. After a change of primary, they may be needed as parents.
 func (d *dataset) pruneIfFull() {
 	if d.keeper.problem() == nil || d.abortReceiving != nil || d.newest().Term().Compare(d.order.Term) != 0 {
 		return
@@ -119,7 +119,7 @@ func (d *dataset) receive(w http.ResponseWriter, r *http.Request) {
 	at, newest := d.age.sentAfter().Add(-age), d.newest()
 	refusal := protocol.Offer{Snapshot: id, Known: known}.Check(d.order.Term, newest, d.descent.answered)
 	switch {
-	case d.abortReceiving != nil: // the holder has given that stream up
+	case d.abortReceiving != nil: // the primary has given that stream up
 		d.abortReceiving()
 		http.Error(w, "it is still ending an earlier stream", http.StatusConflict)
 		return

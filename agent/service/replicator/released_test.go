@@ -51,7 +51,7 @@ func (m *rigMachine) unpack(file string) {
 	m.Sync()
 }
 
-// The sample is the holder of TestUpgradeMergesDatasets, before its upgrade.
+// The sample is the primary of TestUpgradeMergesDatasets, before its upgrade.
 func TestReleasedPoolIsMerged(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.a.unpack("testdata/11b9379f-holder.txt")

@@ -160,7 +160,7 @@ func (d *dataset) putInPlace(e fs.DirEntry) error {
 	return os.Rename(staged, place)
 }
 
-// removeUnfinished deletes what an interrupted restore or import has left, also on a former holder.
+// removeUnfinished deletes what an interrupted restore or import has left, also on a former primary.
 // The lock is held.
 func (d *dataset) removeUnfinished() error {
 	if !d.serves {

@@ -15,7 +15,7 @@ import (
 )
 
 // receipt says which operation has last replaced a volume. It changes and is replicated together with
-// the data, so any later holder knows whether a repeated call has anything left to do.
+// the data, so any later primary knows whether a repeated call has anything left to do.
 type receipt struct {
 	Operation string           `json:"operation"`
 	Kept      string           `json:"kept"` // the snapshot of the state before the restore

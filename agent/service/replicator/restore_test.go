@@ -65,7 +65,7 @@ func TestInterruptedRestoreIsWholeAndCanBeRepeated(t *testing.T) {
 	})
 }
 
-func TestNextHolderFinishesOrUndoesARestore(t *testing.T) {
+func TestNextPrimaryFinishesOrUndoesARestore(t *testing.T) {
 	atEachStep(t, func(r *rig, interrupt func(*rigMachine, func())) {
 		in := beforeRestore(r)
 		interrupt(r.a, func() { _, _ = r.a.restore(in) })

@@ -51,7 +51,7 @@ func withRig(t *testing.T, test func(*rig)) {
 	defer os.RemoveAll(dir)
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{T: t, network: hostsim.NewNetwork(1), orders: map[string]*registry.Dataset{"data": {
-			Volumes: []string{"data"}, Copies: 2, MaxLossMs: 60_000, Term: &registry.Term{Epoch: 1, Count: 1}, Holder: "a", Standbys: []string{"b"},
+			Volumes: []string{"data"}, Copies: 2, MaxLossMs: 60_000, Term: &registry.Term{Epoch: 1, Count: 1}, Primary: "a", Standbys: []string{"b"},
 			Addresses: map[string]string{"a": "192.0.2.1", "b": "192.0.2.2", "c": "192.0.2.3"},
 		}}}
 		byID := map[string]*rigMachine{}
@@ -98,7 +98,7 @@ func (m *rigMachine) tell() {
 	}
 	orders := replica.Orders{Machine: m.ID, Cluster: m.rig.clusterID, Datasets: map[string]replica.Order{}}
 	for name, o := range m.rig.orders {
-		if o.Holder == m.ID || slices.Contains(o.Standbys, m.ID) || slices.Contains(o.Dropped, m.ID) {
+		if o.Primary == m.ID || slices.Contains(o.Standbys, m.ID) || slices.Contains(o.Dropped, m.ID) {
 			orders.Datasets[name] = replica.Order{Record: registry.Encode(o), InUse: m.inUse, Users: []unit.Name{rigUnit}}
 		}
 	}
@@ -146,19 +146,19 @@ func (r *rig) await(m *rigMachine, what string, holds func(*registry.DatasetCopy
 	return report
 }
 
-// replicate returns once a text that the holder has written to "data" is on all standbys.
+// replicate returns once a text that the primary has written to "data" is on all standbys.
 func (r *rig) replicate(text string) {
 	r.Helper()
 	o, byID := r.orders["data"], map[string]*rigMachine{"a": r.a, "b": r.b, "c": r.c}
-	holder := byID[o.Holder]
+	primary := byID[o.Primary]
 	r.tell()
-	r.until("the holder serves", func() bool { return holder.serves("data") })
+	r.until("the holder serves", func() bool { return primary.serves("data") })
 	r.tell(func(o *registry.Dataset) { o.Started = true })
-	holder.write("data", text)
+	primary.write("data", text)
 	for _, id := range o.Standbys {
 		r.until(id+" has "+text, func() bool { return byID[id].newest("data", "data") == text })
 	}
-	r.await(holder, "all are in sync", func(c *registry.DatasetCopy) bool { return len(c.InSync) == len(o.Standbys) })
+	r.await(primary, "all are in sync", func(c *registry.DatasetCopy) bool { return len(c.InSync) == len(o.Standbys) })
 }
 
 // elect begins an election for "data", and returns once a machine serves its newest snapshot.
@@ -168,8 +168,8 @@ func (r *rig) elect(m *rigMachine) {
 	origin := r.await(m, "it reports its snapshot", func(c *registry.DatasetCopy) bool { return c.Newest != "" }).Newest
 	r.tell(func(o *registry.Dataset) {
 		o.Term.Count++
-		o.Standbys = slices.DeleteFunc(append(o.Standbys, o.Holder), func(id string) bool { return id == m.ID })
-		o.Phase, o.Holder, o.Origin, o.Started = registry.DatasetPhase_DATASET_SERVING, m.ID, origin, true
+		o.Standbys = slices.DeleteFunc(append(o.Standbys, o.Primary), func(id string) bool { return id == m.ID })
+		o.Phase, o.Primary, o.Origin, o.Started = registry.DatasetPhase_DATASET_SERVING, m.ID, origin, true
 	})
 	r.await(m, "the new holder serves", func(*registry.DatasetCopy) bool { return m.serves("data") })
 }

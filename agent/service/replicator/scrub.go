@@ -169,7 +169,7 @@ func (d *dataset) verifySnapshots(ctx context.Context) error {
 	return err
 }
 
-// checkAsSuccessor reads the copy once for each move, while the units still run on the holder. It
+// checkAsSuccessor reads the copy once for each move, while the units still run on the primary. It
 // waits only briefly, without the lock; the reading goes on until the units stop.
 func (d *dataset) checkAsSuccessor(isSuccessor bool) {
 	s := &d.history.scrub

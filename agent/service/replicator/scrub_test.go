@@ -89,7 +89,7 @@ func TestDamagedSnapshotIsSentAgain(t *testing.T) {
 	})
 }
 
-func TestDamagedHolderIsNamedAndRenewedAsAStandby(t *testing.T) {
+func TestDamagedPrimaryIsNamedAndRenewedAsAStandby(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("zero")
 		r.a.takeManual("one")
@@ -146,7 +146,7 @@ func TestMoveDoesNotWaitForTheCheckOfALargeCopy(t *testing.T) {
 //test:slow it waits for scrubs
 func TestPoolIsScrubbedOnceAWeekForAllDatasets(t *testing.T) {
 	withRig(t, func(r *rig) {
-		r.orders["other"] = &registry.Dataset{Volumes: []string{"other"}, Copies: 1, Term: &registry.Term{Epoch: 1, Count: 1}, Holder: "b"}
+		r.orders["other"] = &registry.Dataset{Volumes: []string{"other"}, Copies: 1, Term: &registry.Term{Epoch: 1, Count: 1}, Primary: "b"}
 		var scrubs atomic.Int32
 		r.b.Inject(func(operation, _ string) error {
 			if operation == "Scrub" {

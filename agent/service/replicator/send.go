@@ -27,7 +27,7 @@ const (
 	lastRoundMax = 10 * time.Second
 )
 
-// standby is what the holder knows of another copy.
+// standby is what the primary knows of another copy.
 type standby struct {
 	peer *peer
 	wake chan struct{}
@@ -40,7 +40,7 @@ type standby struct {
 	problemAt    time.Time
 	faults       faults
 	isSilent     bool                // it has missed heartbeats, and has answered no round since
-	isCompared   bool                // as a witness, it has shown no write that the holder lacks
+	isCompared   bool                // as a witness, it has shown no write that the primary lacks
 	busySince    time.Time           // when the round under way began; zero: there is none
 	rounds       int                 // good ones in a row, as the successor
 	failures     int                 // of increments in a row that it could not apply
@@ -57,7 +57,7 @@ func (s *standby) hasCaughtUp() bool {
 	return time.Since(s.currentAt) < caughtUp || s.rounds >= caughtUpRounds
 }
 
-// startSenders begins the rounds, on the holder. The lock is held.
+// startSenders begins the rounds, on the primary. The lock is held.
 func (d *dataset) startSenders() {
 	d.confirmations.ForgetRounds()
 	had, streams := d.standbys, d.streams
@@ -344,7 +344,7 @@ func (d *dataset) sendLast(ctx context.Context) {
 	last.ended.Wait()
 }
 
-// reportStandbys adds what the holder knows of the standbys. The lock is held.
+// reportStandbys adds what the primary knows of the standbys. The lock is held.
 func (d *dataset) reportStandbys(r *registry.DatasetCopy) {
 	if err := d.sendProblem(); err != nil {
 		r.SendProblem = err.Error()

@@ -30,11 +30,11 @@ func (s *site) awaitText(standby *machine, want string) {
 
 // An append without fsync changes nothing that btrfs shows until the page is written.
 func TestBufferedWritesAreReplicated(t *testing.T) {
-	s, holder, standby := newSite(t)
-	s.write(holder, "one")
+	s, primary, standby := newSite(t)
+	s.write(primary, "one")
 	s.tell(func(*registry.Dataset) {})
-	s.await(holder, "the volume is replicated", inSync)
-	f, err := os.OpenFile(holder.store.VolumeDir("data")+"/file", os.O_WRONLY|os.O_APPEND, 0)
+	s.await(primary, "the volume is replicated", inSync)
+	f, err := os.OpenFile(primary.store.VolumeDir("data")+"/file", os.O_WRONLY|os.O_APPEND, 0)
 	must(t, err)
 	defer f.Close()
 	_, err = f.WriteString(" two")
@@ -43,11 +43,11 @@ func TestBufferedWritesAreReplicated(t *testing.T) {
 }
 
 func TestFullStandbyKeepsOnlyItsNewestSnapshot(t *testing.T) {
-	s, holder, standby := newSite(t)
-	s.write(holder, "one")
+	s, primary, standby := newSite(t)
+	s.write(primary, "one")
 	s.tell(func(*registry.Dataset) {})
-	s.await(holder, "the volume is replicated", inSync)
-	s.write(holder, "two")
+	s.await(primary, "the volume is replicated", inSync)
+	s.write(primary, "two")
 	s.awaitText(standby, "two")
 	d := standby.find("data")
 	for end, left := time.Now().Add(time.Minute), 0; left != 1; {
@@ -62,6 +62,6 @@ func TestFullStandbyKeepsOnlyItsNewestSnapshot(t *testing.T) {
 		left = len(d.snapshots)
 		d.mu.Unlock()
 	}
-	s.write(holder, "three")
+	s.write(primary, "three")
 	s.awaitText(standby, "three")
 }

@@ -18,13 +18,13 @@ import (
 const (
 	// partPrefix begins the names of the parts' snapshots.
 	partPrefix = "part-"
-	// resultsMax is how many parts are remembered for operators who still wait for other holders.
+	// resultsMax is how many parts are remembered for operators who still wait for other primaries.
 	resultsMax = 16
 )
 
 var errPartReplaced = errors.New("a later backup of its set has taken its place")
 
-// setBackups is a holder's side of the protocol of package setbackup. The dataset's lock guards it.
+// setBackups is a primary's side of the protocol of package setbackup. The dataset's lock guards it.
 type setBackups struct {
 	parts []*backupPart // the oldest first
 
@@ -38,7 +38,7 @@ type setBackups struct {
 	actAlone bool      // the backup that is due gets no round
 }
 
-// backupPart is a dataset's part in a backup of its set: a snapshot that is sent once the other holders
+// backupPart is a dataset's part in a backup of its set: a snapshot that is sent once the other primaries
 // have theirs, and the dataset's earlier job has ended.
 type backupPart struct {
 	setbackup.Take

@@ -48,7 +48,7 @@ type setRig struct {
 	dir      string // the repository
 	down     atomic.Bool
 	complete []string
-	// before sees each call to a holder.
+	// before sees each call to a primary.
 	before func(*http.Request)
 }
 
@@ -60,10 +60,10 @@ func withSet(t *testing.T, test func(*setRig)) {
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	withRig(t, func(r *rig) {
 		s := &setRig{rig: r, dir: dir, before: func(*http.Request) {}}
-		for name, holder := range map[string]string{"logs": "a", "html": "c"} {
+		for name, primary := range map[string]string{"logs": "a", "html": "c"} {
 			o := proto.CloneOf(r.orders["data"])
 			o.Volumes = []string{name}
-			o.Holder = holder
+			o.Primary = primary
 			o.Standbys = nil
 			r.orders[name] = o
 		}
@@ -92,7 +92,7 @@ func (s *setRig) control() *api.Client {
 		return repository.Answer{Verdict: repository.Use}, nil
 	})
 	bind(routes, setbackup.BeginCall, func(r *http.Request, in setbackup.Question) (out setbackup.Begun, _ error) {
-		<-time.After(time.Millisecond) // all holders have their orders by then
+		<-time.After(time.Millisecond) // all primaries have their orders by then
 		if s.down.Load() {
 			return out, api.NoAnswer("the registry is down")
 		}
@@ -107,20 +107,20 @@ func (s *setRig) control() *api.Client {
 	return api.Within("control", routes)
 }
 
-func (s *setRig) holder(volume string) *rigMachine {
-	return map[string]*rigMachine{"a": s.a, "b": s.b, "c": s.c}[s.orders[volume].Holder]
+func (s *setRig) primary(volume string) *rigMachine {
+	return map[string]*rigMachine{"a": s.a, "b": s.b, "c": s.c}[s.orders[volume].Primary]
 }
 
 func (s *setRig) writeAll(text string) {
 	for volume := range s.orders {
-		s.holder(volume).write(volume, text)
+		s.primary(volume).write(volume, text)
 	}
 }
 
 func (s *setRig) round(in api.BackupRequest) *setbackup.Round {
 	round := &setbackup.Round{Request: in}
 	for _, name := range []string{"data", "html", "logs"} {
-		m := s.holder(name)
+		m := s.primary(name)
 		client := api.Within(m.ID, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			<-time.After(time.Millisecond)
 			s.before(r)
@@ -131,7 +131,7 @@ func (s *setRig) round(in api.BackupRequest) *setbackup.Round {
 			}
 			m.keeper.callRoutes().ServeHTTP(w, r)
 		}))
-		member := &setbackup.Member{Dataset: name, Volumes: []string{name}, Machine: m.ID, Holder: client}
+		member := &setbackup.Member{Dataset: name, Volumes: []string{name}, Machine: m.ID, Primary: client}
 		round.Members = append(round.Members, member)
 	}
 	return round
@@ -147,7 +147,7 @@ func (s *setRig) request(volume string) (made api.VolumeBackups, err error) {
 	return made, err
 }
 
-// begin returns after the first backup, for which all three holders ask at once.
+// begin returns after the first backup, for which all three primaries ask at once.
 func (s *setRig) begin() {
 	s.Helper()
 	s.tell()
@@ -207,7 +207,7 @@ func TestAllSnapshotsOfASetAreTakenBeforeAnyIsSent(t *testing.T) {
 				s.wantAfter(setbackup.TakeWait / 2)
 			}
 		}
-		// The holder of logs is busy, as with a check, and the program writes on.
+		// The primary of logs is busy, as with a check, and the program writes on.
 		d := s.a.keeper.find("logs")
 		_, job, err := d.awaitBackupJob(s.a.ctx, "logs")
 		must(s.T, err)

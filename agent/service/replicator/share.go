@@ -10,7 +10,7 @@ import (
 )
 
 // demand is the free room that the orders ask of the pool. A standby has the same demand as a
-// holder, so that a failover finds the room there.
+// primary, so that a failover finds the room there.
 func (k *keeper) demand() (all space.Demand) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
-func TestRoomIsReservedOnHolderAndStandby(t *testing.T) {
+func TestRoomIsReservedOnPrimaryAndStandby(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.tell()
 		r.replicate("rows")

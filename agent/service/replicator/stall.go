@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// stallState notices that confirmations fail because of the holder.
+// stallState notices that confirmations fail because of the primary.
 type stallState struct {
 	refused, confirmed atomic.Bool // a call of the ingress, since the last report
 	since              time.Time   // zero: they don't fail; the dataset's lock guards it
@@ -25,7 +25,7 @@ func (s *stallState) noteCall(err error) {
 	}
 }
 
-// reportStall says that the holder's own errors fail the calls of the ingress. Until a call has met
+// reportStall says that the primary's own errors fail the calls of the ingress. Until a call has met
 // them, the units serve well, and a failover would only lose writes. The lock is held.
 func (d *dataset) reportStall(r *registry.DatasetCopy) {
 	s := &d.stall
@@ -44,7 +44,7 @@ func (d *dataset) reportStall(r *registry.DatasetCopy) {
 	}
 }
 
-// lacksRoom says that an error may come from a full pool or volume. The same data would fill the next holder.
+// lacksRoom says that an error may come from a full pool or volume. The same data would fill the next primary.
 func (d *dataset) lacksRoom(err error) bool {
 	isFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 	return isFull || d.limit.reached || errors.Is(d.keeper.problem(), pool.ErrFull)

@@ -10,9 +10,9 @@ import (
 )
 
 func TestOnlyAnOwnDirectoryIsDeletedAfterItsCopyIntoThePool(t *testing.T) {
-	s, holder, _ := newSite(t)
+	s, primary, _ := newSite(t)
 	dirs := statedir.Dirs{Root: t.TempDir()}
-	holder.host.StateDirs = dirs
+	primary.host.StateDirs = dirs
 	fill := func(dir string) error { return os.WriteFile(filepath.Join(dir, "row"), nil, 0o600) }
 	_, err := dirs.Install(statedir.Mount{Volume: "state.own"}, 0, fill)
 	must(t, err)
@@ -21,12 +21,12 @@ func TestOnlyAnOwnDirectoryIsDeletedAfterItsCopyIntoThePool(t *testing.T) {
 	must(t, fill(earlier))
 
 	s.tell(func(o *registry.Dataset) { o.Volumes = []string{"state.earlier", "state.own"} })
-	s.await(holder, "the volumes are replicated", inSync)
+	s.await(primary, "the volumes are replicated", inSync)
 	for name, stays := range map[string]bool{"earlier": true, "own": false} {
 		if got := exists(filepath.Join(dirs.Root, "var/lib", name, "row")); got != stays {
 			t.Errorf("the directory %s stays: %v", name, got)
 		}
-		if !exists(filepath.Join(holder.store.VolumeDir("state."+name), "row")) {
+		if !exists(filepath.Join(primary.store.VolumeDir("state."+name), "row")) {
 			t.Errorf("the volume of %s lacks the data", name)
 		}
 	}

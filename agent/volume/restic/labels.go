@@ -32,7 +32,7 @@ type Labels struct {
 	Omits            bool     // the snapshot lacks files of its volume
 }
 
-// Term is the term of a dataset in which its holder has made a snapshot.
+// Term is the term of a dataset in which its primary has made a snapshot.
 type Term struct {
 	Dataset      string
 	Epoch, Count uint64

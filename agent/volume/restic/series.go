@@ -31,7 +31,7 @@ func (l Labels) Owns(s Snapshot) bool {
 	return sameHistory && (theirs == "" || theirs == ours)
 }
 
-// IsOvertakenBy says that a later holder of this volume has made a snapshot. A former holder that is
+// IsOvertakenBy says that a later primary of this volume has made a snapshot. A former primary that is
 // cut off from the cluster learns of that only from the repository.
 func (l Labels) IsOvertakenBy(s Snapshot) bool {
 	theirs := s.term()

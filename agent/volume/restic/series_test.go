@@ -2,7 +2,7 @@ package restic
 
 import "testing"
 
-func TestLaterHolderOvertakes(t *testing.T) {
+func TestLaterPrimaryOvertakes(t *testing.T) {
 	own := Labels{History: "H", Cluster: "a.2", Term: Term{"db", 2, 9}}
 	for _, row := range []struct {
 		name, history string

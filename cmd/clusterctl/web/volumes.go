@@ -12,7 +12,7 @@ import (
 )
 
 // watchVolumes returns a function for some volumes, those without a successor first. Only the lags
-// of their copies come later, because the holders answer for them.
+// of their copies come later, because the primaries answer for them.
 func watchVolumes(v *visit) func(chosen func(api.Volume) bool) ([]api.Volume, error) {
 	lagging := slowly(v, time.Second, func(ctx context.Context, volumes []api.Volume) []api.Volume {
 		volumes = withLags(volumes, nil) // AddLags writes to them

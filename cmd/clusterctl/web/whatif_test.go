@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/status/overview"
 )
 
-func TestWhatIfCountsAllVolumesWhileTheirHolderIsSilent(t *testing.T) {
+func TestWhatIfCountsAllVolumesWhileTheirPrimaryIsSilent(t *testing.T) {
 	volumes := []api.Volume{{Name: "copied", Machine: "m1", Replication: &api.Replication{Standbys: []api.Standby{{InSync: true}}}}}
 	for i := range rowsMax + 1 {
 		volumes = append(volumes, api.Volume{Name: fmt.Sprint("plain", i), Machine: "m1"})

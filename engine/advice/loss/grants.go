@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// user is a unit on the holder of a replicated volume that it uses.
+// user is a unit on the primary of a replicated volume that it uses.
 type user struct {
 	name unit.Name
 	on   registry.MachineID
@@ -23,10 +23,10 @@ func readGrantors(p *status.Snapshot) map[user][]registry.MachineID {
 		if err != nil {
 			continue
 		}
-		grantors := d.HoldersGrant().GetGrantors()
-		isOpen := d.HoldersGrant().GetOpen() && len(grantors) > 0 && !d.InElection()
+		grantors := d.PrimariesGrant().GetGrantors()
+		isOpen := d.PrimariesGrant().GetOpen() && len(grantors) > 0 && !d.InElection()
 		for _, name := range d.Users {
-			u := user{unit.Name(name), registry.MachineID(d.Holder)}
+			u := user{unit.Name(name), registry.MachineID(d.Primary)}
 			if !isOpen || !registry.Lookup[registry.Observed](p.View, registry.ObservedKey(u.on, u.name)).GetGranted() {
 				ungranted[u] = true
 			}

@@ -30,7 +30,7 @@ func TestAGrantOutlastsTheQuorum(t *testing.T) {
 		{"the unit was started without a grant", "m3", func(*dataset) {}, false, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			d := &dataset{Holder: "m1", Users: []string{"db.service"}, Grant: &registry.StandbyGrant{Holder: "m1", Open: true, Grantors: []string{"m2"}}}
+			d := &dataset{Primary: "m1", Users: []string{"db.service"}, Grant: &registry.StandbyGrant{Primary: "m1", Open: true, Grantors: []string{"m2"}}}
 			tt.change(d)
 			store := mem.New(mem.Options{})
 			observed := registry.Op{Key: registry.ObservedKey("m1", "db.service"), Value: registry.Encode(&registry.Observed{Granted: tt.granted})}

@@ -37,7 +37,7 @@ func (j *judgement) judgeStandbys() {
 			m := registry.MachineID(id)
 			return d.Unready[id] == "" && j.reachable[m] && !slices.Contains(j.lost, m)
 		}
-		if !slices.Contains(j.lost, registry.MachineID(d.Holder)) || slices.ContainsFunc(d.Standbys, mayTakeOver) {
+		if !slices.Contains(j.lost, registry.MachineID(d.Primary)) || slices.ContainsFunc(d.Standbys, mayTakeOver) {
 			continue
 		}
 		for _, volume := range d.Volumes {

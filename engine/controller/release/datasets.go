@@ -24,8 +24,8 @@ func (rs *Controller) readDatasets(r *releaseState) (changed bool) {
 	records := rs.volumes.OfSet(r.Set)
 	for _, name := range state.SortedKeys(records) {
 		rec := records[name]
-		d := steps.Dataset{Name: name, Volume: rec.Volumes[0], Term: rec.Term.GetCount(), Holder: rec.Holder, Next: rec.NextBarrier(), Passed: rec.BarrierPassed}
-		if m := rs.Machines.ByID[registry.MachineID(rec.Holder)]; m != nil {
+		d := steps.Dataset{Name: name, Volume: rec.Volumes[0], Term: rec.Term.GetCount(), Primary: rec.Primary, Next: rec.NextBarrier(), Passed: rec.BarrierPassed}
+		if m := rs.Machines.ByID[registry.MachineID(rec.Primary)]; m != nil {
 			d.Boot, d.Held = m.Boot, !rec.InElection() && !rs.isDead(m.ID)
 		}
 		all = append(all, d)

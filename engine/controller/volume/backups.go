@@ -43,7 +43,7 @@ func (ds *Controller) followBackups(d *datasetEntry, next *registry.Dataset, now
 	if next == nil || next.Removed {
 		return
 	}
-	replica.NoteBackups(next, d.reports[next.Holder], now)
+	replica.NoteBackups(next, d.reports[next.Primary], now)
 	for _, volume := range next.Volumes {
 		choice, made := ds.discarded[volume]
 		if !made || len(c.Ops) >= discardsMax {

@@ -109,7 +109,7 @@ func (ds *Controller) entry(name string) *datasetEntry {
 func (ds *Controller) apply(name string, e registry.Event) {
 	d := ds.entry(name)
 	rec := state.ReadEvent[registry.Dataset](ds.Records, e)
-	if !e.Deleted && rec.GetHolder() == "" {
+	if !e.Deleted && rec.GetPrimary() == "" {
 		return // what can't be read leaves things as they were, and the guard prevents a write
 	}
 	for _, name := range rec.GetUnits() {
@@ -132,7 +132,7 @@ func (ds *Controller) hold(d *datasetEntry) {
 	case registry.DatasetPhase_DATASET_HANDING_OVER:
 		on = append(on, registry.MachineID(d.rec.Successor))
 	default:
-		on = append(on, registry.MachineID(d.rec.GetHolder()))
+		on = append(on, registry.MachineID(d.rec.GetPrimary()))
 		for _, id := range ds.successors(d) {
 			on = append(on, registry.MachineID(id))
 		}
@@ -161,7 +161,7 @@ func (ds *Controller) index(d *datasetEntry, by int) {
 		for _, id := range d.rec.Standbys {
 			ds.Cluster.SetStandby(registry.MachineID(id), volume, by > 0)
 		}
-		ds.Cluster.AdmitBack(volume, registry.MachineID(d.rec.Holder), by > 0 && d.rec.Stayed)
+		ds.Cluster.AdmitBack(volume, registry.MachineID(d.rec.Primary), by > 0 && d.rec.Stayed)
 		ds.markUsers(volume)
 	}
 	for _, id := range d.rec.Machines() {
@@ -282,9 +282,9 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 	if c.Note = "dataset changed"; next.Event != "" && len(units) > 0 {
 		c.Note = "replicated volume changed"
 		c.Unit = unit.Name(units[0])
-		c.Machine = registry.MachineID(next.Dataset.Holder)
-		if next.Dataset.Holder != rec.Holder {
-			c.Leaves = registry.MachineID(rec.Holder)
+		c.Machine = registry.MachineID(next.Dataset.Primary)
+		if next.Dataset.Primary != rec.Primary {
+			c.Leaves = registry.MachineID(rec.Primary)
 		}
 		c.Event = registry.EventVolume
 		c.Reason = "volume " + strings.Join(rec.Volumes, ", ") + ": " + next.Event
@@ -296,7 +296,7 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 func (ds *Controller) write(d *datasetEntry, next *registry.Dataset, c *state.Change) {
 	if next != nil {
 		next.Addresses = map[string]string{}
-		// The holder tells dropped machines which snapshots it has. The ingress asks the holder for
+		// The primary tells dropped machines which snapshots it has. The ingress asks the primary for
 		// confirmations.
 		for _, id := range next.Machines() {
 			if m := ds.Machines.ByID[registry.MachineID(id)]; m != nil {
@@ -318,8 +318,8 @@ func (ds *Controller) write(d *datasetEntry, next *registry.Dataset, c *state.Ch
 			c.Ops = append(c.Ops, registry.Op{Delete: registry.Single(registry.CopyOrdersOf(registry.MachineID(id)) + d.name)})
 		}
 	}
-	// A holder that has just returned may be writing again.
-	if former := registry.MachineID(d.rec.GetHolder()); d.rec != nil && next.GetHolder() != string(former) {
+	// A primary that has just returned may be writing again.
+	if former := registry.MachineID(d.rec.GetPrimary()); d.rec != nil && next.GetPrimary() != string(former) {
 		if m := ds.Machines.ByID[former]; m == nil || !m.Living {
 			c.Guard(registry.AliveKey(former), 0)
 		}

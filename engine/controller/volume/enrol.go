@@ -36,17 +36,17 @@ func (ds *Controller) enrol(epoch uint64) []*regroup.Dataset {
 	for _, name := range slices.Sorted(maps.Keys(c.names)) {
 		d := ds.byName[name]
 		draft := &regroup.Dataset{Dataset: proto.CloneOf(d.rec), Name: name, Reports: d.reports}
-		draft.Bytes = ds.Cluster.VolumeBytes(registry.MachineID(d.rec.GetHolder()), d.rec.GetVolumes())
+		draft.Bytes = ds.Cluster.VolumeBytes(registry.MachineID(d.rec.GetPrimary()), d.rec.GetVolumes())
 		s.Datasets = append(s.Datasets, draft)
 	}
 	return regroup.Plan(s)
 }
 
-// unlisted are the volumes that the holder's copy has, and the record lacks. Until a restored record
-// has a holder again, all copies count.
+// unlisted are the volumes that the primary's copy has, and the record lacks. Until a restored record
+// has a primary again, all copies count.
 func (d *datasetEntry) unlisted() (volumes []string) {
 	if d.rec.GetPhase() != registry.DatasetPhase_DATASET_RECOVERING {
-		return d.reports[d.rec.GetHolder()].GetUnlisted()
+		return d.reports[d.rec.GetPrimary()].GetUnlisted()
 	}
 	for _, r := range d.reports {
 		volumes = slices.Concat(volumes, r.Volumes, r.Unlisted)

@@ -9,10 +9,10 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// grantedUnits returns the dataset's units on a lost holder, if all of them have the short deadline.
+// grantedUnits returns the dataset's units on a lost primary, if all of them have the short deadline.
 // A unit that was started without a grant keeps the long one until its next start.
 func (ds *Controller) grantedUnits(rec *registry.Dataset) (names []string) {
-	id := registry.MachineID(rec.Holder)
+	id := registry.MachineID(rec.Primary)
 	if m := ds.Machines.ByID[id]; m == nil || m.Known.State != placement.Lost || !m.Registered() {
 		return nil // the lease of a removed machine has not run out
 	}
@@ -29,9 +29,9 @@ func (ds *Controller) grantedUnits(rec *registry.Dataset) (names []string) {
 	return names
 }
 
-// isPartlyStopped says that a lost holder ran one of the dataset's units under the machine's own lease.
+// isPartlyStopped says that a lost primary ran one of the dataset's units under the machine's own lease.
 func (ds *Controller) isPartlyStopped(rec *registry.Dataset) bool {
-	id := registry.MachineID(rec.Holder)
+	id := registry.MachineID(rec.Primary)
 	if m := ds.Machines.ByID[id]; m == nil || m.Known.State != placement.Lost {
 		return false
 	}
@@ -48,7 +48,7 @@ func (ds *Controller) describeLost(m *state.Machine, to *placement.Machine) {
 		return
 	}
 	for _, d := range ds.byName {
-		if d.rec.GetHolder() == string(m.ID) && d.rec.HoldersGrant().GetOpen() {
+		if d.rec.GetPrimary() == string(m.ID) && d.rec.PrimariesGrant().GetOpen() {
 			to.RunsOn = appendUnits(to.RunsOn, d.rec.Users)
 		}
 		if d.rec.GetDeposed() == string(m.ID) {
@@ -59,7 +59,7 @@ func (ds *Controller) describeLost(m *state.Machine, to *placement.Machine) {
 	slices.Sort(to.Ended)
 }
 
-// describeDismissed tells placement of the units that a former holder has killed. It may be unable to
+// describeDismissed tells placement of the units that a former primary has killed. It may be unable to
 // report them as gone.
 func (ds *Controller) describeDismissed(m *state.Machine, to *placement.Machine) {
 	if ds.copies[m.ID] == 0 {

@@ -171,14 +171,14 @@ func (ds *Controller) Inherit(name unit.Name, id registry.MachineID, a *registry
 	hasStandby := g.Copies > 1 || slices.ContainsFunc(datasets, func(d *datasetEntry) bool { return d.rec.Copies > 1 })
 	// A .volume file writes nothing. With Fencing=manual, no standby takes over from a machine that runs.
 	a.Fenced = hasStandby && !unit.MakesVolume(name) && own.Fencing < unit.FencingLease && g.Fencing != unit.FencingManual
-	holds := func(d *datasetEntry) bool { return d.rec.Holder == string(id) || d.rec.Successor == string(id) }
+	holds := func(d *datasetEntry) bool { return d.rec.Primary == string(id) || d.rec.Successor == string(id) }
 	founds := func(m group.Member) bool {
 		return m.Asks() && !ds.Cluster.Unit(m.Name).Updating && slices.Contains(ds.Cluster.PlacedOn(m.Name), id)
 	}
 	mayBegin := len(datasets) == 0 || len(g.Parts()) > 1 && len(ds.having(g.VolumesOf(name))) == 0
 	getsOrder := slices.ContainsFunc(datasets, holds) || mayBegin && slices.ContainsFunc(g.Members, founds)
 	for _, volume := range g.VolumesOf(name) {
-		// A unit stays assigned to a former holder while it can't run on the next, and must wait there.
+		// A unit stays assigned to a former primary while it can't run on the next, and must wait there.
 		if d := ds.byVolume[volume]; getsOrder || d != nil && d.rec.Copies > 1 {
 			a.Pooled = append(a.Pooled, volume)
 		}

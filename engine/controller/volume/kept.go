@@ -18,8 +18,8 @@ func (ds *Controller) judgeKept(d *datasetEntry, view *datasetView) {
 	hasStandby := d.rec.GetPhase() == registry.DatasetPhase_DATASET_SERVING && len(d.rec.GetStandbys()) > 0
 	returns := d.rec.GetReturnTo() != "" && d.rec.Successor != ""
 	mayMoveUnasked := hasStandby && d.rec.MoveTo == ""
-	if mayMoveUnasked && (returns || view.Machine(d.rec.Holder).Leaving) {
-		d.kept = cmp.Or(view.Occupied(d.rec.Holder), ds.Cluster.KeepsVolumes(view.volumes, ds.stopping))
+	if mayMoveUnasked && (returns || view.Machine(d.rec.Primary).Leaving) {
+		d.kept = cmp.Or(view.Occupied(d.rec.Primary), ds.Cluster.KeepsVolumes(view.volumes, ds.stopping))
 	}
 	if d.kept != was {
 		for _, volume := range view.volumes {

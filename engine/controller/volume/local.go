@@ -59,7 +59,7 @@ func (ds *Controller) AwaitsPredecessor(u *state.Unit, d placement.Decision) boo
 }
 
 // writesElsewhere says that a unit which its group fences may still run on the machine that it leaves.
-// A holder with a broken pool is replaced before its units have stopped.
+// A primary with a broken pool is replaced before its units have stopped.
 func (ds *Controller) writesElsewhere(u *state.Unit, to registry.MachineID) bool {
 	for id := range u.Assigned.All() {
 		if id != to && !u.Assigned.At(to).Live() && ds.Machines.MayRun(id, u.Name, unit.FencingLease) {

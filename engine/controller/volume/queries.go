@@ -30,7 +30,7 @@ func (ds *Controller) Moving(name unit.Name) bool {
 // HandingOver names the volumes whose last writes are still on a machine that their units have left.
 func (ds *Controller) HandingOver(id registry.MachineID) (volumes []string) {
 	for _, d := range ds.byName {
-		if d.rec.GetHolder() == string(id) && d.rec.Phase == registry.DatasetPhase_DATASET_HANDING_OVER {
+		if d.rec.GetPrimary() == string(id) && d.rec.Phase == registry.DatasetPhase_DATASET_HANDING_OVER {
 			volumes = append(volumes, "volume "+d.rec.Volumes[0])
 		}
 	}
@@ -83,16 +83,16 @@ func (ds *Controller) HasLostAllCopies(name unit.Name) bool {
 	return false
 }
 
-// Waits says why a unit's data has no holder, or can't leave it yet; empty otherwise.
+// Waits says why a unit's data has no primary, or can't leave it yet; empty otherwise.
 func (ds *Controller) Waits(name unit.Name) string {
 	for _, d := range ds.of(name) {
 		if d.kept != "" {
 			return d.kept
 		}
-		holder := ds.Machines.ByID[registry.MachineID(d.rec.Holder)]
+		primary := ds.Machines.ByID[registry.MachineID(d.rec.Primary)]
 		if d.rec.InElection() {
 			return "volume " + d.rec.Volumes[0] + " has no holder: " + cmp.Or(d.rec.Waits, "its copies are being compared")
-		} else if holder != nil && holder.Known.State == placement.Lost && d.rec.Copies > 1 && len(d.rec.Standbys) > 0 {
+		} else if primary != nil && primary.Known.State == placement.Lost && d.rec.Copies > 1 && len(d.rec.Standbys) > 0 {
 			return "volume " + d.rec.Volumes[0] + " has no holder: its copies are being compared"
 		}
 	}

@@ -50,10 +50,10 @@ func (ds *Controller) rejudge(now time.Time) {
 
 // judge is [replica.Decide] with what the members offer the dataset's units.
 func (ds *Controller) judge(d *datasetEntry, s replica.State, now time.Time) replica.Decision {
-	rec, holder := s.Dataset, registry.MachineID(s.Dataset.Holder)
+	rec, primary := s.Dataset, registry.MachineID(s.Dataset.Primary)
 	ds.noteImages(d, rec)
-	s.Now, s.Since, s.HasPlainData = now, d.readiness.since, ds.Cluster.HasAnyVolume(holder, rec.Volumes)
-	s.Fits = map[string]replica.Fit{rec.Holder: {Misfit: ds.Cluster.Stranded(rec.Volumes, holder)}}
+	s.Now, s.Since, s.HasPlainData = now, d.readiness.since, ds.Cluster.HasAnyVolume(primary, rec.Volumes)
+	s.Fits = map[string]replica.Fit{rec.Primary: {Misfit: ds.Cluster.Stranded(rec.Volumes, primary)}}
 	for _, id := range rec.Standbys {
 		s.Fits[id] = ds.fitOf(rec, registry.MachineID(id))
 	}

@@ -8,11 +8,11 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// whyUnitStays names a unit that would keep the volumes in use on their holder during a hand-over;
+// whyUnitStays names a unit that would keep the volumes in use on their primary during a hand-over;
 // empty: there is none. Such a unit names a volume as one of which each machine has its own.
-func (v *datasetView) whyUnitStays(holder registry.MachineID) string {
+func (v *datasetView) whyUnitStays(primary registry.MachineID) string {
 	var reasons []string
-	for name := range v.Cluster.Units(holder) {
+	for name := range v.Cluster.Units(primary) {
 		is := v.Cluster.Unit(name)
 		isUnbound := is.Options.Fresh || is.Options.Global
 		if !isUnbound || !is.Wanted || len(is.Options.MachineOf) > 0 {

@@ -46,8 +46,8 @@ func (v *datasetView) Refuses(id string) string {
 	return v.Cluster.RefusesCopy(v.volumes, registry.MachineID(id))
 }
 
-func (v *datasetView) Occupied(holder string) string {
-	id := registry.MachineID(holder)
+func (v *datasetView) Occupied(primary string) string {
+	id := registry.MachineID(primary)
 	for _, volume := range v.volumes {
 		for _, name := range v.Cluster.VolumeUsers(volume) {
 			u := v.Records.Unit(name)

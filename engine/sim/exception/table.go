@@ -47,13 +47,13 @@ var (
 
 	// Replicated data.
 
-	// RevertedServes: a reverted holder serves old data while no newer copy is within reach.
+	// RevertedServes: a reverted primary serves old data while no newer copy is within reach.
 	RevertedServes = declare("reverted-serves", revertEnds)
-	// RevertedYields: a reverted holder is replaced without the writes that it has made since.
+	// RevertedYields: a reverted primary is replaced without the writes that it has made since.
 	RevertedYields = declare("reverted-yields", revertEnds)
-	// RevertedStays: a reverted holder is elected again, though it lacks more than MaxLoss=.
+	// RevertedStays: a reverted primary is elected again, though it lacks more than MaxLoss=.
 	RevertedStays = declare("reverted-stays", revertEnds)
-	// RevertedErases: a standby is promoted beyond MaxLoss=, because the holder's revert has erased all that it lacks.
+	// RevertedErases: a standby is promoted beyond MaxLoss=, because the primary's revert has erased all that it lacks.
 	RevertedErases = declare("reverted-erases", revertEnds)
 	// RevertedHeir: a copy is promoted by a decision from before its disk was reverted.
 	RevertedHeir = declare("reverted-heir", "15 s after the revert")
@@ -69,8 +69,8 @@ var (
 	UnmergedVolumes = declare("unmerged-volumes", "when the datasets are merged")
 	// AcceptedLoss: an operator promotes a copy that lacks writes.
 	AcceptedLoss = declare("accepted-loss", "with that promotion")
-	// InterruptedHolder: a reboot loses writes or answers, because the holder had no successor in time.
-	InterruptedHolder = declare("interrupted-holder", "when all copies have a write from after the shutdown, and for answers 30 s later")
+	// InterruptedPrimary: a reboot loses writes or answers, because the primary had no successor in time.
+	InterruptedPrimary = declare("interrupted-holder", "when all copies have a write from after the shutdown, and for answers 30 s later")
 	// VanishedWrite: a write is on no machine, after a power cut without fsync, a reverted disk or a restore.
 	VanishedWrite = declare("vanished-write", "with the writes that the event has removed")
 	// StaleIngress: an answer fails without a fault, because the ingress has an old table.

@@ -421,7 +421,7 @@ var mutants = []mutant{
 	{
 		what: "a restored record's members are all that count",
 		file: "engine/controller/volume/replica/elect.go",
-		old:  "\t\t\tadd(r.Holder)\n",
+		old:  "\t\t\tadd(r.Primary)\n",
 		new:  "",
 		seed: 269, tale: copies,
 	},
@@ -456,8 +456,8 @@ var mutants = []mutant{
 	{
 		what: "a move doesn't wait for the last snapshot",
 		file: "engine/controller/volume/replica/move.go",
-		old:  "k.promote(k.d.Successor, report.HandedOver)\n\tcase k.d.MoveTo == k.d.Holder:",
-		new:  "k.promote(k.d.Successor, report.HandedOver)\n\tcase to.Ready:\n\t\tk.promote(k.d.Successor, k.d.Origin)\n\tcase k.d.MoveTo == k.d.Holder:",
+		old:  "k.promote(k.d.Successor, report.HandedOver)\n\tcase k.d.MoveTo == k.d.Primary:",
+		new:  "k.promote(k.d.Successor, report.HandedOver)\n\tcase to.Ready:\n\t\tk.promote(k.d.Successor, k.d.Origin)\n\tcase k.d.MoveTo == k.d.Primary:",
 		seed: 3, tale: copies,
 	},
 	{
@@ -484,7 +484,7 @@ var mutants = []mutant{
 	{
 		what: "a dead holder's volume that the backup lacks gets no record",
 		file: "engine/controller/volume/regroup/enrol.go",
-		old:  "rec.Holder = r.Holder",
+		old:  "rec.Primary = r.Primary",
 		new:  "",
 		seed: 1, tale: orphan,
 	},
@@ -533,15 +533,15 @@ var mutants = []mutant{
 	{
 		what: "a holder with a broken pool stays the holder",
 		file: "engine/controller/volume/replica/replica.go",
-		old:  "\t\tk.leaveBrokenHolder()\n",
+		old:  "\t\tk.leaveBrokenPrimary()\n",
 		new:  "",
 		seed: 14, tale: disks,
 	},
 	{
 		what: "data stays on a holder that can't run its units",
 		file: "engine/controller/volume/replica/move.go",
-		old:  "!holder.Leaving && d.Unready[d.Holder] == \"\"",
-		new:  "!holder.Leaving",
+		old:  "!primary.Leaving && d.Unready[d.Primary] == \"\"",
+		new:  "!primary.Leaving",
 		seed: 5, tale: disks,
 	},
 	{
@@ -596,7 +596,7 @@ var mutants = []mutant{
 	{
 		what: "a planned move fails the answers under way",
 		file: "engine/controller/volume/replica/confirm.go",
-		old:  "k.d.StretchBoot, c.Standbys = report.GetBoot(), append(c.Standbys, k.d.Holder)",
+		old:  "k.d.StretchBoot, c.Standbys = report.GetBoot(), append(c.Standbys, k.d.Primary)",
 		new:  "k.beginStretch(report.GetBoot())",
 		seed: 3, tale: confirms,
 	},
@@ -853,7 +853,7 @@ var mutants = []mutant{
 		file: "agent/service/replicator/confirm.go",
 		old:  "err != nil || onStandby {",
 		new:  "err != nil || onStandby || d.hasLease() {",
-		test: "TestHolderThatMayHaveBeenReplacedConfirmsNothing",
+		test: "TestPrimaryThatMayHaveBeenReplacedConfirmsNothing",
 	},
 	{
 		what: "the status line does not wait",
@@ -937,7 +937,7 @@ var mutants = []mutant{
 		file: "agent/service/replicator/send.go",
 		old:  "if !due && !round.Owed {",
 		new:  "if !due { d.mu.Lock(); d.acknowledge(round); d.mu.Unlock()",
-		test: "TestHolderThatMayHaveBeenReplacedConfirmsNothing",
+		test: "TestPrimaryThatMayHaveBeenReplacedConfirmsNothing",
 	},
 	{
 		what: "an abandoned election opens the closed term again",
@@ -949,9 +949,9 @@ var mutants = []mutant{
 	{
 		what: "a holder that is cut off with its standby is replaced",
 		file: "engine/controller/volume/replica/grant.go",
-		old:  "isOff(k.d.Holder) || slices",
+		old:  "isOff(k.d.Primary) || slices",
 		new:  "true || slices",
-		test: "TestHolderAndStandbyMayBeCutOffTogether",
+		test: "TestPrimaryAndStandbyMayBeCutOffTogether",
 	},
 	{
 		what: "a backup is restored while a grant is open",
@@ -970,8 +970,8 @@ var mutants = []mutant{
 	{
 		what: "confirm-dead cuts a promise short",
 		file: "engine/controller/volume/replica/grant.go",
-		old:  "!holder.Confirmed || k.current(id).GetPromised()",
-		new:  "!holder.Confirmed",
+		old:  "!primary.Confirmed || k.current(id).GetPromised()",
+		new:  "!primary.Confirmed",
 		seed: 1, tale: grants,
 	},
 	{
@@ -979,7 +979,7 @@ var mutants = []mutant{
 		file: "engine/controller/volume/replica/grant.go",
 		old:  "case !g.Open:",
 		new:  "case true:",
-		test: "TestHolderAndStandbyMayBeCutOffTogether",
+		test: "TestPrimaryAndStandbyMayBeCutOffTogether",
 	},
 	{
 		what: "a frozen unit is not thawed",
@@ -998,9 +998,9 @@ var mutants = []mutant{
 	{
 		what: "the short wait is used for a holder with the long deadline",
 		file: "engine/controller/volume/replica/grant.go",
-		old:  "k.d.HoldersGrant().GetShort() && len",
+		old:  "k.d.PrimariesGrant().GetShort() && len",
 		new:  "len",
-		test: "TestShortWaitOnlyForAHolderThatUsesTheShortDeadline",
+		test: "TestShortWaitOnlyForAPrimaryThatUsesTheShortDeadline",
 	},
 	{
 		what: "a standby acknowledges a round that is not durable",
@@ -1049,21 +1049,21 @@ var mutants = []mutant{
 		file: "agent/service/replicator/protocol/copy.go",
 		old:  "order.Term.Compare(c.Term) < 0 && c.hasData()",
 		new:  "false",
-		test: "TestHolderIsFrozenOnceAGrantorReportsNoPromise",
+		test: "TestPrimaryIsFrozenOnceAGrantorReportsNoPromise",
 	},
 	{
 		what: "an election's term is not stored",
 		file: "agent/service/replicator/protocol/copy.go",
 		old:  "\t\treturn next\n",
 		new:  "\t\treturn stored\n",
-		test: "TestHolderIsFrozenOnceAGrantorReportsNoPromise",
+		test: "TestPrimaryIsFrozenOnceAGrantorReportsNoPromise",
 	},
 	{
 		what: "a holder starts from a snapshot before its origin",
 		file: "agent/service/replicator/protocol/copy.go",
 		old:  "order.Origin != \"\" && c.hasReachedOrigin(order)",
 		new:  "c.hasSnapshot()",
-		test: "TestHolderStartsFromTheOrigin",
+		test: "TestPrimaryStartsFromTheOrigin",
 	},
 	{
 		what: "a snapshot has a renamed file without its data",
@@ -1113,14 +1113,14 @@ var mutants = []mutant{
 		file: "agent/service/replicator/protocol/lease.go",
 		old:  "p.Stored == nil || order.GetTerm().Compare(p.Stored) < 0",
 		new:  "p.Stored == nil",
-		test: "TestHolderIsFrozenOnceAGrantorReportsNoPromise",
+		test: "TestPrimaryIsFrozenOnceAGrantorReportsNoPromise",
 	},
 	{
 		what: "a promise leaves no time to freeze the units",
 		file: "agent/service/replicator/protocol/lease.go",
 		old:  " + registry.FreezeMargin",
 		new:  "",
-		test: "TestHolderIsFrozenOnceAGrantorReportsNoPromise",
+		test: "TestPrimaryIsFrozenOnceAGrantorReportsNoPromise",
 	},
 	{
 		what: "a holder serves the stretch of an earlier boot",
@@ -1162,7 +1162,7 @@ var mutants = []mutant{
 		file: "agent/service/replicator/confirm.go",
 		old:  "!d.hasLease()",
 		new:  "false",
-		test: "TestHolderThatMayHaveBeenReplacedConfirmsNothing",
+		test: "TestPrimaryThatMayHaveBeenReplacedConfirmsNothing",
 	},
 	{
 		what: "a standby is promoted without the writes of a barrier",
@@ -1293,7 +1293,7 @@ var mutants = []mutant{
 	{
 		what: "an election begins before the short deadline",
 		file: "engine/controller/volume/replica/grant.go",
-		old:  "holder.GrantedFor <= 0",
+		old:  "primary.GrantedFor <= 0",
 		new:  "true",
 		test: "TestElectionWaitsForBothSourcesOfTheLease",
 	},

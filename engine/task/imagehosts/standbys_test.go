@@ -13,7 +13,7 @@ import (
 func TestOrdersFollowTheStandbys(t *testing.T) {
 	const machines = "a:has b:has c"
 	image := "docker.io/library/db:1@" + digest
-	d := &registry.Dataset{Holder: "a", Standbys: []string{"b"}, Images: []string{image}}
+	d := &registry.Dataset{Primary: "a", Standbys: []string{"b"}, Images: []string{image}}
 	orderOn := func(m registry.MachineID) string { return registry.StandbyImagesOf(m) + registry.StandbyImageID(image) }
 	if ops := PlanStandbys(cluster(t, pushed(), machines).View); len(ops) > 0 {
 		t.Errorf("without a dataset: %v", ops)
@@ -35,7 +35,7 @@ func TestOrdersFollowTheStandbys(t *testing.T) {
 
 func TestOnlyAStandbyIsGivenTheImage(t *testing.T) {
 	text := []byte("[Container]\nImage=app:1\n")
-	d := &registry.Dataset{Holder: "a", Standbys: []string{"b"}, Dropped: []string{"c"}, ImageUsers: []string{"db.service", "gone.service"}}
+	d := &registry.Dataset{Primary: "a", Standbys: []string{"b"}, Dropped: []string{"c"}, ImageUsers: []string{"db.service", "gone.service"}}
 	u := &registry.Unit{File: string(unit.HashOf(text)), Images: map[string]string{"app:1": digest, "docker.io/library/app:1": digest}}
 	p := cluster(t, pushed(), "a b c d", append(d.Puts("db"),
 		registry.Op{Key: registry.FileKey(unit.HashOf(text)), Value: text}, registry.Op{Key: registry.UnitKey("db.service"), Value: registry.Encode(u)})...)

@@ -12,7 +12,7 @@ import (
 // Facts are what was done to a volume's machines in some period, and what its customers saw.
 type Facts struct {
 	Always       bool   // the route has confirm=always
-	From, To     string // the holder before and after
+	From, To     string // the primary before and after
 	Killed       []string
 	Reverted     string // the machine whose disk was set back
 	Hung         string // the machine whose disk or copy service hung
@@ -33,7 +33,7 @@ var (
 
 // CheckEvents returns an error if the volume's events of that period, the oldest first, say anything false.
 func (f Facts) CheckEvents(events []string) error {
-	wrong := errors.Join(f.checkHolders(events), f.checkLoss(events))
+	wrong := errors.Join(f.checkPrimaries(events), f.checkLoss(events))
 	for _, event := range events {
 		if f.Always && strings.Contains(event, "confirmed without a standby") {
 			wrong = errors.Join(wrong, errors.New("confirm=always has lapsed"))
@@ -48,12 +48,12 @@ func (f Facts) CheckEvents(events []string) error {
 	return wrong
 }
 
-// checkHolders follows the volume from machine to machine.
-func (f Facts) checkHolders(events []string) error {
-	holder := f.From
+// checkPrimaries follows the volume from machine to machine.
+func (f Facts) checkPrimaries(events []string) error {
+	primary := f.From
 	for _, event := range events {
-		from := holder
-		to := holder
+		from := primary
+		to := primary
 		if found := takesOver.FindStringSubmatch(event); found != nil {
 			from = found[2]
 			to = found[1]
@@ -65,13 +65,13 @@ func (f Facts) checkHolders(events []string) error {
 			to = found[1]
 		}
 		followsLostEvent := f.MayLackEvent && slices.Contains(f.Killed, from)
-		if from != holder && !followsLostEvent {
-			return fmt.Errorf("the holder was %s, not %s", holder, from)
+		if from != primary && !followsLostEvent {
+			return fmt.Errorf("the holder was %s, not %s", primary, from)
 		}
-		holder = to
+		primary = to
 	}
-	if holder != f.To && (!f.MayLackEvent || holder != f.From) {
-		return fmt.Errorf("the holder is %s, not %s", f.To, holder)
+	if primary != f.To && (!f.MayLackEvent || primary != f.From) {
+		return fmt.Errorf("the holder is %s, not %s", f.To, primary)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ type Request struct {
 	Volumes []string `json:"volumes"`
 }
 
-// Order asks a holder for the last backups of some of a dataset's volumes.
+// Order asks a primary for the last backups of some of a dataset's volumes.
 type Order struct {
 	Attempt      string                `json:"attempt"`
 	Repositories map[string]Repository `json:"repositories"` // by volume

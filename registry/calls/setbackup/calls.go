@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/repository"
 )
 
-// The calls of a holder. Its machine passes on only those below [repository.Prefix].
+// The calls of a primary. Its machine passes on only those below [repository.Prefix].
 var (
 	BeginCall = api.Call[Question, Begun]{
 		Method: "POST", Path: repository.Prefix + "set-backup", Allow: api.ForMachines, Scope: api.ControlOnly,
@@ -43,7 +43,7 @@ type Question struct {
 	Volume string `json:"volume"`
 }
 
-// Begun is the answer to [BeginCall]. A holder that is not alone asks again while its backup is due.
+// Begun is the answer to [BeginCall]. A primary that is not alone asks again while its backup is due.
 type Begun struct {
 	Alone bool `json:"alone,omitempty"` // its set has no other dataset with backups, so it needs no round
 }
@@ -53,14 +53,14 @@ type CompleteBackups struct {
 	IDs []string `json:"ids"` // restic's
 }
 
-// Invitation is a round as one holder sees it.
+// Invitation is a round as one primary sees it.
 type Invitation struct {
-	// BackupRequest has the round's ID as its Attempt. Only the holder of the named volume gets a Volume.
+	// BackupRequest has the round's ID as its Attempt. Only the primary of the named volume gets a Volume.
 	api.BackupRequest
 	Requested bool `json:"requested,omitempty"` // by an operator, who waits for the result
 }
 
-// Offer is a holder's answer to an invitation.
+// Offer is a primary's answer to an invitation.
 type Offer struct {
 	Volumes []string `json:"volumes,omitempty"` // those without which the backup is not complete
 	Asks    bool     `json:"asks,omitempty"`    // it has called BeginCall, and no round has served it since
@@ -76,10 +76,10 @@ type Take struct {
 
 // Taken is the answer to [LocalTakeCall].
 type Taken struct {
-	Time time.Time `json:"time"` // by the holder's clock
+	Time time.Time `json:"time"` // by the primary's clock
 }
 
-// Send ends a round's reservation, and lets the holder send the round's snapshot.
+// Send ends a round's reservation, and lets the primary send the round's snapshot.
 type Send struct {
 	Attempt string `json:"attempt"`
 	Wait    bool   `json:"wait,omitempty"` // for the result, up to 20 s

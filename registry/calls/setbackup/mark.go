@@ -16,7 +16,7 @@ const (
 
 // Mark makes the snapshots of several volumes one backup.
 type Mark struct {
-	Instant time.Time `json:"instant"` // by the control machine's clock, and so the same for all holders
+	Instant time.Time `json:"instant"` // by the control machine's clock, and so the same for all primaries
 	Volumes []string  `json:"volumes"` // all that belong to the backup, also those that could not take part
 }
 

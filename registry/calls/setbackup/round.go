@@ -18,15 +18,15 @@ const (
 	answerWait = 10 * time.Second
 	// TakeWait is how long a round waits for a snapshot. A later one must not get the mark.
 	TakeWait = 20 * time.Second
-	// resultWait is above the time after which a holder answers that its backup is under way.
+	// resultWait is above the time after which a primary answers that its backup is under way.
 	resultWait = 30 * time.Second
 	// RoundMax is above the time from a round's first call to its last.
 	RoundMax = 2*answerWait + TakeWait + 5*time.Second
-	// BusyPause is the time between attempts to begin a round, while another has the holders.
+	// BusyPause is the time between attempts to begin a round, while another has the primaries.
 	BusyPause = time.Second
 )
 
-// ErrNoOffer says that the holder of the round's own volume can't take part, as while an earlier
+// ErrNoOffer says that the primary of the round's own volume can't take part, as while an earlier
 // backup is under way. It may still be able to make a backup by itself.
 var ErrNoOffer = errors.New("the other volumes of its set were not backed up with it")
 
@@ -34,8 +34,8 @@ var ErrNoOffer = errors.New("the other volumes of its set were not backed up wit
 type Member struct {
 	Dataset string
 	Volumes []string    // as the registry has them
-	Machine string      // the name of the holder
-	Holder  *api.Client // nil if Err is set
+	Machine string      // the name of the primary
+	Primary *api.Client // nil if Err is set
 	Err     error       // why it takes no further part
 
 	offer Offer
@@ -51,7 +51,7 @@ type Round struct {
 	requested bool
 }
 
-// Scheduled begins the backup that a holder has asked for, unless another round is ahead of it.
+// Scheduled begins the backup that a primary has asked for, unless another round is ahead of it.
 func (r *Round) Scheduled(ctx context.Context) error {
 	defer release(ctx, r.Members, r.Request.Attempt)
 	r.invite(ctx)
@@ -106,12 +106,12 @@ func (r *Round) invitation(m *Member) Invitation {
 
 func (r *Round) invite(ctx context.Context) {
 	each(ctx, r.Members, answerWait, func(ctx context.Context, m *Member) (err error) {
-		m.offer, err = LocalOfferCall.At(m.Dataset).Do(ctx, m.Holder, r.invitation(m))
+		m.offer, err = LocalOfferCall.At(m.Dataset).Do(ctx, m.Primary, r.invitation(m))
 		return err
 	})
 }
 
-// hasTurn says that the round has reserved the first holder that answers.
+// hasTurn says that the round has reserved the first primary that answers.
 func (r *Round) hasTurn() bool {
 	first := slices.IndexFunc(r.Members, func(m *Member) bool { return m.Err == nil })
 	return first >= 0 && !r.Members[first].offer.Busy
@@ -136,15 +136,15 @@ func (r *Round) take(ctx context.Context) {
 		if len(m.offer.Volumes) == 0 {
 			return nil
 		}
-		_, err := LocalTakeCall.At(m.Dataset).Do(ctx, m.Holder, Take{r.invitation(m), mark})
+		_, err := LocalTakeCall.At(m.Dataset).Do(ctx, m.Primary, Take{r.invitation(m), mark})
 		return err
 	})
 }
 
 func release(ctx context.Context, members []*Member, attempt string) {
 	each(context.WithoutCancel(ctx), members, answerWait, func(ctx context.Context, m *Member) error {
-		// A holder that misses this call goes on after RoundMax.
-		_, _ = LocalSendCall.At(m.Dataset).Do(ctx, m.Holder, Send{Attempt: attempt})
+		// A primary that misses this call goes on after RoundMax.
+		_, _ = LocalSendCall.At(m.Dataset).Do(ctx, m.Primary, Send{Attempt: attempt})
 		return nil
 	})
 }
@@ -152,7 +152,7 @@ func release(ctx context.Context, members []*Member, attempt string) {
 func (r *Round) collect(ctx context.Context) (api.VolumeBackups, error) {
 	await := func(ctx context.Context, m *Member) (err error) {
 		in := Send{Attempt: r.Request.Attempt, Wait: len(m.offer.Volumes) > 0}
-		m.made, err = LocalSendCall.At(m.Dataset).Do(ctx, m.Holder, in)
+		m.made, err = LocalSendCall.At(m.Dataset).Do(ctx, m.Primary, in)
 		return err
 	}
 	first := r.firstToSend()

@@ -12,8 +12,8 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// Holder is a version of a unit that has host names or floating addresses.
-type Holder struct {
+// Claimant is a version of a unit that has host names or floating addresses.
+type Claimant struct {
 	Name unit.Name
 	Set  string // an instance without a set has its template's
 	unit.Frontend
@@ -48,22 +48,22 @@ func (r FrontendReader) Of(name unit.Name, file unit.Hash) (unit.Frontend, bool)
 }
 
 // Stored returns a unit's newest version, if it has a frontend and is not being destroyed.
-func (r FrontendReader) Stored(view registry.View, name unit.Name) (Holder, bool) {
+func (r FrontendReader) Stored(view registry.View, name unit.Name) (Claimant, bool) {
 	u := registry.Lookup[registry.Unit](view, registry.UnitKey(name))
 	if u == nil || u.Target == registry.Target_GONE {
-		return Holder{}, false
+		return Claimant{}, false
 	}
 	front, has := r.Of(name, unit.Hash(u.File))
-	return Holder{Name: name, Set: SetOf(view, name, u.Set), Frontend: front}, has
+	return Claimant{Name: name, Set: SetOf(view, name, u.Set), Frontend: front}, has
 }
 
-// Holders yields the newest version of each unit, the one that its rollout would go back to, and
+// Claimants yields the newest version of each unit, the one that its rollout would go back to, and
 // those of releases under way. It decodes the record of every unit.
-func (r FrontendReader) Holders(view registry.View) iter.Seq[Holder] {
-	return func(yield func(Holder) bool) {
+func (r FrontendReader) Claimants(view registry.View) iter.Seq[Claimant] {
+	return func(yield func(Claimant) bool) {
 		goOn := func(name unit.Name, set string, file unit.Hash, passing bool) bool {
 			front, has := r.Of(name, file)
-			return !has || yield(Holder{name, SetOf(view, name, set), front, passing})
+			return !has || yield(Claimant{name, SetOf(view, name, set), front, passing})
 		}
 		for name, rec := range registry.Under[unit.Name](view, registry.UnitsPrefix) {
 			u, err := registry.Decode[registry.Unit](rec)
@@ -92,7 +92,7 @@ func SetOf(view registry.View, name unit.Name, own string) string {
 }
 
 // Adds reports whether h has something that another version does not hold for it already.
-func (h Holder) Adds(to Holder) bool {
+func (h Claimant) Adds(to Claimant) bool {
 	newHost := func(host unit.AtLine[route.Host]) bool {
 		return h.Set != to.Set || h.Certificate.Value != to.Certificate.Value || !to.HasHost(host.Value)
 	}
@@ -101,22 +101,22 @@ func (h Holder) Adds(to Holder) bool {
 }
 
 // HasHost reports whether one of the routes has exactly this host.
-func (h Holder) HasHost(host route.Host) bool {
+func (h Claimant) HasHost(host route.Host) bool {
 	return slices.ContainsFunc(h.Hosts, func(own unit.AtLine[route.Host]) bool { return own.Value == host })
 }
 
 // HasAddress reports whether it has this address, with the same prefix length.
-func (h Holder) HasAddress(address netip.Prefix) bool {
+func (h Claimant) HasAddress(address netip.Prefix) bool {
 	return slices.ContainsFunc(h.Addresses, func(own unit.AtLine[netip.Prefix]) bool { return own.Value == address })
 }
 
 // Clash is a line of a new version that can't stand beside another unit.
 type Clash struct {
 	Kind     ClashKind
-	Claimant Holder
+	Claimant Claimant
 	Line     int
 	Value    string // the host or the address
-	Other    Holder
+	Other    Claimant
 }
 
 // ClashKind says which rule a [Clash] breaks.
@@ -139,12 +139,12 @@ type Claims struct {
 }
 
 type claim struct {
-	*Holder
+	*Claimant
 	unit.AtLine[string]
 }
 
 // Add adds a unit's claims. mayShadow says whether it may take a host from another set's wildcard.
-func (c *Claims) Add(h Holder, mayShadow func(route.Host) bool) {
+func (c *Claims) Add(h Claimant, mayShadow func(route.Host) bool) {
 	if c.hosts == nil {
 		c.hosts, c.below, c.addresses = map[route.Host][]claim{}, map[route.Host][]claim{}, map[netip.Addr]claim{}
 	}
@@ -167,9 +167,9 @@ func (c *Claims) Add(h Holder, mayShadow func(route.Host) bool) {
 }
 
 // Against returns a clash between the claims and another unit; false if there is none.
-func (c *Claims) Against(other Holder) (Clash, bool) {
+func (c *Claims) Against(other Claimant) (Clash, bool) {
 	clash := func(kind ClashKind, mine claim) (Clash, bool) {
-		return Clash{Kind: kind, Claimant: *mine.Holder, Line: mine.Line, Value: mine.Value, Other: other}, true
+		return Clash{Kind: kind, Claimant: *mine.Claimant, Line: mine.Line, Value: mine.Value, Other: other}, true
 	}
 	for _, host := range other.Hosts {
 		for _, mine := range c.hosts[host.Value] {
@@ -202,7 +202,7 @@ func (c *Claims) Against(other Holder) (Clash, bool) {
 
 // sharesPortWith reports whether two units may have the same TCP route. Nothing in a connection chooses
 // between two programs, so only the instances of a template may, and a unit that the other one replaces.
-func (h Holder) sharesPortWith(other Holder) bool {
+func (h Claimant) sharesPortWith(other Claimant) bool {
 	return h.Set == other.Set && (programOf(h.Name) == programOf(other.Name) || other.Passing)
 }
 

@@ -28,7 +28,7 @@ type Ledger struct {
 	changed   map[unit.Name]Member
 	detached  map[unit.Name]bool            // see Detach
 	assumed   map[string]bool               // see AssumeSecrets
-	holders   map[confine.Claim][]string    // the sets that use each; nil until it is needed
+	claimants map[confine.Claim][]string    // the sets that use each; nil until it is needed
 	volumes   map[confine.Claim][]string    // the same for volumes alone, which is cheaper to find
 	copies    map[string]bool               // the volumes that machines have; nil until it is needed
 	implicit  []string                      // the volumes for images that exist or have an owner, sorted
@@ -104,32 +104,32 @@ func (l *Ledger) texts() iter.Seq[Member] {
 
 // index returns the sets that use each claim, from the texts that pass a filter.
 func (l *Ledger) index(filter func(text []byte) bool) map[confine.Claim][]string {
-	holders := map[confine.Claim][]string{}
+	claimants := map[confine.Claim][]string{}
 	for m := range l.texts() {
 		if !filter(m.Text) {
 			continue
 		}
 		for _, claim := range confine.Holds(m.Name, m.Text) {
-			if !slices.Contains(holders[claim], m.Set) {
-				holders[claim] = append(holders[claim], m.Set)
+			if !slices.Contains(claimants[claim], m.Set) {
+				claimants[claim] = append(claimants[claim], m.Set)
 			}
 		}
 	}
-	return holders
+	return claimants
 }
 
 // users returns the sets whose units use a claim; "" stands for units without a set.
 func (l *Ledger) users(claim confine.Claim) []string {
-	if claim.Kind == confine.Volume && l.holders == nil {
+	if claim.Kind == confine.Volume && l.claimants == nil {
 		if l.volumes == nil {
 			l.volumes = l.index(mayNameVolume)
 		}
 		return l.volumes[claim]
 	}
-	if l.holders == nil {
-		l.holders = l.index(func([]byte) bool { return true })
+	if l.claimants == nil {
+		l.claimants = l.index(func([]byte) bool { return true })
 	}
-	return l.holders[claim]
+	return l.claimants[claim]
 }
 
 // usedOutside says whether a unit that is not in the set uses a claim.

@@ -88,7 +88,7 @@ func (l *Ledger) decidesLogins(set string, host route.Host) bool {
 				l.authHosts[h] = append(l.authHosts[h], user)
 			}
 		}
-		for h := range NewFrontendReader(l.view.File).Holders(l.view) {
+		for h := range NewFrontendReader(l.view.File).Claimants(l.view) {
 			for _, r := range h.Rules {
 				note(r.Value.Auth.URL, h.Set)
 			}

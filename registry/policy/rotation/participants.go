@@ -135,7 +135,7 @@ func indispensable(view registry.View) map[registry.MachineID]string {
 	why := map[registry.MachineID]string{}
 	for name, rec := range registry.Under[string](view, registry.DatasetsPrefix) {
 		dataset, _ := registry.Decode[registry.Dataset](rec) // nil has no holder
-		holder := registry.MachineID(dataset.GetHolder())
+		holder := registry.MachineID(dataset.GetPrimary())
 		if isRegistered(view, holder) && !dataset.GetRemoved() {
 			why[holder] = cmp.Or(why[holder], "holds the volume "+name)
 		}

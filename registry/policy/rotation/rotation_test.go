@@ -169,7 +169,7 @@ func TestMachineThatLeavesDuringARotationHasTheNewKeysToo(t *testing.T) {
 
 func TestRotationWaitsForAHolder(t *testing.T) {
 	w := newWorld(t, 3, 1)
-	w.put(registry.DatasetKey("orders"), &registry.Dataset{Holder: "m3"})
+	w.put(registry.DatasetKey("orders"), &registry.Dataset{Primary: "m3"})
 	w.begin()
 	w.power("m3", false)
 	if w.run(30) || Current(w.snapshot().View).Phase != registry.RotationPhase_TRUST_BOTH {

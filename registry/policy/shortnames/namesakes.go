@@ -74,8 +74,8 @@ func (s Service) mentions(p unit.Port) bool {
 	return slices.Contains(strings.FieldsFunc(string(s.text), separates), strconv.Itoa(int(p.Number)))
 }
 
-// holder is a unit with a short name.
-type holder struct {
+// claimant is a unit with a short name.
+type claimant struct {
 	name     unit.Name
 	set      string
 	text     []byte
@@ -99,7 +99,7 @@ func Namesakes(p *status.Snapshot, r Release, isRenamed, seesAll bool) (notes []
 		return nil
 	}
 	affected := map[string][]string{}
-	for short, all := range holders(p, r, isRenamed && len(recorded(p.View, r.Set)) == 0) {
+	for short, all := range claimants(p, r, isRenamed && len(recorded(p.View, r.Set)) == 0) {
 		for _, h := range all {
 			if renamed[h.set] && h.prefixed && slices.ContainsFunc(all, h.beginsToYieldTo) {
 				affected[h.set] = append(affected[h.set], short)
@@ -114,7 +114,7 @@ func Namesakes(p *status.Snapshot, r Release, isRenamed, seesAll bool) (notes []
 	return notes
 }
 
-func (h holder) beginsToYieldTo(other holder) bool {
+func (h claimant) beginsToYieldTo(other claimant) bool {
 	if h.set == other.set || !h.isNew && !other.isNew {
 		return false
 	}
@@ -122,10 +122,10 @@ func (h holder) beginsToYieldTo(other holder) bool {
 	return !own.closed && own.MistakenFor(Read(other.name, other.text), !other.prefixed)
 }
 
-// holders returns the services after a release by their short names, with one instance of each template.
-func holders(p *status.Snapshot, r Release, allNew bool) map[string][]holder {
-	byName, seen := map[string][]holder{}, map[string]bool{}
-	add := func(h holder) {
+// claimants returns the services after a release by their short names, with one instance of each template.
+func claimants(p *status.Snapshot, r Release, allNew bool) map[string][]claimant {
+	byName, seen := map[string][]claimant{}, map[string]bool{}
+	add := func(h claimant) {
 		if h.name.IsTemplate() || h.name.Type() != "service" || seen[h.name.Prefix()] {
 			return
 		}
@@ -138,11 +138,11 @@ func holders(p *status.Snapshot, r Release, allNew bool) map[string][]holder {
 	for _, name := range slices.Sorted(maps.Keys(r.Units)) {
 		stored := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))
 		changes := !bytes.Equal(r.Units[name], p.View.File(unit.Hash(stored.GetFile())))
-		add(holder{name: name, set: r.Set, text: r.Units[name], isNew: allNew || changes})
+		add(claimant{name: name, set: r.Set, text: r.Units[name], isNew: allNew || changes})
 	}
 	for name, u := range p.StoredUnits() {
 		if u.GetSet() != r.Set {
-			add(holder{name: name, set: u.GetSet(), text: p.View.File(unit.Hash(u.GetFile()))})
+			add(claimant{name: name, set: u.GetSet(), text: p.View.File(unit.Hash(u.GetFile()))})
 		}
 	}
 	return byName

@@ -225,11 +225,11 @@ func (s *Scope) showGrant(rec registry.Record) (registry.Record, bool) {
 		return rec, false
 	}
 	d, err := registry.Decode[registry.Dataset](rec)
-	if err != nil || d.Holder != machine {
+	if err != nil || d.Primary != machine {
 		return rec, false
 	}
 	users := s.ownOf(d.Users)
-	rec.Value = registry.Encode(&registry.Dataset{Holder: d.Holder, Phase: d.Phase, Grant: d.Grant, Users: users})
+	rec.Value = registry.Encode(&registry.Dataset{Primary: d.Primary, Phase: d.Phase, Grant: d.Grant, Users: users})
 	return rec, len(users) > 0
 }
 

@@ -32,8 +32,8 @@ func viewOf(t *testing.T, records []registry.Op) registry.View {
 func TestDeployerSeesThatItsUnitRunsOnAGrant(t *testing.T) {
 	text := []byte("[Container]\nImage=db\n")
 	file := unit.HashOf(text)
-	d := &registry.Dataset{Volumes: []string{"rows", "theirs"}, Users: []string{"db.service", "other.service"}, Copies: 2, Holder: "m1", Standbys: []string{"m2"},
-		Grant: &registry.StandbyGrant{Holder: "m1", Grantors: []string{"m2"}, Open: true, RunsOn: true}}
+	d := &registry.Dataset{Volumes: []string{"rows", "theirs"}, Users: []string{"db.service", "other.service"}, Copies: 2, Primary: "m1", Standbys: []string{"m2"},
+		Grant: &registry.StandbyGrant{Primary: "m1", Grantors: []string{"m2"}, Open: true, RunsOn: true}}
 	records := append(d.Puts("rows"), registry.Op{Key: registry.FileKey(file), Value: text})
 	for key, m := range map[string]registry.Message{
 		registry.MachineKey("m1"):                  &registry.Machine{Hostname: "m1"},

@@ -16,17 +16,17 @@ func (c *changeSet) noteAuthorityLimit(view registry.View, steps []step) {
 		return
 	}
 	reader := ownership.NewFrontendReader(func(h unit.Hash) []byte { return c.text(view, h) })
-	var units []ownership.Holder
+	var units []ownership.Claimant
 	changed := map[unit.Name]bool{}
 	for _, s := range steps {
 		if front, has := reader.Of(s.name, s.file); has && s.bringsNew(view) {
-			units, changed[s.name] = append(units, ownership.Holder{Name: s.name, Frontend: front}), true
+			units, changed[s.name] = append(units, ownership.Claimant{Name: s.name, Frontend: front}), true
 		}
 	}
 	if len(units) == 0 {
 		return
 	}
-	for other := range reader.Holders(view) { // another unit of a host may bring its certificate
+	for other := range reader.Claimants(view) { // another unit of a host may bring its certificate
 		if !changed[other.Name] {
 			units = append(units, other)
 		}

@@ -89,7 +89,7 @@ func storedVolumes(p *status.Snapshot) map[string]forecast.Stored {
 			s = forecast.Stored{Copies: r.Wanted, Standbys: append(inSync[true], inSync[false]...)}
 			s.InSync = len(inSync[true]) > 0
 		}
-		s.Holder = p.Called(v.Machine)
+		s.Primary = p.Called(v.Machine)
 		s.Bytes = int64(v.Bytes)
 		s.Users = slices.Concat(stored[v.Name].Users, v.Units) // each machine lists its own
 		stored[v.Name] = s

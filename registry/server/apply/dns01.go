@@ -19,19 +19,19 @@ func (c *changeSet) noteWildcards(view registry.View, steps []step) {
 		return
 	}
 	reader := ownership.NewFrontendReader(func(h unit.Hash) []byte { return c.text(view, h) })
-	var units []ownership.Holder
+	var units []ownership.Claimant
 	changed := map[unit.Name]bool{}
 	for _, s := range steps {
 		changed[s.name] = s.bringsNew(view)
 		if front, has := reader.Of(s.name, s.file); has && changed[s.name] {
-			units = append(units, ownership.Holder{Name: s.name, Frontend: front})
+			units = append(units, ownership.Claimant{Name: s.name, Frontend: front})
 		}
 	}
 	suspects := certificates.UnsignedWildcards(settings, slices.Values(units))
 	if len(suspects) == 0 {
 		return
 	}
-	for other := range reader.Holders(view) { // another unit of a host may bring its certificate
+	for other := range reader.Claimants(view) { // another unit of a host may bring its certificate
 		if !changed[other.Name] {
 			units = append(units, other)
 		}

@@ -73,7 +73,7 @@ func (x *frontendCheck) check(fresh []*step) error {
 		if err := x.checkText(s); err != nil {
 			return err
 		}
-		h, has := x.holder(s.name, s.record)
+		h, has := x.claimant(s.name, s.record)
 		if !has {
 			continue
 		}
@@ -108,10 +108,10 @@ func (x *frontendCheck) check(fresh []*step) error {
 	return x.checkOthers(&claims)
 }
 
-// holder is a unit as it will be; false if it will have no frontend.
-func (x *frontendCheck) holder(name unit.Name, record *registry.Unit) (ownership.Holder, bool) {
+// claimant is a unit as it will be; false if it will have no frontend.
+func (x *frontendCheck) claimant(name unit.Name, record *registry.Unit) (ownership.Claimant, bool) {
 	if record.GetTarget() == registry.Target_GONE {
-		return ownership.Holder{}, false
+		return ownership.Claimant{}, false
 	}
 	front, has := x.reader.Of(name, unit.Hash(record.GetFile()))
 	set := record.GetSet()
@@ -120,7 +120,7 @@ func (x *frontendCheck) holder(name unit.Name, record *registry.Unit) (ownership
 	} else {
 		set = ownership.SetOf(x.p.View, name, set)
 	}
-	return ownership.Holder{Name: name, Set: set, Frontend: front}, has
+	return ownership.Claimant{Name: name, Set: set, Frontend: front}, has
 }
 
 // mayShadow says whether the caller may take a host's requests from another set's wildcard. A
@@ -132,13 +132,13 @@ func (x *frontendCheck) mayShadow(set string, host hostname.Host) bool {
 // checkOthers compares the claims with all units, as they will be after the change.
 func (x *frontendCheck) checkOthers(claims *ownership.Claims) error {
 	for _, s := range x.steps {
-		if other, has := x.holder(s.name, s.record); has {
+		if other, has := x.claimant(s.name, s.record); has {
 			if clash, found := claims.Against(other); found {
 				return x.refuse(clash)
 			}
 		}
 	}
-	for other := range x.reader.Holders(x.p.View) {
+	for other := range x.reader.Claimants(x.p.View) {
 		if x.changed[other.Name] != nil {
 			continue
 		}
@@ -201,7 +201,7 @@ func (x *frontendCheck) mayBeOverlay(network unit.Network) bool {
 
 // checkSecrets makes sure of the secrets that the routes newly name. The unit's record doesn't list
 // them, so its machine doesn't get them, and a new value restarts nothing.
-func (x *frontendCheck) checkSecrets(s *step, h, before ownership.Holder) error {
+func (x *frontendCheck) checkSecrets(s *step, h, before ownership.Claimant) error {
 	checked := map[string]bool{}
 	for _, secret := range before.Secrets() {
 		checked[secret.Value] = h.Set == before.Set
@@ -218,7 +218,7 @@ func (x *frontendCheck) checkSecrets(s *step, h, before ownership.Holder) error 
 	return nil
 }
 
-func (x *frontendCheck) checkSecret(s *step, h ownership.Holder, secret unit.AtLine[string]) error {
+func (x *frontendCheck) checkSecret(s *step, h ownership.Claimant, secret unit.AtLine[string]) error {
 	rec, set := x.p.View.Get(registry.SecretKey(secret.Value))
 	if !set {
 		content := "its users first: htpasswd -nB USER"
@@ -237,7 +237,7 @@ func (x *frontendCheck) checkSecret(s *step, h ownership.Holder, secret unit.AtL
 }
 
 // checkAddresses refuses a new address that a machine has as its own, or that no machine can have.
-func (x *frontendCheck) checkAddresses(s *step, h, before ownership.Holder) error {
+func (x *frontendCheck) checkAddresses(s *step, h, before ownership.Claimant) error {
 	if len(h.Addresses) == 0 {
 		return nil
 	}

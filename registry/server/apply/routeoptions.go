@@ -14,7 +14,7 @@ import (
 func (x *frontendCheck) checkRedirects(fresh []*step) error {
 	var all []route.Rule
 	for _, s := range fresh {
-		h, _ := x.holder(s.name, s.record)
+		h, _ := x.claimant(s.name, s.record)
 		for _, rule := range h.Rules {
 			if rule.Value.Forwards() || s.name.IsTemplate() {
 				continue
@@ -32,14 +32,14 @@ func (x *frontendCheck) checkRedirects(fresh []*step) error {
 
 // allRules returns the routes of all units, as they will be after the change.
 func (x *frontendCheck) allRules() (all []route.Rule) {
-	holders := slices.DeleteFunc(slices.Collect(x.reader.Holders(x.p.View)), func(h ownership.Holder) bool {
+	claimants := slices.DeleteFunc(slices.Collect(x.reader.Claimants(x.p.View)), func(h ownership.Claimant) bool {
 		return h.Passing || x.changed[h.Name] != nil
 	})
 	for _, s := range x.steps {
-		h, _ := x.holder(s.name, s.record)
-		holders = append(holders, h)
+		h, _ := x.claimant(s.name, s.record)
+		claimants = append(claimants, h)
 	}
-	for _, h := range holders {
+	for _, h := range claimants {
 		for _, rule := range h.Rules {
 			if !h.Name.IsTemplate() {
 				all = append(all, rule.Value)

@@ -17,8 +17,8 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-// holdersMax limits the requests with a wrong key, for which a provider may block an account.
-const holdersMax = 3
+// primariesMax limits the requests with a wrong key, for which a provider may block an account.
+const primariesMax = 3
 
 // Logins tries a login, USER:PASSWORD, from this machine.
 type Logins interface {
@@ -77,14 +77,14 @@ func (h Handlers) tryRepository(r *handler.Request, in credential.Name) (*creden
 // writers returns some machines that make backups with a secret, or else this one.
 func (h Handlers) writers(p *status.Snapshot, secret string) (machines []registry.MachineID) {
 	for volume, d := range p.Datasets() {
-		holder := registry.MachineID(d.Holder)
-		if d.Backup.For(volume).GetSecret() == secret && p.Machine(holder).Reachable() {
-			machines = append(machines, holder)
+		primary := registry.MachineID(d.Primary)
+		if d.Backup.For(volume).GetSecret() == secret && p.Machine(primary).Reachable() {
+			machines = append(machines, primary)
 		}
 	}
 	slices.Sort(machines)
 	machines = slices.Compact(machines)
-	machines = machines[:min(len(machines), holdersMax)]
+	machines = machines[:min(len(machines), primariesMax)]
 	mayWrite := len(machines) == 0 || secrets.IsForClusterBackup(p.View, secret)
 	if mayWrite && !slices.Contains(machines, h.Machine) {
 		machines = append(machines, h.Machine)

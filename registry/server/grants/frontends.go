@@ -49,7 +49,7 @@ func with(list []string, text string) []string {
 // frontendUsers returns the units that use each host and address of the request.
 func (pl *plan) frontendUsers() map[string][]user {
 	found := map[string][]user{}
-	for h := range ownership.NewFrontendReader(pl.View.File).Holders(pl.View) {
+	for h := range ownership.NewFrontendReader(pl.View.File).Claimants(pl.View) {
 		for _, host := range pl.hosts {
 			if slices.ContainsFunc(h.Hosts, func(own unit.AtLine[route.Host]) bool { return route.Host(host).Includes(own.Value) }) {
 				found[host] = append(found[host], user{name: h.Name, set: h.Set})

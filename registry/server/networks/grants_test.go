@@ -14,10 +14,10 @@ import (
 func TestAnInstanceOnAGrantIsInEveryView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, address := shopCluster(t), netip.MustParseAddr(webA.address)
-		d := &registry.Dataset{Holder: "a", Standbys: []string{"b"}, Users: []string{string(webA.unit)},
-			Grant: &registry.StandbyGrant{Holder: "a", Grantors: []string{"b"}, Open: true}}
+		d := &registry.Dataset{Primary: "a", Standbys: []string{"b"}, Users: []string{string(webA.unit)},
+			Grant: &registry.StandbyGrant{Primary: "a", Grantors: []string{"b"}, Open: true}}
 		c.write(append(d.Puts("rows"), webA.reported(func(o *registry.Observed) { o.Granted = true }),
-			put(registry.CopyReportsOf("b")+"rows", &registry.DatasetCopy{HearsHolder: true}))...)
+			put(registry.CopyReportsOf("b")+"rows", &registry.DatasetCopy{HearsPrimary: true}))...)
 		f, runs := c.join("c", shop), false
 		expect := func(when string, want bool) {
 			t.Helper()

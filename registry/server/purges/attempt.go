@@ -255,7 +255,7 @@ func (a *attempt) deleteFromDataset(ctx context.Context, volume string, d status
 		stays := func(name string) bool { return !slices.Contains(a.record.Contents.Volumes, name) }
 		return p.RemoveFrom(d, slices.DeleteFunc(slices.Clone(d.Volumes), stays))
 	})
-	if err != nil && !a.reaches(registry.MachineID(d.Holder)) { // its units can't be seen to have stopped
+	if err != nil && !a.reaches(registry.MachineID(d.Primary)) { // its units can't be seen to have stopped
 		return
 	}
 	a.did("delete the volume "+volume, err)

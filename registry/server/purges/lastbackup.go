@@ -30,7 +30,7 @@ func (a *attempt) backUpLast(ctx context.Context) bool {
 	if a.record.AllowNoBackup || len(volumes) == 0 {
 		return true
 	}
-	// The name of the attempt outlasts a leader, and holders keep its result.
+	// The name of the attempt outlasts a leader, and primaries keep its result.
 	id := fmt.Sprintf("purge-%d-%d", a.judge.Begun, a.record.BackupFailures)
 	backups := replica.LastBackups{Remote: a.Remote, Authority: a.Authority}
 	made, err := backups.Take(ctx, p, lastbackup.Request{Attempt: id, Volumes: volumes})

@@ -59,7 +59,7 @@ func describe(p *status.Snapshot) []verification.Repository {
 			r.Hostname = p.Called(registry.MachineID(record.Machine))
 		}
 		for volume, d := range datasets {
-			reaches := cmp.Or(record.Machine, d.Holder) == d.Holder
+			reaches := cmp.Or(record.Machine, d.Primary) == d.Primary
 			if reaches && !d.Removed && slices.Contains(r.Secrets, d.Backup.For(volume).GetSecret()) {
 				r.Volumes = append(r.Volumes, volume)
 			}

@@ -186,7 +186,7 @@ func draftHandOver(p *status.Snapshot, o *registry.Operation, in volumeop.Reques
 			return err
 		}
 		if !slices.Contains(o.Volumes(), name) {
-			o.Parts, o.Users = append(o.Parts, &registry.OperationPart{Volumes: d.Volumes, Machine: d.Holder}), operation.AddUnits(o.Users, d.UnitNames()...)
+			o.Parts, o.Users = append(o.Parts, &registry.OperationPart{Volumes: d.Volumes, Machine: d.Primary}), operation.AddUnits(o.Users, d.UnitNames()...)
 		}
 	}
 	return nil

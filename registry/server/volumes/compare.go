@@ -26,7 +26,7 @@ func (h handlers) compare(r *handler.Request, q edits.Query) (*edits.Answer, err
 	if err != nil {
 		return nil, err
 	}
-	client, err := h.holderOf(p, v)
+	client, err := h.primaryOf(p, v)
 	if err != nil {
 		return nil, err
 	}

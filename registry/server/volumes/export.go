@@ -34,14 +34,14 @@ func (h handlers) exportVolume(r *handler.Request, _ api.None) error {
 	if err != nil {
 		return err
 	}
-	client, err := h.holderOf(p, v)
+	client, err := h.primaryOf(p, v)
 	if err != nil {
 		return err
 	}
 	r.Audit.AddNow("volume", v.Name, "machine", v.Machine)
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
 		_, err := calls.LocalExportVolumeCall.At(v.Name).Copy(ctx, client, api.None{}, out)
-		return 0, holderError(v, err)
+		return 0, primaryError(v, err)
 	})
 }
 
@@ -52,7 +52,7 @@ func (h handlers) planExport(r *handler.Request, _ api.None) (*api.VolumePlan, e
 	}
 	v, err := p.FindVolume(r.PathValue("volume"), r.URL.Query().Get("machine"), "")
 	if err == nil {
-		_, err = h.holderOf(p, v)
+		_, err = h.primaryOf(p, v)
 	}
 	if err == nil {
 		err = operation.CheckVolumeFree(p, v.Name, "")
@@ -86,8 +86,8 @@ func (h handlers) exportLocalSnapshot(r *handler.Request, in calls.SnapshotName)
 	})
 }
 
-// holderOf returns the clusterd of a volume's machine.
-func (h handlers) holderOf(p *status.Snapshot, v api.Volume) (*api.Client, error) {
+// primaryOf returns the clusterd of a volume's machine.
+func (h handlers) primaryOf(p *status.Snapshot, v api.Volume) (*api.Client, error) {
 	if _, partial := v.PartialOf(); partial {
 		return nil, api.BadRequest("it is only the partial copy of an interrupted move; see clusterctl volume list")
 	}
@@ -97,8 +97,8 @@ func (h handlers) holderOf(p *status.Snapshot, v api.Volume) (*api.Client, error
 	return h.Peer(p, v.Machine)
 }
 
-// holderError adds a volume's machine to its error. Nil stays nil.
-func holderError(v api.Volume, err error) error {
+// primaryError adds a volume's machine to its error. Nil stays nil.
+func primaryError(v api.Volume, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -49,10 +49,10 @@ func (h handlers) checkedImport(ctx context.Context, name string,
 	}
 	var client *api.Client
 	if err == nil {
-		client, err = h.holderOf(p, v)
+		client, err = h.primaryOf(p, v)
 	}
 	if err == nil {
-		err = holderError(v, calls.LocalCheckVolumeImportCall.At(v.Name).Send(ctx, client, in))
+		err = primaryError(v, calls.LocalCheckVolumeImportCall.At(v.Name).Send(ctx, client, in))
 	}
 	if err != nil {
 		return plan, err
@@ -71,7 +71,7 @@ func (h handlers) planImport(r *handler.Request, in api.VolumeImport) (*api.Volu
 
 func (h handlers) sendArchive(ctx context.Context, client *api.Client, v api.Volume, in api.VolumeImport, archive io.Reader, pooled bool) error {
 	if err := api.SendArchive(ctx, client, calls.LocalImportVolumeCall.At(v.Name), in, archive); err != nil {
-		return holderError(v, err)
+		return primaryError(v, err)
 	}
 	// A unit that is started next would otherwise be placed without regard to a new volume.
 	if !pooled && !h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), true, handler.WriteWait) {

@@ -99,7 +99,7 @@ func foreseeRestore(p *status.Snapshot, a *volumeop.Application, q volumeop.Rest
 	return operation.CheckFree(p, o)
 }
 
-// draftBackup takes the backups of a plan, or leaves the choice to the volumes' holders.
+// draftBackup takes the backups of a plan, or leaves the choice to the volumes' primaries.
 func draftBackup(p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
 	if len(in.Volumes) > 1 && in.Backup.ID != "" {
 		return api.BadRequest("an ID names the backup of one volume; for several, choose a time with --at")
@@ -113,7 +113,7 @@ func draftBackup(p *status.Snapshot, o *registry.Operation, in volumeop.Request)
 	}
 	for _, b := range backups {
 		d := p.Datasets()[b.Volume]
-		_, mayReturn := p.View.Get(registry.MachineKey(registry.MachineID(d.GetHolder())))
+		_, mayReturn := p.View.Get(registry.MachineKey(registry.MachineID(d.GetPrimary())))
 		if b.LostOn != "" && mayReturn && !in.Backup.Replace {
 			return api.Conflict("volume %s is on %s, which can't serve it; to give up that data and restore it elsewhere, add --replace, or run: clusterctl restore %s", b.Volume, b.LostOn, strings.Join(d.Units, " "))
 		}

@@ -144,7 +144,7 @@ func (j *job) discard(ctx context.Context) error {
 	return err
 }
 
-// attempt differs in each term: a holder remembers its last answer, but may have lost the data since.
+// attempt differs in each term: a primary remembers its last answer, but may have lost the data since.
 func (j *job) attempt() string { return fmt.Sprintf("%s/%d/%d", j.o.Id, j.task.Part, j.task.Term) }
 
 func (j *job) restore(ctx context.Context) error {

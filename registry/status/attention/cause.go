@@ -49,8 +49,8 @@ func link(all []Problem, known problemIndex, sites []ingress.Site) {
 				p.Cause = cmp.Or(p.Cause, machine.Subject)
 			}
 		}
-		if p.Cause == "" && p.Bad && p.DeadHolder != "" { // a restored registry has its units on no machine
-			p.Cause = known.absent[p.DeadHolder]
+		if p.Cause == "" && p.Bad && p.DeadPrimary != "" { // a restored registry has its units on no machine
+			p.Cause = known.absent[p.DeadPrimary]
 		}
 		if p.Subject != unitSubject(p.Unit) {
 			continue

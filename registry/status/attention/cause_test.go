@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-func TestDeadHolderExplainsNoFaultOfAnotherDisk(t *testing.T) {
+func TestDeadPrimaryExplainsNoFaultOfAnotherDisk(t *testing.T) {
 	dead, _ := OfMachine(api.Machine{ID: "m2", State: api.StateDead})
 	pending := Problem{Unit: "db.service", Subject: unitSubject("db.service"), Cause: dead.Subject}
 	for kind, want := range map[string]int{"holder": 1, "pool m2": 1, "room m3": 2, "pool m3": 2, "scrub m3": 2, "damaged snapshots m3": 2, "kept m3 kept/1": 2} {

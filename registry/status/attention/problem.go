@@ -56,9 +56,9 @@ type Problem struct {
 	Users []unit.Name `json:"users,omitempty"`
 	// usersRun says that the problem does not keep Users from running, even if it is Bad.
 	usersRun bool
-	// Restores and DeadHolder are as in [api.CopyProblem].
-	Restores   bool   `json:"restores,omitempty"`
-	DeadHolder string `json:"-"`
+	// Restores and DeadPrimary are as in [api.CopyProblem].
+	Restores    bool   `json:"restores,omitempty"`
+	DeadPrimary string `json:"-"`
 	// Member is set for a unit of a set that fails, or was rolled back.
 	Member SetMember `json:"member,omitzero"`
 	// ID and Acknowledged are set by [Problem.Marked]. An acknowledged problem is shown, but does not count.
@@ -231,7 +231,7 @@ func FaultNote(m api.Machine) string {
 // OfCopies puts a problem with a replicated volume in words.
 func OfCopies(p api.CopyProblem) Problem {
 	t := Problem{About: "volume " + p.Volume, What: p.What, Next: p.Next, Bad: p.Bad, Subject: "copies " + p.Volume + " " + p.Kind,
-		Undecided: p.Kind == volumeop.ProblemKind, Users: p.Units, Restores: p.Restores, DeadHolder: p.DeadHolder}
+		Undecided: p.Kind == volumeop.ProblemKind, Users: p.Units, Restores: p.Restores, DeadPrimary: p.DeadHolder}
 	t.Code = codeOfCopies(p.Kind)
 	t.extent = extentOfCopies(p)
 	if strings.Contains(p.Volume, ", ") {

@@ -49,7 +49,7 @@ type Change struct {
 type Stored struct {
 	Copies   int      // that its dataset is to have; 0: it has none
 	Standbys []string // host names; the last is dropped first
-	Holder   string   // host name
+	Primary  string   // host name
 	Bytes    int64    // its size; 0: not known
 	Dataset  string   // empty: it has none
 	InSync   bool     // one of its standbys is

@@ -65,7 +65,7 @@ func stored(text string) map[string]Stored {
 		name, list, pooled := strings.Cut(word, ":")
 		if all[name] = (Stored{}); pooled {
 			machines := strings.Split(list, ",")
-			all[name] = Stored{Copies: len(machines), Standbys: machines[1:], Holder: machines[0]}
+			all[name] = Stored{Copies: len(machines), Standbys: machines[1:], Primary: machines[0]}
 		}
 	}
 	return all
@@ -262,7 +262,7 @@ func TestBackupsAndLimits(t *testing.T) {
 	})
 }
 
-func TestFreshUnitWithAVolumeThatHasAHolder(t *testing.T) {
+func TestFreshUnitWithAVolumeThatHasAPrimary(t *testing.T) {
 	const web = "web Volume=media.volume:/m "
 	const want = "!Data=fresh of web.service contradicts the Copies=, Backup= or DataMax= of systemd-media: the data has one holder"
 	check(t, []row{

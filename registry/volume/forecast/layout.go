@@ -32,7 +32,7 @@ type volume struct {
 	group     *group.Group // nil unless it is shared
 	local     bool         // it mounts a disk or directory of its machine
 	mounted   bool         // from its machine, although its group has a standby
-	fresh     []string     // the units with Data=fresh that mount it although it has a holder
+	fresh     []string     // the units with Data=fresh that mount it although it has a primary
 }
 
 func layoutOf(units []Unit) layout {

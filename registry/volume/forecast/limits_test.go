@@ -27,7 +27,7 @@ func TestPlanWarnsWhenALimitTurnsQuotasOn(t *testing.T) {
 		{"the data is still small", "DataMax=5G", "DataMax=5G", 1, true, ""},
 		{"a small limit stays", "DataMax=1G", "DataMax=1G", 0, true, ""},
 	} {
-		held := Stored{Copies: 1, Holder: "m1", Bytes: tt.gibEach << 30}
+		held := Stored{Copies: 1, Primary: "m1", Bytes: tt.gibEach << 30}
 		got := said(Change{
 			Before: units(t, db+tt.before), After: units(t, db+tt.after), Pools: 3,
 			Stored:  map[string]Stored{"pgdata": held, "wal": held},

@@ -85,7 +85,7 @@ func (f *forecast) compareRoom(names []string) {
 func (f *forecast) warnOfRoom(name string, entersPool bool, hadBytes, reservedBytes int64) {
 	const fix = "; if the program sizes itself by free room, reserve enough with DataFree="
 	size := func(bytes int64) string { return phrase.Size(uint64(bytes)) }
-	holder := f.Stored[name].Holder
+	primary := f.Stored[name].Primary
 	room, known := f.Room(name)
 	before := room.Visible(hadBytes)
 	if entersPool {
@@ -94,10 +94,10 @@ func (f *forecast) warnOfRoom(name string, entersPool bool, hadBytes, reservedBy
 	switch after := room.Visible(reservedBytes); {
 	case !known && reservedBytes > hadBytes: // status reports a reservation that is not met
 	case !known:
-		f.add(warning("room", "the free room in @@ may fall: "+holder+" has not reported its room", "", fix), name)
+		f.add(warning("room", "the free room in @@ may fall: "+primary+" has not reported its room", "", fix), name)
 	case after < reservedBytes:
 		text := fmt.Sprintf("@@ can't get %s of free room: %s can spare %s",
-			size(reservedBytes), holder, size(room.TotalBytes))
+			size(reservedBytes), primary, size(room.TotalBytes))
 		f.add(warning("room", text, "", "; make room on that disk, or lower DataFree="), name)
 	case after < before-before/20: // two looks at one disk differ a little
 		text := fmt.Sprintf("the free room in @@ falls from %s to about %s", size(before), size(after))
@@ -106,7 +106,7 @@ func (f *forecast) warnOfRoom(name string, entersPool bool, hadBytes, reservedBy
 }
 
 // warnOfOtherPools names the machines that can't keep a volume's reservation: its standbys, and those
-// that may get a new copy. warnOfRoom judges the holder.
+// that may get a new copy. warnOfRoom judges the primary.
 func (f *forecast) warnOfOtherPools(name string, is volume) {
 	stored, exists := f.Stored[name]
 	standbys := stored.Standbys[:min(len(stored.Standbys), max(is.copies-1, 0))]
@@ -124,7 +124,7 @@ func (f *forecast) warnOfOtherPools(name string, is volume) {
 			spareBytes -= stored.Bytes
 		}
 		switch {
-		case spareBytes >= is.reserved(), machine == stored.Holder:
+		case spareBytes >= is.reserved(), machine == stored.Primary:
 		case isStandby:
 			text := fmt.Sprintf("@@ can't get %s of free room after a failover: the standby %s can spare %s",
 				wanted, machine, phrase.Size(uint64(spareBytes)))

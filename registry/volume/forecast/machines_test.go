@@ -34,8 +34,8 @@ func TestThePlanWarnsOfLessRoom(t *testing.T) {
 
 func TestThePlanNamesPoolsThatLackReservedRoom(t *testing.T) {
 	rooms := map[string]space.Outlook{"m1": {TotalBytes: 90 << 30}, "m2": {TotalBytes: 30 << 30}, "m3": {}}
-	alone := map[string]Stored{"pgdata": {Copies: 1, Holder: "m1", Bytes: 15 << 30}}
-	copied := map[string]Stored{"pgdata": {Copies: 2, Holder: "m1", Bytes: 15 << 30, Standbys: []string{"m2"}}}
+	alone := map[string]Stored{"pgdata": {Copies: 1, Primary: "m1", Bytes: 15 << 30}}
+	copied := map[string]Stored{"pgdata": {Copies: 2, Primary: "m1", Bytes: 15 << 30, Standbys: []string{"m2"}}}
 	for _, tt := range []struct {
 		name, before, after string
 		stored              map[string]Stored

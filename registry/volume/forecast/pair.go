@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Pair is the only two machines that can keep copies, if the registry needs Control. A holder on
+// Pair is the only two machines that can keep copies, if the registry needs Control. A primary on
 // Other is fenced when its standby dies.
 type Pair struct {
 	Control, Other Machine
@@ -32,7 +32,7 @@ func NeedsRegistry(copies int, fencing unit.Fencing) bool {
 	return copies > 1 && fencing != unit.FencingManual
 }
 
-// StandbyIsDown continues "the units stop when" for a holder on Other. when begins the advice.
+// StandbyIsDown continues "the units stop when" for a primary on Other. when begins the advice.
 func StandbyIsDown(control, volume, when string) string {
 	return fmt.Sprintf("the standby %s is down, since that is the only control machine; add a third machine, or %srun: clusterctl volume move %s %[1]s", control, when, volume)
 }
@@ -50,7 +50,7 @@ func (f *forecast) warnOfStandby(name string, _, is volume) {
 	isOnOther, isNew, when := false, true, ""
 	for _, v := range g.Volumes {
 		if stored, exists := f.Stored[v]; exists {
-			isOnOther, isNew = stored.Holder == other, false
+			isOnOther, isNew = stored.Primary == other, false
 		}
 	}
 	if isNew {

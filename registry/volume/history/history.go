@@ -22,8 +22,8 @@ const (
 	// ManualMax is how many manual snapshots a machine has of a dataset. They never expire, so a
 	// further one is refused.
 	ManualMax = 100
-	// formerHolderKeeps is the age at which snapshots expire on a machine that no longer has a copy.
-	formerHolderKeeps = 14 * 24 * time.Hour
+	// formerPrimaryKeeps is the age at which snapshots expire on a machine that no longer has a copy.
+	formerPrimaryKeeps = 14 * 24 * time.Hour
 
 	timeLayout = "20060102T150405.000Z"
 )
@@ -113,7 +113,7 @@ func Expired(all []Snapshot, now time.Time, hasCopy bool) (expired []Snapshot) {
 		}
 		own := seriesOf(s, all[:i])
 		counts[own]++
-		if counts[own] > s.Kind.countMax() || !hasCopy && now.Sub(s.Taken) > formerHolderKeeps {
+		if counts[own] > s.Kind.countMax() || !hasCopy && now.Sub(s.Taken) > formerPrimaryKeeps {
 			expired = append(expired, s)
 		}
 	}

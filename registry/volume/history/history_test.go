@@ -44,7 +44,7 @@ func TestDue(t *testing.T) {
 func TestExpired(t *testing.T) {
 	for _, row := range []struct {
 		name, has string
-		holder    bool
+		primary   bool
 		want      string
 	}{
 		{"each kind has its own bound", "99h daily 50h hourly" + strings.Repeat(" 1h hourly", 24), true, "50h hourly"},
@@ -55,7 +55,7 @@ func TestExpired(t *testing.T) {
 		{"manual ones stay", strings.Repeat(" 9999h manual", ManualMax+1), false, ""},
 		{"those from the future displace none", "1m hourly" + strings.Repeat(" -1h hourly", 24), true, ""},
 	} {
-		if got, want := fmt.Sprint(Expired(taken(t, row.has), now, row.holder)), fmt.Sprint(taken(t, row.want)); got != want {
+		if got, want := fmt.Sprint(Expired(taken(t, row.has), now, row.primary)), fmt.Sprint(taken(t, row.want)); got != want {
 			t.Errorf("%s: got %s, want %s", row.name, got, want)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Kept is the kind of a snapshot with a former holder's writes that the present holder never got.
+// Kept is the kind of a snapshot with a former primary's writes that the present primary never got.
 // It is not a part of the volume's past, so it is neither replicated nor restored, and never expires.
 const Kept Kind = "kept"
 

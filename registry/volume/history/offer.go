@@ -6,8 +6,8 @@ import "slices"
 // keeps those snapshots until they expire.
 const deletedMax = 100
 
-// Offer is what the holder tells the other machines of its snapshots, by name. A snapshot that is in
-// neither list stays where it is: the holder may be new, or its disk may have been set back.
+// Offer is what the primary tells the other machines of its snapshots, by name. A snapshot that is in
+// neither list stays where it is: the primary may be new, or its disk may have been set back.
 type Offer struct {
 	Has     []string `json:"has"` // the oldest first
 	Deleted []string `json:"deleted"`
@@ -24,7 +24,7 @@ const (
 )
 
 // Obsolete returns the snapshots that a machine deletes. One that no longer has a copy of the volume
-// keeps only those that the holder lacks.
+// keeps only those that the primary lacks.
 func (o Offer) Obsolete(own []Snapshot, dropped bool) []Snapshot {
 	return slices.DeleteFunc(slices.Clone(own), func(s Snapshot) bool {
 		if slices.Contains(o.Has, s.String()) {

@@ -41,7 +41,7 @@ func (l Line) with(s stretch) Line {
 	return append(slices.Clone(l[max(len(l)+1-stretchesMax, 0):]), s)
 }
 
-// Begin returns the line of a holder that begins to serve the copy with the line l.
+// Begin returns the line of a primary that begins to serve the copy with the line l.
 func (l Line) Begin(term *registry.Term, random uint64, now time.Time) Line {
 	return l.with(stretch{registry.SnapshotID{Epoch: term.GetEpoch(), Count: term.GetCount()}, max(random, 1), now.UnixMilli()})
 }
@@ -60,7 +60,7 @@ func (l Line) At(id registry.SnapshotID) Line {
 	return l[:len(l)-1].with(head)
 }
 
-// Marked says whether the last holder drew a mark. Without one, [Line.Contains] only counts.
+// Marked says whether the last primary drew a mark. Without one, [Line.Contains] only counts.
 func (l Line) Marked() bool { return l.head().mark != 0 }
 
 // Contains says that the other copy is this one, or an ancestor of it.
@@ -75,8 +75,8 @@ func (l Line) Lacks(other Line, since *registry.Term) bool {
 	return last.Term().Compare(since) >= 0 && !forgotten && !l.Contains(other)
 }
 
-// LeftAt is when a holder first served this copy apart from the other one; zero if none has.
-// Stretches from before the other copy's last one don't count: the holder had abandoned them, and a
+// LeftAt is when a primary first served this copy apart from the other one; zero if none has.
+// Stretches from before the other copy's last one don't count: the primary had abandoned them, and a
 // second revert has brought them back. It returns false if the lines have no mark in common, or if
 // there are only such stretches, which a clock that was set back can also cause.
 func (l Line) LeftAt(other Line) (at time.Time, known bool) {
@@ -97,7 +97,7 @@ func (l Line) LeftAt(other Line) (at time.Time, known bool) {
 	return time.Time{}, false
 }
 
-// ServedAfter says that one holder served both copies last, and this one later. It is false for
+// ServedAfter says that one primary served both copies last, and this one later. It is false for
 // copies of different terms, whose times may be from different clocks.
 func (l Line) ServedAfter(other Line) bool {
 	sameClock := l.Marked() && other.Marked() && l.Term().Compare(other.Term()) == 0

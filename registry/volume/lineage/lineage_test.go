@@ -22,11 +22,11 @@ func (s *snapshot) descendsFrom(other *snapshot) bool {
 	return s != nil && (s == other || s.parent.descendsFrom(other))
 }
 
-// grow lets holders begin to serve, each from the newest snapshot or, once in revertEvery times, from any.
-func grow(seed uint64, holders, revertEvery int) (all []*snapshot) {
+// grow lets primaries begin to serve, each from the newest snapshot or, once in revertEvery times, from any.
+func grow(seed uint64, primaries, revertEvery int) (all []*snapshot) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	term, newest, live := &registry.Term{Epoch: 1, Count: 1}, &snapshot{}, ""
-	for range holders {
+	for range primaries {
 		if len(all) > 0 && r.IntN(revertEvery) == 0 {
 			newest = all[r.IntN(len(all))]
 			live = newest.file
@@ -85,9 +85,9 @@ func TestLongLinesForgetButNeverLie(t *testing.T) {
 
 func TestLacks(t *testing.T) {
 	for _, tt := range []struct {
-		name, holder, standby string
-		since                 uint64
-		want                  bool
+		name, primary, standby string
+		since                  uint64
+		want                   bool
 	}{
 		{"an empty standby", "1.1.5/a/0", "", 1, false},
 		{"a holder from before its first snapshot", "", "1.1.5/a/0", 1, true},
@@ -99,7 +99,7 @@ func TestLacks(t *testing.T) {
 		{"the holder has begun to draw marks", "1.1.5/0/0 1.1.9/b/0", "1.1.4/0/0", 1, false},
 		{"it was reverted to before its first mark", "1.1.5/0/0 1.1.90/c/0", "1.1.5/0/0 1.1.9/b/0", 1, true},
 	} {
-		if got := Parse(tt.holder).Lacks(Parse(tt.standby), &registry.Term{Epoch: 1, Count: tt.since}); got != tt.want {
+		if got := Parse(tt.primary).Lacks(Parse(tt.standby), &registry.Term{Epoch: 1, Count: tt.since}); got != tt.want {
 			t.Errorf("%s: got %v", tt.name, got)
 		}
 	}
@@ -124,9 +124,9 @@ func TestLeftAtSkipsAnAbandonedBranch(t *testing.T) {
 
 func TestLeftAt(t *testing.T) {
 	standby := Parse("1.1.9/a/100 1.1.12/b/200")
-	for holder, want := range map[string]time.Time{"1.1.5/a/100": {}, "1.1.5/a/100 1.1.6/c/300 1.1.7/d/400": time.UnixMilli(300)} {
-		if got, known := Parse(holder).LeftAt(standby); !known || !got.Equal(want) {
-			t.Errorf("%s: got %v, %v", holder, got, known)
+	for primary, want := range map[string]time.Time{"1.1.5/a/100": {}, "1.1.5/a/100 1.1.6/c/300 1.1.7/d/400": time.UnixMilli(300)} {
+		if got, known := Parse(primary).LeftAt(standby); !known || !got.Equal(want) {
+			t.Errorf("%s: got %v, %v", primary, got, known)
 		}
 	}
 	if _, known := Parse("1.1.5/c/100").LeftAt(standby); known {

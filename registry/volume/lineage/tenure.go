@@ -2,7 +2,7 @@ package lineage
 
 import "github.com/clusterd/clusterd/registry"
 
-// HeldSince is the term from which on a dataset's holder must have every write. Earlier writes that
+// HeldSince is the term from which on a dataset's primary must have every write. Earlier writes that
 // it lacks were given up, by the leader or by an operator.
 func HeldSince(d *registry.Dataset) *registry.Term {
 	if d.GetHeldSince() != nil && d.HeldUntil.Compare(d.Term) == 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
-// A restore from backups unpacks all of them before it replaces any volume, or gives up a lost holder.
+// A restore from backups unpacks all of them before it replaces any volume, or gives up a lost primary.
 
 // downloadAll returns true once each dataset's backups are on the machine that is to serve them.
 func (k *planner) downloadAll() bool {
@@ -32,7 +32,7 @@ func (k *planner) downloadAll() bool {
 
 func (k *planner) download(i int) bool {
 	part := k.Parts[i]
-	d, m := k.dataset(part), k.holder(part)
+	d, m := k.dataset(part), k.primary(part)
 	switch {
 	case part.DownloadedOn == m:
 		return true
@@ -53,7 +53,7 @@ func (k *planner) download(i int) bool {
 // findRescuer returns true once the engine has chosen a machine for a dataset without copies.
 func (k *planner) findRescuer(part *registry.OperationPart) bool {
 	switch d := k.dataset(part); {
-	case d.Holder == part.DownloadedOn && d.Rescue == nil && !d.InElection():
+	case d.Primary == part.DownloadedOn && d.Rescue == nil && !d.InElection():
 		part.Lost = false
 		return true
 	case !k.p.LacksCopies(d):
@@ -69,8 +69,8 @@ func (k *planner) findRescuer(part *registry.OperationPart) bool {
 	return false
 }
 
-// prepareHolders follows the stop of the units. It returns true once each part has a dataset with a holder.
-func (k *planner) prepareHolders() bool {
+// preparePrimaries follows the stop of the units. It returns true once each part has a dataset with a primary.
+func (k *planner) preparePrimaries() bool {
 	for _, part := range k.Parts {
 		if k.dataset(part).Dataset == nil {
 			k.pool(part)
@@ -84,7 +84,7 @@ func (k *planner) prepareHolders() bool {
 			k.putDataset(d)
 		}
 		if part.Lost {
-			k.wait("%s is taking over volume %s", k.called(k.holder(part)), part.Volumes[0])
+			k.wait("%s is taking over volume %s", k.called(k.primary(part)), part.Volumes[0])
 			return false
 		}
 	}
@@ -99,7 +99,7 @@ func (k *planner) pool(part *registry.OperationPart) {
 		d.Name += "-" + k.Id
 	}
 	revision := k.p.View.Unchanged(registry.OperationKey(k.Id)).Modified // it outgrows the terms of earlier datasets with this name
-	d.Dataset = &registry.Dataset{Version: registry.RecordVersion, Volumes: part.Volumes, Holder: part.Machine, Copies: 1,
+	d.Dataset = &registry.Dataset{Version: registry.RecordVersion, Volumes: part.Volumes, Primary: part.Machine, Copies: 1,
 		Term: &registry.Term{Epoch: k.Epoch, Count: uint64(revision)}}
 	k.putDataset(d)
 }

@@ -40,7 +40,7 @@ func (b bench) answer(err error) {
 // rescuing has lost a, and b is about to download the backup.
 func rescuing(t *testing.T) bench {
 	b, o := newBench(t), ofRows(RestoreBackup)
-	b.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows"}, Users: o.Stop, Holder: "a"})
+	b.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows"}, Users: o.Stop, Primary: "a"})
 	b.dbIs("b", "activating") // as after the removal of a; it never confirms a stop
 	b.remove(registry.AliveKey("a"))
 	o.Parts[0].Lost, o.Parts[0].Waiting, o.Stop = true, o.Stop, nil
@@ -54,7 +54,7 @@ func TestSecondDownloadFailsBeforeAnyUnitStops(t *testing.T) {
 	b, o := newBench(t), ofRows(RestoreBackup)
 	o.Parts = append(o.Parts, &registry.OperationPart{Volumes: []string{"wal"}, Machine: "b"})
 	for _, part := range o.Parts {
-		b.put(registry.DatasetKey(part.Volumes[0]), &registry.Dataset{Volumes: part.Volumes, Holder: part.Machine})
+		b.put(registry.DatasetKey(part.Volumes[0]), &registry.Dataset{Volumes: part.Volumes, Primary: part.Machine})
 	}
 	b.commit(Begin(b.now(), o))
 	b.answer(nil)
@@ -71,7 +71,7 @@ func TestLostVolumeIsRestoredElsewhere(t *testing.T) {
 	if o := b.waitsIn(Stop, 0); !b.rows().Rescue.Ready || !o.Locks["b"] || b.db().Target != registry.Target_LOADED {
 		t.Fatalf("before the take-over: %v; %v", o, b.db())
 	}
-	b.changeRows(func(d *registry.Dataset) { d.Holder, d.Standbys, d.Rescue = "b", nil, nil })
+	b.changeRows(func(d *registry.Dataset) { d.Primary, d.Standbys, d.Rescue = "b", nil, nil })
 	o := b.waitsIn(Ended, 0)
 	loss := registry.Lookup[registry.Loss](b.now().View, registry.LossKey("a"))
 	if o.Failure != "" || b.db().Target != registry.Target_LAUNCHED || len(loss.Volumes) != 1 {
@@ -79,7 +79,7 @@ func TestLostVolumeIsRestoredElsewhere(t *testing.T) {
 	}
 }
 
-func TestFailedRescueLeavesTheVolumeToItsHolder(t *testing.T) {
+func TestFailedRescueLeavesTheVolumeToItsPrimary(t *testing.T) {
 	for words, fault := range map[string]func(bench){
 		"damaged":           func(b bench) { b.answer(errors.New("damaged")) },
 		"has returned":      func(b bench) { b.put(registry.AliveKey("a"), &registry.Alive{}) },

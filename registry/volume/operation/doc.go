@@ -17,8 +17,8 @@
 // splits of datasets wait for the phase start.
 //
 // If the target of a move is lost, the units start where they were, unless they were already told to start
-// there. If the source is lost, the move is undone, unless all data has arrived. If the holder is lost in
-// act, the next holder finishes a restore, while an import fails with either the old content or the whole
+// there. If the source is lost, the move is undone, unless all data has arrived. If the primary is lost in
+// act, the next primary finishes a restore, while an import fails with either the old content or the whole
 // archive. An import also fails if its volume moves meanwhile, or if its client leaves before the archive's
 // end.
 package operation

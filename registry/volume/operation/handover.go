@@ -11,11 +11,11 @@ import (
 // The engine then stops and starts the units, as in a drain.
 func (k *planner) askHandOver() {
 	for _, part := range k.Parts {
-		k.askHolder(part, k.To)
+		k.askPrimary(part, k.To)
 	}
 }
 
-func (k *planner) askHolder(part *registry.OperationPart, m string) {
+func (k *planner) askPrimary(part *registry.OperationPart, m string) {
 	if d := k.dataset(part); d.Dataset != nil {
 		d.MoveTo, d.Declined = m, ""
 		k.putDataset(d)
@@ -24,8 +24,8 @@ func (k *planner) askHolder(part *registry.OperationPart, m string) {
 
 func (k *planner) callOffHandOver() {
 	for _, part := range k.Parts {
-		if d := k.dataset(part); k.Kind == HandOver && d.GetMoveTo() == k.To && d.Holder != k.To {
-			k.askHolder(part, d.Holder)
+		if d := k.dataset(part); k.Kind == HandOver && d.GetMoveTo() == k.To && d.Primary != k.To {
+			k.askPrimary(part, d.Primary)
 		}
 	}
 }
@@ -40,14 +40,14 @@ func (k *planner) handOver() {
 	arrived, stopping := true, false
 	for _, part := range k.Parts {
 		d := k.dataset(part)
-		if part.Done = part.Done || d.GetHolder() == k.To; part.Done {
+		if part.Done = part.Done || d.GetPrimary() == k.To; part.Done {
 			continue
 		}
 		if d.GetMoveTo() != k.To {
-			k.fail(api.ExitUnplaced, "%s stays on %s: %s", part.Volumes[0], k.called(k.holder(part)), cmp.Or(d.GetDeclined(), "the move was called off"))
+			k.fail(api.ExitUnplaced, "%s stays on %s: %s", part.Volumes[0], k.called(k.primary(part)), cmp.Or(d.GetDeclined(), "the move was called off"))
 			return
 		}
-		if problem := cmp.Or(k.p.CopyReport(d, k.To).GetProblem(), k.p.CopyReport(d, d.Holder).GetStandbyProblems()[k.To]); problem != "" {
+		if problem := cmp.Or(k.p.CopyReport(d, k.To).GetProblem(), k.p.CopyReport(d, d.Primary).GetStandbyProblems()[k.To]); problem != "" {
 			k.Waits = k.called(k.To) + ": " + problem
 		}
 		arrived, stopping = false, stopping || d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER
@@ -70,12 +70,12 @@ func (k *planner) handBack() {
 	settled := true
 	for _, part := range k.Parts {
 		switch d := k.dataset(part); {
-		case d.GetMoveTo() != "" && k.reachable(d.Holder):
+		case d.GetMoveTo() != "" && k.reachable(d.Primary):
 			settled = false
-		case d.GetHolder() != k.To || part.Machine == k.To:
+		case d.GetPrimary() != k.To || part.Machine == k.To:
 		case !part.Undone:
 			part.Undone, settled = true, false
-			k.askHolder(part, part.Machine)
+			k.askPrimary(part, part.Machine)
 		default:
 			k.note("volume " + part.Volumes[0] + " had moved already, and stays on " + k.called(k.To))
 		}

@@ -19,7 +19,7 @@ func ofBoth(kind registry.OperationKind) *registry.Operation {
 // replicate gives each volume a dataset on a, whose standby b passes no barrier.
 func (b bench) replicate(volumes ...string) {
 	for _, name := range volumes {
-		b.put(registry.DatasetKey(name), &registry.Dataset{Volumes: []string{name}, Holder: "a", Standbys: []string{"b"}})
+		b.put(registry.DatasetKey(name), &registry.Dataset{Volumes: []string{name}, Primary: "a", Standbys: []string{"b"}})
 	}
 }
 
@@ -55,7 +55,7 @@ func TestRestoreGoesOnWithoutTheLockOfAStandby(t *testing.T) {
 		t.Fatalf("it does not go on with a note: %v", o)
 	}
 
-	b.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows"}, Holder: "b", Term: &registry.Term{Count: 2}})
+	b.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows"}, Primary: "b", Term: &registry.Term{Count: 2}})
 	if o := b.answers(lock, Result{Err: refusal}); o.Phase != Undo {
 		t.Errorf("it goes on without the lock of the next holder: %v", o)
 	}

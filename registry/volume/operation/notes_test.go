@@ -100,7 +100,7 @@ func TestDatasetIsAskedBackOnce(t *testing.T) {
 	b.commit(Cancel(b.now(), o, "ada", false))
 	asksBack := func() bool {
 		b.changeRows(func(d *registry.Dataset) {
-			d.Holder = "b"
+			d.Primary = "b"
 			d.Standbys = []string{"a"}
 			d.MoveTo = ""
 		})

@@ -195,9 +195,9 @@ func (k *planner) dataset(part *registry.OperationPart) status.Dataset {
 	return k.datasets[part.Volumes[0]]
 }
 
-func (k *planner) holder(part *registry.OperationPart) string {
+func (k *planner) primary(part *registry.OperationPart) string {
 	d := k.dataset(part)
-	return cmp.Or(d.GetRescue().GetMachine(), d.GetHolder(), part.Machine)
+	return cmp.Or(d.GetRescue().GetMachine(), d.GetPrimary(), part.Machine)
 }
 
 func (k *planner) goForward() {
@@ -215,7 +215,7 @@ func (k *planner) goForward() {
 	if k.Phase == Prepare {
 		k.enter(Stop)
 	}
-	if !k.stopUnits() || downloads && !k.prepareHolders() {
+	if !k.stopUnits() || downloads && !k.preparePrimaries() {
 		return
 	}
 	if k.Phase == Stop {
@@ -234,7 +234,7 @@ func (k *planner) goForward() {
 }
 
 // lostMachine returns a machine without which the operation can't go on. A restore that may have
-// changed the data waits for the next holder instead.
+// changed the data waits for the next primary instead.
 func (k *planner) lostMachine() string {
 	if k.To != "" && !k.reachable(k.To) {
 		return k.To
@@ -244,7 +244,7 @@ func (k *planner) lostMachine() string {
 			continue
 		}
 		needed := k.Phase < Act || !part.Done && (k.Kind == Move || k.Kind == Import)
-		if m := k.holder(part); needed && !k.reachable(m) {
+		if m := k.primary(part); needed && !k.reachable(m) {
 			return m
 		}
 	}
@@ -255,7 +255,7 @@ func (k *planner) lostMachine() string {
 // pod or a unit with Wants= would start one that is stopped. It returns true once that is done.
 func (k *planner) lockCopies() bool {
 	for _, part := range k.Parts {
-		for _, m := range append([]string{k.holder(part)}, k.dataset(part).GetStandbys()...) {
+		for _, m := range append([]string{k.primary(part)}, k.dataset(part).GetStandbys()...) {
 			givenUp := k.onlyStandsBy(m) && slices.Contains(k.LocksGivenUp, m)
 			if k.reachable(m) && !givenUp && !k.lock(m) {
 				return false
@@ -267,7 +267,7 @@ func (k *planner) lockCopies() bool {
 
 // onlyStandsBy says that a machine's lock matters only after a failover.
 func (k *planner) onlyStandsBy(m string) bool {
-	return m != k.To && !slices.ContainsFunc(k.Parts, func(part *registry.OperationPart) bool { return k.holder(part) == m })
+	return m != k.To && !slices.ContainsFunc(k.Parts, func(part *registry.OperationPart) bool { return k.primary(part) == m })
 }
 
 func (k *planner) giveUpLock(standby string) {

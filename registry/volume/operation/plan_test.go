@@ -153,9 +153,9 @@ func TestSourceOutlivesATargetThatDiesAtTheStart(t *testing.T) {
 	}
 }
 
-func TestOnlyForceEndsAnUndoWithoutAHolder(t *testing.T) {
+func TestOnlyForceEndsAnUndoWithoutAPrimary(t *testing.T) {
 	b := newBench(t)
-	b.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows", "wal"}, Holder: "a", Standbys: []string{"b"}})
+	b.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows", "wal"}, Primary: "a", Standbys: []string{"b"}})
 	b.commit(Begin(b.now(), ofRows(Restore)))
 	if CheckVolumeFree(b.now(), "wal", "") == nil || CheckVolumeFree(b.now(), "other", "") != nil {
 		t.Error("want exactly the volumes of its dataset to be busy")

@@ -31,7 +31,7 @@ func (k *planner) restore() {
 			k.fail(api.ExitFailed, "volume %s no longer exists", part.Volumes[0])
 			return
 		}
-		if !k.onHolder(i, RestoreVolumes, part.Done) {
+		if !k.onPrimary(i, RestoreVolumes, part.Done) {
 			return
 		}
 	}
@@ -54,38 +54,38 @@ func (k *planner) revert() {
 		return
 	}
 	for i, part := range k.Parts {
-		if k.dataset(part).Dataset != nil && !k.onHolder(i, RevertVolumes, part.Undone) {
+		if k.dataset(part).Dataset != nil && !k.onPrimary(i, RevertVolumes, part.Undone) {
 			return
 		}
 	}
 	k.enter(Start)
 }
 
-// returnToFormerHolder moves a dataset back, once, if its new holder can't undo the restore. The
+// returnToFormerPrimary moves a dataset back, once, if its new primary can't undo the restore. The
 // snapshot from before the restore reaches a standby later than the restored data.
-func (k *planner) returnToFormerHolder(part *registry.OperationPart) {
+func (k *planner) returnToFormerPrimary(part *registry.OperationPart) {
 	d := k.dataset(part)
 	canReturn := slices.Contains(d.GetStandbys(), part.Machine) && k.reachable(part.Machine) && !d.InElection()
 	if canReturn && !part.AskedBack {
 		part.AskedBack = true
 		k.note(k.askedBackNote(part))
-		k.askHolder(part, part.Machine)
+		k.askPrimary(part, part.Machine)
 	}
 }
 
-// onHolder returns true once a task's result is on the holder and the standbys. The holder of a
+// onPrimary returns true once a task's result is on the primary and the standbys. The primary of a
 // later term may lack it, and so gets the task again.
-func (k *planner) onHolder(i int, verb Verb, done bool) bool {
+func (k *planner) onPrimary(i int, verb Verb, done bool) bool {
 	part := k.Parts[i]
 	d := k.dataset(part)
 	switch {
 	case done && part.Term == d.Term.GetCount():
 		unchanged := verb == RevertVolumes && part.Kept == ""
 		return unchanged || k.replicated(part)
-	case d.Phase != registry.DatasetPhase_DATASET_SERVING || !k.reachable(d.Holder):
+	case d.Phase != registry.DatasetPhase_DATASET_SERVING || !k.reachable(d.Primary):
 		k.wait("volume %s has no holder that answers", part.Volumes[0])
 	default:
-		k.step.Task = Task{Verb: verb, Machine: d.Holder, Part: i, Dataset: d.Name, Term: d.Term.GetCount()}
+		k.step.Task = Task{Verb: verb, Machine: d.Primary, Part: i, Dataset: d.Name, Term: d.Term.GetCount()}
 	}
 	return false
 }
@@ -103,7 +103,7 @@ func (k *planner) replicated(part *registry.OperationPart) bool {
 	switch {
 	case len(d.GetStandbys()) == 0:
 		return true
-	case *givenUp: // since then, a later holder may have repeated the task
+	case *givenUp: // since then, a later primary may have repeated the task
 		k.skipBarrier(part)
 		return true
 	case part.Barrier == 0 || part.Barrier > d.BarrierAsked:

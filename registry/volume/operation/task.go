@@ -112,7 +112,7 @@ func (k *planner) recordFailure(t Task, r Result) {
 		k.fail(exit, "%v", r.Err)
 	case t.Verb == RevertVolumes && !unanswered:
 		k.Waits = r.Err.Error()
-		k.returnToFormerHolder(k.Parts[t.Part])
+		k.returnToFormerPrimary(k.Parts[t.Part])
 	case k.Phase >= Undo, dispensable, unanswered && r.Failing < Patience:
 		k.Waits = r.Err.Error()
 	default:

@@ -70,7 +70,7 @@ func Stops(p *status.Snapshot, o *registry.Operation) []string {
 	return k.Stop
 }
 
-// stopArrivals adds the units that are on their way to a holder, as in a drain or a failover. They
+// stopArrivals adds the units that are on their way to a primary, as in a drain or a failover. They
 // would fail on the locks, and nothing would start them again.
 func (k *planner) stopArrivals() {
 	for _, part := range k.Parts {

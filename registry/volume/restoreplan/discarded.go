@@ -21,7 +21,7 @@ func DiscardedNotes(p *status.Snapshot, a volumeop.Application, at time.Time) (n
 		if at.IsZero() {
 			notes = append(notes, replacedNotes(operations, b)...)
 		}
-		// A new holder makes a backup by itself, and a drill must make none.
+		// A new primary makes a backup by itself, and a drill must make none.
 		d := datasets[b.Volume]
 		waitsForSchedule := d.GetBackup() != nil && b.LostOn == "" && mayBackUp
 		if !isLatest && waitsForSchedule && !advised[d.Name] {

@@ -13,17 +13,17 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// LostOn names the former holder of a volume of which no machine that answers has a copy; empty: one has.
+// LostOn names the former primary of a volume of which no machine that answers has a copy; empty: one has.
 func LostOn(p *status.Snapshot, volume string) string {
 	d := p.Datasets()[volume]
 	if !p.LacksCopies(d) {
 		return ""
 	}
-	holder := registry.MachineID(d.Holder)
-	if _, registered := p.View.Get(registry.MachineKey(holder)); !registered {
+	primary := registry.MachineID(d.Primary)
+	if _, registered := p.View.Get(registry.MachineKey(primary)); !registered {
 		return "a removed machine"
 	}
-	return p.Called(holder)
+	return p.Called(primary)
 }
 
 // Draft fills in the operation that restores some backups, with a part for each dataset.
@@ -113,7 +113,7 @@ func checkDead(p *status.Snapshot, d status.Dataset, volume string) error {
 // addUnits notes who has a volume. [operation.Begin] adds the waiting units to those that it stops.
 func addUnits(p *status.Snapshot, o *registry.Operation, part *registry.OperationPart, v api.Volume, stop bool) error {
 	d := p.Datasets()[v.Name]
-	if _, held := p.CopyReport(d, d.GetHolder()).GetHolds().GetHeld()[v.Name]; part.Lost || held {
+	if _, held := p.CopyReport(d, d.GetPrimary()).GetHolds().GetHeld()[v.Name]; part.Lost || held {
 		for _, name := range d.Users {
 			if part.Lost || slices.Contains(p.VolumesNamedBy(unit.Name(name)), v.Name) {
 				part.Waiting, o.Users = operation.AddUnits(part.Waiting, unit.Name(name)), operation.AddUnits(o.Users, unit.Name(name))

@@ -26,7 +26,7 @@ func (h *Hook) blockers(chosen func(*registry.Dataset) bool) (services []unit.Na
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for name, o := range h.orders {
-		takesIn := o.Holder == string(h.env.Machine) && !o.Unwanted && !o.Removed
+		takesIn := o.Primary == string(h.env.Machine) && !o.Unwanted && !o.Removed
 		for _, blocker := range h.reports[name].Blockers {
 			user, isOurs := h.users[unit.Name(blocker)]
 			isService := isOurs && !user.runsOnce

@@ -25,9 +25,9 @@ func TestWaitingUnitRestartsTheServicesThatShareItsVolume(t *testing.T) {
 		order *registry.Dataset
 		want  []unit.Name
 	}{
-		"it goes into the pool":    {&registry.Dataset{Holder: "m1", Volumes: html}, []unit.Name{"cron.service"}},
-		"another machine holds it": {&registry.Dataset{Holder: "m2", Volumes: html}, nil},
-		"it is no longer wanted":   {&registry.Dataset{Holder: "m1", Volumes: html, Unwanted: true}, nil},
+		"it goes into the pool":    {&registry.Dataset{Primary: "m1", Volumes: html}, []unit.Name{"cron.service"}},
+		"another machine holds it": {&registry.Dataset{Primary: "m2", Volumes: html}, nil},
+		"it is no longer wanted":   {&registry.Dataset{Primary: "m1", Volumes: html, Unwanted: true}, nil},
 	} {
 		var restarted restartLog
 		h := New(hook.Env{Machine: "m1", Units: &restarted}, "", "", &store.Dir{}, nil)

@@ -11,16 +11,16 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
-// A holder that has stalled still has its lease, so nothing would end its units, and a stop would
+// A primary that has stalled still has its lease, so nothing would end its units, and a stop would
 // wait for the disk. The leader therefore asks for them to be killed, and promotes a standby when
 // the report says that they are. Neither step needs the disk or the copy service.
 
 // toKill returns the units that an election wants killed on this machine.
 func (h *Hook) toKill(o *registry.Dataset) (units []unit.Name) {
-	if o.Holder != string(h.env.Machine) || o.Term.GetEpoch() < h.env.Epoch() {
+	if o.Primary != string(h.env.Machine) || o.Term.GetEpoch() < h.env.Epoch() {
 		return nil
 	}
-	for _, name := range o.DismissalOf(o.Holder).GetUnits() {
+	for _, name := range o.DismissalOf(o.Primary).GetUnits() {
 		units = append(units, unit.Name(name))
 	}
 	return units
@@ -64,7 +64,7 @@ func (h *Hook) killUnits(ctx context.Context, name string, o *registry.Dataset) 
 	h.killedIn[name] = o.Term
 	h.mu.Unlock()
 	hook.Signal(h.toRegistry)
-	reason := o.DismissalOf(o.Holder).Stall.Describe("this machine")
+	reason := o.DismissalOf(o.Primary).Stall.Describe("this machine")
 	h.env.Log.Warn("units killed, so that a standby can take over", "units", units, "reason", reason)
 	return true
 }

@@ -34,7 +34,7 @@ func TestWhichStartsAreHeld(t *testing.T) {
 		{"so does a unit with other volumes", demand{unit: db.unit, volumes: []string{"logs"}, starting: true}, held, "<nil>"},
 	} {
 		h := New(hook.Env{Machine: "m1"}, "", "", &store.Dir{}, nil)
-		h.orders["base"] = &registry.Dataset{Holder: "m1", Volumes: []string{"base", "logs"}, Backup: &registry.BackupOrder{}}
+		h.orders["base"] = &registry.Dataset{Primary: "m1", Volumes: []string{"base", "logs"}, Backup: &registry.BackupOrder{}}
 		h.reports = replica.Reports{"base": row.report}
 		if got := fmt.Sprint(h.checkHolds(row.demand, false)); !strings.HasPrefix(got, row.want) {
 			t.Errorf("%s: got %s, want %s", row.name, got, row.want)
@@ -55,7 +55,7 @@ func TestAStartWaitsForItsReservedRoom(t *testing.T) {
 		waits          bool
 	}{{0, 0, true}, {9, 0, true}, {9, 9, false}} {
 		h := New(hook.Env{Machine: "m1"}, "", "", &store.Dir{}, nil)
-		h.orders["base"] = &registry.Dataset{Holder: "m1", Volumes: db.volumes, DataFreeBytes: row.ordered}
+		h.orders["base"] = &registry.Dataset{Primary: "m1", Volumes: db.volumes, DataFreeBytes: row.ordered}
 		record := registry.Encode(&registry.DatasetCopy{DataFreeBytes: row.grown})
 		h.reports = replica.Reports{"base": {Record: record}}
 		if why := h.checkHolds(db, false); (why != nil) != row.waits {

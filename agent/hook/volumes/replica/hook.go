@@ -232,7 +232,7 @@ func (h *Hook) admit(d demand) (changed <-chan struct{}, why error) {
 	var ordered, outside []string
 	for _, name := range slices.Sorted(maps.Keys(h.orders)) {
 		o := h.orders[name]
-		if o.Holder == string(h.env.Machine) {
+		if o.Primary == string(h.env.Machine) {
 			outside = append(outside, mayStayPlain(o)...)
 		}
 		if !d.uses(o) || o.Unwanted && !d.copies && !slices.ContainsFunc(d.volumes, h.isPooled) {
@@ -266,7 +266,7 @@ func (h *Hook) isPooled(volume string) bool {
 }
 
 // confirm reads the orders again under which a unit was admitted. A machine that returns from a
-// partition may have its lease back before its watch tells it that it is no longer the holder.
+// partition may have its lease back before its watch tells it that it is no longer the primary.
 func (h *Hook) confirm(ctx context.Context, d demand) error {
 	h.mu.Lock()
 	orders := maps.Clone(h.orders)
@@ -291,7 +291,7 @@ func (h *Hook) confirm(ctx context.Context, d demand) error {
 	return nil
 }
 
-// Evicted says that another machine has become the holder of a unit's volumes. The unit stays
+// Evicted says that another machine has become the primary of a unit's volumes. The unit stays
 // assigned here if it can't run there, and systemd could start it on the old data: for a timer, or
 // for a request that it had queued.
 func (h *Hook) Evicted(ctx context.Context, u unit.Name, pooled []string) (bool, error) {
@@ -324,10 +324,10 @@ func (h *Hook) Evicted(ctx context.Context, u unit.Name, pooled []string) (bool,
 	return false, nil
 }
 
-// isDeposed says that another machine is surely the holder. A restored record may name an earlier one.
+// isDeposed says that another machine is surely the primary. A restored record may name an earlier one.
 func (h *Hook) isDeposed(o *registry.Dataset) bool {
 	restored := o.Phase == registry.DatasetPhase_DATASET_RECOVERING || o.Term.GetEpoch() < h.env.Epoch()
-	return !restored && o.Holder != string(h.env.Machine)
+	return !restored && o.Primary != string(h.env.Machine)
 }
 
 // leave notes that a unit no longer uses its volumes.
@@ -350,7 +350,7 @@ func (h *Hook) checkServes(name string, o *registry.Dataset) string {
 		return cmp.Or(o.Waits, "its copies are being compared")
 	case o.Phase == registry.DatasetPhase_DATASET_HANDING_OVER:
 		return "its last writes are on their way"
-	case o.Holder != string(h.env.Machine):
+	case o.Primary != string(h.env.Machine):
 		return "another machine holds it"
 	case h.reports == nil:
 		return replica.Unit + " does not answer"

@@ -12,19 +12,19 @@ import (
 
 func TestEvicted(t *testing.T) {
 	for _, tt := range []struct {
-		name, volume, holder string
-		epoch                uint64
-		phase                registry.DatasetPhase
-		want                 bool
+		name, volume, primary string
+		epoch                 uint64
+		phase                 registry.DatasetPhase
+		want                  bool
 	}{
-		{name: "another machine holds its volume", volume: "data", holder: "m2", epoch: 2, want: true},
-		{name: "this machine holds it", volume: "data", holder: "m1", epoch: 2},
-		{name: "the volume is another unit's", volume: "other", holder: "m2", epoch: 2},
-		{name: "the record is from a backup", volume: "data", holder: "m2", epoch: 1},
-		{name: "the record is being recovered", volume: "data", holder: "m2", epoch: 2, phase: registry.DatasetPhase_DATASET_RECOVERING},
+		{name: "another machine holds its volume", volume: "data", primary: "m2", epoch: 2, want: true},
+		{name: "this machine holds it", volume: "data", primary: "m1", epoch: 2},
+		{name: "the volume is another unit's", volume: "other", primary: "m2", epoch: 2},
+		{name: "the record is from a backup", volume: "data", primary: "m2", epoch: 1},
+		{name: "the record is being recovered", volume: "data", primary: "m2", epoch: 2, phase: registry.DatasetPhase_DATASET_RECOVERING},
 	} {
 		store := mem.New(mem.Options{})
-		order := &registry.Dataset{Volumes: []string{tt.volume}, Holder: tt.holder, Term: &registry.Term{Epoch: tt.epoch}, Phase: tt.phase}
+		order := &registry.Dataset{Volumes: []string{tt.volume}, Primary: tt.primary, Term: &registry.Term{Epoch: tt.epoch}, Phase: tt.phase}
 		_, err := store.Commit(t.Context(), nil, []registry.Op{{Key: registry.CopyOrdersOf("m1") + tt.volume, Value: registry.Encode(order)}})
 		if err != nil {
 			t.Fatal(err)
@@ -59,23 +59,23 @@ func TestEvictedBeforeTheOrdersAreRead(t *testing.T) {
 	copies := &demand{unit: db, volumes: []string{"data"}, copies: true}
 	silent := context.DeadlineExceeded
 	for _, tt := range []struct {
-		name, holder     string
+		name, primary    string
 		demand           *demand
 		pooled           []string
 		listed, want     bool
 		readErr, wantErr error
 	}{
-		{name: "Copies= is in its .volume file", demand: volumeFile, holder: "m2", want: true},
-		{name: "Copies= is in another unit", demand: named, holder: "m2", want: true},
-		{name: "it has left the list of users", demand: unloaded, pooled: []string{"data"}, holder: "m2", want: true},
-		{name: "this machine is still the holder", demand: volumeFile, holder: "m1"},
+		{name: "Copies= is in its .volume file", demand: volumeFile, primary: "m2", want: true},
+		{name: "Copies= is in another unit", demand: named, primary: "m2", want: true},
+		{name: "it has left the list of users", demand: unloaded, pooled: []string{"data"}, primary: "m2", want: true},
+		{name: "this machine is still the holder", demand: volumeFile, primary: "m1"},
 		{name: "a silent registry gives no verdict", demand: volumeFile, readErr: silent, wantErr: silent},
 		{name: "a unit without volumes needs no answer", readErr: silent},
 		{name: "nor does one whose volumes are known to be plain", demand: named, listed: true, readErr: silent},
 		{name: "nor does a refusal vouch for copies", demand: copies, readErr: registry.ErrRefused, wantErr: registry.ErrRefused},
 	} {
 		store := mem.New(mem.Options{})
-		order := &registry.Dataset{Volumes: []string{"data"}, Users: []string{db}, Holder: tt.holder,
+		order := &registry.Dataset{Volumes: []string{"data"}, Users: []string{db}, Primary: tt.primary,
 			Term: &registry.Term{Epoch: 1}}
 		_, err := store.Commit(t.Context(), nil,
 			[]registry.Op{{Key: registry.CopyOrdersOf("m1") + "data", Value: registry.Encode(order)}})

@@ -27,7 +27,7 @@ func TestUnitWithoutCopiesWaitsForItsGroupsOrder(t *testing.T) {
 		{name: "another container has it", order: &order{Volumes: base, Outside: logs, Joining: logs}, attempt: 5, starts: true},
 	} {
 		h := New(hook.Env{Machine: "m1"}, "", "", &store.Dir{}, nil)
-		tt.order.Holder, h.orders["base"], h.attempt = "m1", tt.order, 5
+		tt.order.Primary, h.orders["base"], h.attempt = "m1", tt.order, 5
 		report := &registry.DatasetCopy{Volumes: tt.order.Volumes, Staged: tt.staged}
 		h.reports = replica.Reports{"base": {Record: registry.Encode(report), Serves: true, Attempt: tt.attempt}}
 		if _, why := h.admit(demand{unit: "side.service", volumes: logs, pooled: logs, starting: true}); (why == nil) != tt.starts {

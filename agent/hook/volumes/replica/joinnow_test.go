@@ -14,7 +14,7 @@ import (
 func TestJoinRestartsOnlyServicesAndOnlyOnce(t *testing.T) {
 	for sharer, want := range map[unit.Name]string{"cron": "[cron web]", "job": "[]", "member": "[]", "": "[]"} {
 		h := New(hook.Env{Machine: "m1"}, "", "", &store.Dir{}, nil)
-		h.orders["db"] = &registry.Dataset{Holder: "m1", Joining: []string{"media"}, JoinsNow: true}
+		h.orders["db"] = &registry.Dataset{Primary: "m1", Joining: []string{"media"}, JoinsNow: true}
 		h.users = map[unit.Name]demand{"web": {}, "cron": {}, "job": {runsOnce: true}, "member": {inQuorum: true}}
 		h.reports = replica.Reports{"db": {JoinBlockers: map[string][]unit.Name{"media": {"web", sharer}}}}
 		if got := fmt.Sprint(h.planJoinRestarts()); got != want {

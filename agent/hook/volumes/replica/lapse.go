@@ -9,14 +9,14 @@ import (
 
 // A service that hangs can't take back that standbys are in sync, and the leader would promote them
 // however much the units have written since. So that part of a report lapses. So does a
-// standby's word that it hears the holder, which keeps an election from beginning.
+// standby's word that it hears the primary, which keeps an election from beginning.
 
 // lapsed returns the datasets for which it has, and when the next one will; zero: none will.
 func (h *Hook) lapsed() (names []string, next time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for name, o := range h.orders {
-		holds := o.Holder == string(h.env.Machine) && len(o.Standbys) > 0
+		holds := o.Primary == string(h.env.Machine) && len(o.Standbys) > 0
 		if !holds && !slices.Contains(o.GetGrant().GetGrantors(), string(h.env.Machine)) {
 			continue
 		}
@@ -44,6 +44,6 @@ func withoutInSync(report []byte) []byte {
 		r.InSync = nil
 	}
 	r.CaughtUp = ""
-	r.HearsHolder = false
+	r.HearsPrimary = false
 	return registry.Encode(r)
 }

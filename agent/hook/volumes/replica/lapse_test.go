@@ -24,7 +24,7 @@ func TestSilentServiceVouchesForNoStandby(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			store := mem.New(mem.Options{})
 			h := New(hook.Env{Store: store, Machine: "m1", Epoch: func() uint64 { return 1 }}, "", "", nil, func() {})
-			h.orders["db"] = &registry.Dataset{Holder: "m1", Standbys: []string{"m2"}, MaxLossMs: 60_000}
+			h.orders["db"] = &registry.Dataset{Primary: "m1", Standbys: []string{"m2"}, MaxLossMs: 60_000}
 			go h.writeReports(t.Context())
 			report := func() {
 				r := replica.Report{Record: registry.Encode(&registry.DatasetCopy{InSync: []string{"m2"}, Broken: tt.broken})}

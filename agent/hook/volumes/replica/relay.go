@@ -70,7 +70,7 @@ func (h *Hook) followUntilRestore(ctx context.Context) error {
 			joining := h.orders[name].GetJoining()
 			delete(h.orders, name)
 			delete(unlisted, name)
-			if o, err := registry.Decode[registry.Dataset](e.Record); !e.Deleted && err == nil && o.Holder != "" {
+			if o, err := registry.Decode[registry.Dataset](e.Record); !e.Deleted && err == nil && o.Primary != "" {
 				h.orders[name] = o
 			}
 			if !slices.Equal(joining, h.orders[name].GetJoining()) {
@@ -125,7 +125,7 @@ func (h *Hook) currentOrders() (orders replica.Orders, needed bool) {
 			}
 		}
 		slices.Sort(users)
-		// A unit that can't run on the next holder stays here, and needs this machine as a standby to
+		// A unit that can't run on the next primary stays here, and needs this machine as a standby to
 		// get its data back. The service still waits for running containers.
 		order := replica.Order{Record: registry.Encode(o), InUse: len(users) > 0 && !h.isDeposed(o), Users: users}
 		if len(o.Joining) > 0 {

@@ -20,18 +20,18 @@ func TestAuditFindsAnElectionThatTheWatchLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := storetest.Lossy{Store: mem.New(mem.Options{}), Loses: func(registry.Event) bool { return true }}
 		h := New(hook.Env{Reader: store, Machine: "m1", Log: slog.New(slog.DiscardHandler)}, "", "", nil, nil)
-		elect := func(holder string) {
+		elect := func(primary string) {
 			order := registry.Op{Key: registry.CopyOrdersOf("m1") + "data",
-				Value: registry.Encode(&registry.Dataset{Holder: holder})}
+				Value: registry.Encode(&registry.Dataset{Primary: primary})}
 			if _, err := store.Commit(t.Context(), nil, []registry.Op{order}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		wantHolder := func(when, want string) {
+		wantPrimary := func(when, want string) {
 			synctest.Wait()
 			h.mu.Lock()
 			defer h.mu.Unlock()
-			if got := h.orders["data"].GetHolder(); got != want {
+			if got := h.orders["data"].GetPrimary(); got != want {
 				t.Errorf("%s: the holder is %q, want %q", when, got, want)
 			}
 		}
@@ -39,9 +39,9 @@ func TestAuditFindsAnElectionThatTheWatchLost(t *testing.T) {
 		go h.followOrders(t.Context())
 		synctest.Wait()
 		elect("m2")
-		wantHolder("before the audit", "m1")
+		wantPrimary("before the audit", "m1")
 		time.Sleep(2 * registry.AuditTime)
-		wantHolder("after the audit", "m2")
+		wantPrimary("after the audit", "m2")
 	})
 }
 
@@ -66,7 +66,7 @@ func TestOrdersAreFollowedAfterARestoreThatTheAgentMissed(t *testing.T) {
 		h := New(hook.Env{Reader: reader, Machine: "m1", Log: slog.New(slog.DiscardHandler)}, "", "", nil, nil)
 		order := func(datasets ...string) {
 			for _, name := range datasets {
-				op := registry.Op{Key: registry.CopyOrdersOf("m1") + name, Value: registry.Encode(&registry.Dataset{Holder: "m1"})}
+				op := registry.Op{Key: registry.CopyOrdersOf("m1") + name, Value: registry.Encode(&registry.Dataset{Primary: "m1"})}
 				if _, err := reader.current.Load().Commit(t.Context(), nil, []registry.Op{op}); err != nil {
 					t.Fatal(err)
 				}

@@ -35,7 +35,7 @@ func (h *Hook) heldFor(u hook.Unit) (datasets []string) {
 	d := h.users[u.Name]
 	d.volumes = slices.Concat(d.volumes, u.Pooled)
 	for name, o := range h.orders {
-		if d.uses(o) && o.Holder == string(h.env.Machine) {
+		if d.uses(o) && o.Primary == string(h.env.Machine) {
 			datasets = append(datasets, name)
 		}
 	}

@@ -25,7 +25,7 @@ func overLast(report, last []byte) []byte {
 	}
 	r.Broken, r.BrokenTerm, r.Problem = now.Broken, now.BrokenTerm, now.Problem
 	r.Stall = now.Stall
-	r.HearsHolder = now.HearsHolder
+	r.HearsPrimary = now.HearsPrimary
 	return registry.Encode(r)
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-// Ask makes one call to a dataset's holder, as [confirm.Ask] does.
+// Ask makes one call to a dataset's primary, as [confirm.Ask] does.
 type Ask func(context.Context, ingress.Dataset, confirm.Call) (confirm.Result, error)
 
 // Through asks by way of the socket of clusterd-confirm.service.
@@ -32,7 +32,7 @@ type relayed struct {
 func (r relayed) RoundTrip(call *http.Request) (*http.Response, error) {
 	call = call.Clone(call.Context())
 	call.URL.Scheme = "http"
-	call.Header.Set(machine.HolderHeader, string(r.to.Holder))
+	call.Header.Set(machine.PrimaryHeader, string(r.to.Primary))
 	call.Header.Set(machine.AddressHeader, r.to.Address)
 	return r.socket.RoundTrip(call)
 }

@@ -13,7 +13,7 @@ import (
 const (
 	// checkValidFor is how long a passed check, or a confirmation, lets requests through.
 	checkValidFor = time.Second
-	// checkTimeMax bounds one check. A sound holder answers at once.
+	// checkTimeMax bounds one check. A sound primary answers at once.
 	checkTimeMax = 2 * time.Second
 	// longPause outlasts a move and a failover. From then on, waiting only ties up the callers.
 	longPause = 30 * time.Second
@@ -25,7 +25,7 @@ const (
 // should be refused without a wait.
 var ErrLongPause = errors.New("writes are paused")
 
-// check knows whether one holder could confirm a write now. With confirm=always, a request is not
+// check knows whether one primary could confirm a write now. With confirm=always, a request is not
 // forwarded otherwise, so that its caller gets a clear refusal instead of an unknown outcome. No
 // guarantee rests on a check. Its goroutine runs only while tickets wait.
 type check struct {

@@ -17,7 +17,7 @@ const callTime = 10 * time.Millisecond
 
 var always = ingress.Route{Confirm: true, ConfirmAlways: true}
 
-// strictWorld has a route with confirm=always, and holders that answer by themselves.
+// strictWorld has a route with confirm=always, and primaries that answer by themselves.
 type strictWorld struct {
 	world
 	failsChecks    atomic.Bool
@@ -37,7 +37,7 @@ func inStrictWorld(t *testing.T, test func(*strictWorld)) {
 }
 
 func (w *strictWorld) answer(ctx context.Context, d ingress.Dataset, call confirm.Call) (confirm.Result, error) {
-	if d.Holder == "hung" {
+	if d.Primary == "hung" {
 		<-ctx.Done()
 		return "", ctx.Err()
 	}

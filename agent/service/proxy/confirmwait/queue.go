@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-// retryPause follows a call that has failed, unless the table names another holder sooner.
+// retryPause follows a call that has failed, unless the table names another primary sooner.
 const retryPause = 100 * time.Millisecond
 
 // Busy clients send their next request as soon as they have an answer. A call that began at once would
@@ -62,7 +62,7 @@ func (q *queue) has(t *Ticket) bool {
 	return waits
 }
 
-// leave lets a call go on without tickets, since its end would cost the connection to the holder.
+// leave lets a call go on without tickets, since its end would cost the connection to the primary.
 func (q *queue) leave(t *Ticket) { delete(q.tickets, t) }
 
 // follow takes the set's new table.
@@ -92,7 +92,7 @@ func describeDelay(d ingress.Dataset, lastErr error) error {
 	return fmt.Errorf("volume %s at %s: its holder has not answered", d.Name, d.Address)
 }
 
-// longestWait tells the holder how much time is left for a slow standby.
+// longestWait tells the primary how much time is left for a slow standby.
 func (q *queue) longestWait(now time.Time) (longest time.Duration) {
 	q.set.mu.Lock()
 	defer q.set.mu.Unlock()

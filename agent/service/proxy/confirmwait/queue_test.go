@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-// meanWait has clients write one request after the other, against a holder whose rounds take a fixed time.
+// meanWait has clients write one request after the other, against a primary whose rounds take a fixed time.
 func meanWait(t *testing.T, clients int, round, between time.Duration) time.Duration {
 	const requests = 50
 	w := &world{set: NewSet(func(context.Context, ingress.Dataset, confirm.Call) (confirm.Result, error) {

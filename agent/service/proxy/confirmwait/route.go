@@ -47,7 +47,7 @@ func obstacleOf(r ingress.Route) error {
 	return nil
 }
 
-// refusal returns why no request may be forwarded, whatever the holders say.
+// refusal returns why no request may be forwarded, whatever the primaries say.
 func (r confirmingRoute) refusal() error {
 	if r.obstacle != nil && r.always && time.Since(r.blockedSince) >= longPause {
 		return fmt.Errorf("%w: %v", ErrLongPause, r.obstacle)

@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-// ErrTimeout says that a holder has not confirmed in time. The write may or may not be durable.
+// ErrTimeout says that a primary has not confirmed in time. The write may or may not be durable.
 var ErrTimeout = errors.New("no confirmation came in time")
 
 // Ticket is what one request knows of its route's datasets. One goroutine uses it.
@@ -32,7 +32,7 @@ type Ticket struct {
 
 // note is a dataset of a ticket.
 type note struct {
-	ingress.Dataset        // its stretch is the first that was known, and its holder the last
+	ingress.Dataset        // its stretch is the first that was known, and its primary the last
 	queue           *queue // where it waits, or has waited, in the present Wait
 
 	leftAt time.Time // when the owner took it out of the route; zero: the route has it
@@ -73,7 +73,7 @@ func (t *Ticket) Changed() <-chan struct{} {
 	return t.wake
 }
 
-// WasAlone reports whether a holder has confirmed the request's writes without a standby.
+// WasAlone reports whether a primary has confirmed the request's writes without a standby.
 func (t *Ticket) WasAlone() bool {
 	t.set.mu.Lock()
 	defer t.set.mu.Unlock()
@@ -139,7 +139,7 @@ func notReady(d ingress.Dataset) error {
 	return fmt.Errorf("the holder of volume %s has not reported yet", d.Name)
 }
 
-// follow takes the set's new table. A dataset that has left the table is still asked at its last holder.
+// follow takes the set's new table. A dataset that has left the table is still asked at its last primary.
 // mayRelax says that a weaker option in that table is the owner's decision.
 func (t *Ticket) follow(mayRelax bool) {
 	t.forgetFormer()
@@ -171,7 +171,7 @@ func (t *Ticket) follow(mayRelax bool) {
 }
 
 // forgetFormer drops the datasets that left the route longer ago than any answer waits. A stream may last
-// for months, and their last holders stop answering for them.
+// for months, and their last primaries stop answering for them.
 func (t *Ticket) forgetFormer() {
 	t.noted = slices.DeleteFunc(t.noted, func(n note) bool {
 		return n.queue == nil && !n.leftAt.IsZero() && time.Since(n.leftAt) > confirm.WaitMax

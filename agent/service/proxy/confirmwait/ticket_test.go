@@ -17,7 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-// world is a set with one route, and holders that answer when they are told to.
+// world is a set with one route, and primaries that answer when they are told to.
 type world struct {
 	*testing.T
 	set     *Set
@@ -40,7 +40,7 @@ func (w *world) ask(ctx context.Context, d ingress.Dataset, _ confirm.Call) (con
 	w.mu.Lock()
 	w.calls[d.Name] = answer
 	w.mu.Unlock()
-	w.log(fmt.Sprintf("ask %s@%s/%d", d.Name, d.Holder, d.Stretch))
+	w.log(fmt.Sprintf("ask %s@%s/%d", d.Name, d.Primary, d.Stretch))
 	select {
 	case err := <-answer:
 		return "", err
@@ -57,7 +57,7 @@ func (w *world) update(epoch uint64, r ingress.Route, datasets []string) {
 	for _, text := range datasets {
 		parts := strings.FieldsFunc(text, func(c rune) bool { return strings.ContainsRune("@/?", c) })
 		stretch, _ := strconv.ParseUint(parts[2], 10, 64)
-		r.Datasets = append(r.Datasets, ingress.Dataset{Name: parts[0], Holder: registry.MachineID(parts[1]), Address: parts[1], Stretch: stretch, Electing: strings.HasSuffix(text, "?")})
+		r.Datasets = append(r.Datasets, ingress.Dataset{Name: parts[0], Primary: registry.MachineID(parts[1]), Address: parts[1], Stretch: stretch, Electing: strings.HasSuffix(text, "?")})
 	}
 	r.Path = "/"
 	w.set.Update(&ingress.Table{Epoch: epoch, Hosts: []ingress.Host{{Name: "s.test", Routes: []ingress.Route{r}}}})

@@ -20,7 +20,7 @@ type barrier struct {
 
 func (b barrier) hasReached(s Progress) bool { return s.Has.Compare(b.first) >= 0 }
 
-// Barriers is a holder's record of the barriers of one term; see [registry.Dataset.NextBarrier].
+// Barriers is a primary's record of the barriers of one term; see [registry.Dataset.NextBarrier].
 // One barrier is pending at a time. All that are asked for meanwhile share the next.
 type Barriers struct {
 	term            *registry.Term
@@ -40,7 +40,7 @@ func (b *Barriers) Follow(order *registry.Dataset, serves bool) bool {
 	return false
 }
 
-// IsDue says that the holder is to flush its writes, and then call [Barriers.Begin].
+// IsDue says that the primary is to flush its writes, and then call [Barriers.Begin].
 func (b *Barriers) IsDue(order *registry.Dataset) bool {
 	return !b.IsPending() && order.BarrierAsked > max(order.BarrierPassed, b.passed.number)
 }

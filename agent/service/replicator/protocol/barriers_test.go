@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// The holder has written since snapshot 9, and c has the next snapshot. The rows describe b.
+// The primary has written since snapshot 9, and c has the next snapshot. The rows describe b.
 func TestBarrier(t *testing.T) {
 	behind := snapshot(3, 9)
 	failing := Progress{Has: behind, Fails: true}

@@ -10,14 +10,14 @@ import (
 const (
 	// silentPatience is how long requests wait for a standby that fails, or doesn't answer.
 	silentPatience = 3 * time.Second
-	// slowPatience is how long an answer waits for a standby that takes data, or for the holder's own
+	// slowPatience is how long an answer waits for a standby that takes data, or for the primary's own
 	// errors to end. The rest of the ingress's 30 s is for the registry to record the shorter list.
 	slowPatience = 27 * time.Second
 	// keepsUp is the longest round after which requests begin to wait for a standby again.
 	keepsUp = slowPatience / 2
 )
 
-// Confirmations is a holder's record of the ingress's requests to make all writes until then durable.
+// Confirmations is a primary's record of the ingress's requests to make all writes until then durable.
 //
 // Requests are numbered as they arrive. A round notes the latest number when it begins, and its
 // success covers the requests up to that number. A request is confirmed once it is covered on every
@@ -28,24 +28,24 @@ type Confirmations struct {
 	roster  Roster
 	asked   uint64            // the number of the latest request
 	covered map[string]uint64 // by standby: the latest request whose writes it has
-	// successor may have become the holder without this machine's knowledge; empty: no standby may.
+	// successor may have become the primary without this machine's knowledge; empty: no standby may.
 	successor string
 	always    bool     // a request needs a standby that may be promoted
 	recorded  []string // the confirming list of the last order
-	unproven  bool     // the holder has not been compared with a standby since its reboot
+	unproven  bool     // the primary has not been compared with a standby since its reboot
 	unjoined  bool     // a volume of the application is outside the dataset, so no round has all writes
 }
 
-// Holder is the condition of a machine that has carried out an order.
-type Holder struct {
-	Serves bool   // the machine is the holder, and its volumes are writable
+// Primary is the condition of a machine that has carried out an order.
+type Primary struct {
+	Serves bool   // the machine is the primary, and its volumes are writable
 	Boot   string // the machine's boot ID
 	InUse  bool   // a unit on the machine may write to the volumes
 }
 
-// Follow is due after each order. A reboot loses buffered writes, so a holder serves only a stretch
+// Follow is due after each order. A reboot loses buffered writes, so a primary serves only a stretch
 // that the leader has recorded for its present boot.
-func (c *Confirmations) Follow(order *registry.Dataset, h Holder, now time.Time) {
+func (c *Confirmations) Follow(order *registry.Dataset, h Primary, now time.Time) {
 	c.ordered = order.GetStretch()
 	c.always = order.GetConfirmsAlways()
 	c.recorded = order.GetConfirming().GetStandbys()
@@ -90,8 +90,8 @@ type Verdict string
 
 const (
 	Waiting    Verdict = "waiting"     // an awaited standby lacks the writes, or confirm=always has no standby
-	Replicated Verdict = "replicated"  // the writes are durable on the holder and on all awaited standbys
-	Alone      Verdict = "alone"       // no standby is awaited; the holder must flush, and then have a lease
+	Replicated Verdict = "replicated"  // the writes are durable on the primary and on all awaited standbys
+	Alone      Verdict = "alone"       // no standby is awaited; the primary must flush, and then have a lease
 	Lost       Verdict = "lost"        // the stretch has ended, so the writes may be gone
 	NotServing Verdict = "not serving" // another machine may confirm the writes, or this machine later
 )
@@ -179,7 +179,7 @@ func (c *Confirmations) Overdue(r Request, waited time.Duration, standbys map[st
 func (c *Confirmations) Excuse(standby string) bool { return c.roster.Excuse(standby) }
 
 // ConsiderReturn is due after each good round. If an unlisted standby keeps up, requests wait for
-// it again, and the result is true. The holder then makes a request of its own, whose round brings
+// it again, and the result is true. The primary then makes a request of its own, whose round brings
 // the standby all writes that were confirmed without it. While confirm=always has no other
 // standby, a slow one is better than none.
 func (c *Confirmations) ConsiderReturn(standby string, took time.Duration, standbys map[string]Progress) bool {
@@ -194,7 +194,7 @@ func (c *Confirmations) ConsiderReturn(standby string, took time.Duration, stand
 	return returns
 }
 
-// Proposal returns the confirming list for the holder's report; nil: no stretch is served.
+// Proposal returns the confirming list for the primary's report; nil: no stretch is served.
 func (c *Confirmations) Proposal() *registry.Confirming {
 	if c.stretch == 0 {
 		return nil

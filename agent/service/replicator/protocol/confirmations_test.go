@@ -11,16 +11,16 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// scriptedHolder has one request, and gets each order at once.
-type scriptedHolder struct {
+// scriptedPrimary has one request, and gets each order at once.
+type scriptedPrimary struct {
 	Confirmations
-	machine Holder
+	machine Primary
 	order   *registry.Dataset
 	request Request
 	round   Round
 }
 
-func (h *scriptedHolder) do(t *testing.T, step string) {
+func (h *scriptedPrimary) do(t *testing.T, step string) {
 	switch verb, standby, _ := strings.Cut(step, " "); verb {
 	case "ask":
 		h.request, _ = h.Begin(stretch)
@@ -92,7 +92,7 @@ func TestConfirmations(t *testing.T) {
 		"always needs a recorded standby": {alone + "always; ask; slow b; round b", "waiting [b]"},
 		"always takes a slow standby":     {alone + "always; ask; slow b; round b; record", "replicated [b]"},
 	} {
-		h := scriptedHolder{order: order(), machine: Holder{Serves: true, Boot: boot, InUse: true}}
+		h := scriptedPrimary{order: order(), machine: Primary{Serves: true, Boot: boot, InUse: true}}
 		h.Follow(h.order, h.machine, start)
 		for step := range strings.SplitSeq("record; "+tt.steps, "; ") {
 			h.do(t, step)
@@ -105,7 +105,7 @@ func TestConfirmations(t *testing.T) {
 
 func TestOverdue(t *testing.T) {
 	var c Confirmations
-	c.Follow(order(), Holder{Serves: true, Boot: boot}, start)
+	c.Follow(order(), Primary{Serves: true, Boot: boot}, start)
 	request, _ := c.Begin(stretch)
 	c.Acknowledge(c.NextRound("c"))
 	for name, tt := range map[string]struct {
@@ -125,21 +125,21 @@ func TestOverdue(t *testing.T) {
 	}
 }
 
-// cluster is a model around one holder's decisions. Writes are numbered, and data is known by its last write.
+// cluster is a model around one primary's decisions. Writes are numbered, and data is known by its last write.
 type cluster struct {
 	random  *rand.Rand
 	now     time.Time
 	service service
-	records []*registry.Dataset // the holder has read the first, and the registry has the last
+	records []*registry.Dataset // the primary has read the first, and the registry has the last
 	reports []*registry.Confirming
 
 	written, confirmed int
-	onHolder           int            // the last write that was made at this holder
+	onPrimary          int            // the last write that was made at this primary
 	onStandby          map[string]int // durably
 	promoted           string         // a standby that has closed the term, and takes the writes now
 }
 
-// service is the state that a restart of the holder's service loses.
+// service is the state that a restart of the primary's service loses.
 type service struct {
 	Confirmations
 	requests map[Request]int // with the last write before each
@@ -153,7 +153,7 @@ type roundUnderWay struct {
 
 func (c *cluster) record() *registry.Dataset { return c.records[len(c.records)-1] }
 
-func (c *cluster) follow() { c.service.Follow(c.records[0], Holder{Serves: true, Boot: boot}, c.now) }
+func (c *cluster) follow() { c.service.Follow(c.records[0], Primary{Serves: true, Boot: boot}, c.now) }
 
 func (c *cluster) restart() {
 	c.service = service{requests: map[Request]int{}, rounds: map[string]roundUnderWay{}}
@@ -163,7 +163,7 @@ func (c *cluster) restart() {
 func (c *cluster) write() {
 	c.written++
 	if c.promoted == "" {
-		c.onHolder = c.written
+		c.onPrimary = c.written
 	}
 	request, _ := c.service.Begin(stretch)
 	c.service.requests[request] = c.written
@@ -178,7 +178,7 @@ func (c *cluster) advanceRound(id string) {
 	case !isUnderWay:
 		round = roundUnderWay{s.NextRound(id), c.onStandby[id]}
 		if round.Owed {
-			round.data = c.onHolder
+			round.data = c.onPrimary
 		}
 		s.rounds[id] = round
 	case id != c.promoted && c.random.IntN(4) > 0:
@@ -218,7 +218,7 @@ func (c *cluster) step() {
 		c.follow()
 	case n < 87:
 		c.restart()
-	case c.promoted != "": // the holder never learns of the next term
+	case c.promoted != "": // the primary never learns of the next term
 	case n < 99:
 		c.lead(c.random.IntN(30) == 0)
 	case id == c.records[0].Successor, slices.Contains(c.record().Confirming.Standbys, id):
@@ -226,7 +226,7 @@ func (c *cluster) step() {
 	}
 }
 
-// Rounds fail, reports and orders are late, the service restarts, and the holder is replaced.
+// Rounds fail, reports and orders are late, the service restarts, and the primary is replaced.
 func TestNoConfirmedWriteCanBeLost(t *testing.T) {
 	verdicts := map[Verdict]int{}
 	for seed := range uint64(400) {
@@ -244,7 +244,7 @@ func TestNoConfirmedWriteCanBeLost(t *testing.T) {
 					delete(c.service.requests, request)
 				}
 			}
-			if c.confirmed > c.onHolder {
+			if c.confirmed > c.onPrimary {
 				t.Fatalf("seed %d: the former holder confirms write %d, which %s took", seed, c.confirmed, c.promoted)
 			}
 			for _, id := range c.record().Confirming.Standbys {

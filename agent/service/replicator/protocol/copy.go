@@ -12,8 +12,8 @@ import (
 type Copy struct {
 	Machine  string
 	Term     *registry.Term      // the latest term on the machine's disk
-	HeldIn   *registry.Term      // the last term in which the machine was the holder
-	Writable bool                // the machine has a writable copy, possibly as a former holder
+	HeldIn   *registry.Term      // the last term in which the machine was the primary
+	Writable bool                // the machine has a writable copy, possibly as a former primary
 	Newest   registry.SnapshotID // the newest complete snapshot; zero: there is none
 }
 
@@ -28,7 +28,7 @@ const (
 	Drop      Role = "drop"           // the machine deletes its copy
 	CloseTerm Role = "close the term" // the machine stores the election's term, and reports its copy
 	Hold      Role = "hold"           // the machine makes its copy writable
-	StandBy   Role = "stand by"       // the machine accepts the holder's rounds
+	StandBy   Role = "stand by"       // the machine accepts the primary's rounds
 )
 
 // RoleIn returns the machine's role under an order, which must not be nil. A machine without data
@@ -41,7 +41,7 @@ func (c Copy) RoleIn(order *registry.Dataset) Role {
 		return Drop
 	case order.InElection():
 		return CloseTerm
-	case order.Holder == c.Machine:
+	case order.Primary == c.Machine:
 		return Hold
 	}
 	return StandBy
@@ -63,17 +63,17 @@ func NextState(stored *registry.DatasetCopy, order *registry.Dataset, machine st
 	if order.InElection() {
 		return next
 	}
-	next.HolderTerm = order.Term
-	next.Holder = order.Holder
+	next.PrimaryTerm = order.Term
+	next.Primary = order.Primary
 	next.Standbys = order.Standbys
 	next.SetBack = nil
-	if order.Holder == machine {
+	if order.Primary == machine {
 		next.Live = order.Term
 	}
 	return next
 }
 
-// Source is the data that a holder serves.
+// Source is the data that a primary serves.
 type Source string
 
 const (
@@ -83,7 +83,7 @@ const (
 	NoSource       Source = "nothing" // the machine lacks the data, and must not serve
 )
 
-// SourceFor returns the data with which the machine can be the holder of an order.
+// SourceFor returns the data with which the machine can be the primary of an order.
 func (c Copy) SourceFor(order *registry.Dataset) Source {
 	switch {
 	case c.Writable:
@@ -101,7 +101,7 @@ func (c Copy) hasReachedOrigin(order *registry.Dataset) bool {
 	return Precedes(registry.ParseSnapshotID(order.Origin), c.Newest.String())
 }
 
-// LacksOrigin says that a holder's copy is from before the snapshot with which it took over, as
+// LacksOrigin says that a primary's copy is from before the snapshot with which it took over, as
 // after its disk was reverted.
 func (c Copy) LacksOrigin(order *registry.Dataset) bool {
 	if !c.Writable {
@@ -113,8 +113,8 @@ func (c Copy) LacksOrigin(order *registry.Dataset) bool {
 	return served < 0 || served == 0 && isBehind
 }
 
-// IsBeyondOrigin says that a snapshot has writes which the holder did not begin with. held is the
-// last term in which the snapshot's machine was the holder.
+// IsBeyondOrigin says that a snapshot has writes which the primary did not begin with. held is the
+// last term in which the snapshot's machine was the primary.
 func IsBeyondOrigin(id registry.SnapshotID, held *registry.Term, origin string) bool {
 	ofOrigin := id.Term().Compare(registry.ParseSnapshotID(origin).Term()) == 0
 	return (ofOrigin || id.Term().Compare(held) == 0) && !Precedes(id, origin)
@@ -126,8 +126,8 @@ func Precedes(id registry.SnapshotID, name string) bool {
 	return id == other || id.Term().Compare(other.Term()) == 0 && id.Sequence < other.Sequence
 }
 
-// HasHandedOver says that a holder's successor has every write. final is the snapshot that the
-// holder took after its units had left; zero: it has taken none yet.
+// HasHandedOver says that a primary's successor has every write. final is the snapshot that the
+// primary took after its units had left; zero: it has taken none yet.
 func (c Copy) HasHandedOver(final, successorHas registry.SnapshotID) bool {
 	return final != registry.SnapshotID{} && successorHas == c.Newest
 }

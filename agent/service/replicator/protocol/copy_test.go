@@ -24,8 +24,8 @@ const (
 // order returns an order of term 3 in which a holds the dataset. b and c are listed grantors.
 func order(changes ...func(*registry.Dataset)) *registry.Dataset {
 	o := &registry.Dataset{
-		Term: term(3), Holder: "a", Standbys: []string{"b", "c"}, Started: true, Origin: snapshot(1, 7).String(),
-		Grant:   &registry.StandbyGrant{Holder: "a", Grantors: []string{"b", "c"}},
+		Term: term(3), Primary: "a", Standbys: []string{"b", "c"}, Started: true, Origin: snapshot(1, 7).String(),
+		Grant:   &registry.StandbyGrant{Primary: "a", Grantors: []string{"b", "c"}},
 		Stretch: stretch, StretchBoot: boot, Confirming: &registry.Confirming{Standbys: []string{"b", "c"}},
 	}
 	for _, change := range changes {
@@ -55,7 +55,7 @@ func dropsB(o *registry.Dataset) {
 func retiresB(o *registry.Dataset) { o.Retiring = []string{"b"} }
 
 func TestRole(t *testing.T) {
-	holder := Copy{Machine: "a", Term: term(3), Writable: true}
+	primary := Copy{Machine: "a", Term: term(3), Writable: true}
 	standby := Copy{Machine: "b", Term: term(3), Newest: snapshot(3, 9)}
 	closed := Copy{Machine: "a", Term: term(4), Writable: true}
 	for name, tt := range map[string]struct {
@@ -63,13 +63,13 @@ func TestRole(t *testing.T) {
 		order *registry.Dataset
 		want  Role
 	}{
-		"the holder holds":                      {holder, order(), Hold},
+		"the holder holds":                      {primary, order(), Hold},
 		"a standby stands by":                   {standby, order(), StandBy},
-		"an election has no holder":             {holder, order(electing), CloseTerm},
+		"an election has no holder":             {primary, order(electing), CloseTerm},
 		"a closed term stays closed":            {closed, order(), Refuse},
 		"an order of a closed term drops none":  {closed, order(removed), Refuse},
 		"a machine without data takes any term": {Copy{Machine: "a", Term: term(4)}, order(), Hold},
-		"a removed dataset goes":                {holder, order(removed), Drop},
+		"a removed dataset goes":                {primary, order(removed), Drop},
 		"a dropped copy goes":                   {standby, order(dropsB), Drop},
 		"a dropped copy outlasts an election":   {standby, order(dropsB, electing), CloseTerm},
 		"a retiring copy stays":                 {standby, order(dropsB, retiresB), StandBy},
@@ -83,7 +83,7 @@ func TestRole(t *testing.T) {
 
 func TestNextState(t *testing.T) {
 	type state = registry.DatasetCopy
-	stored := &state{Term: term(1), HolderTerm: term(1), Holder: "c"}
+	stored := &state{Term: term(1), PrimaryTerm: term(1), Primary: "c"}
 	standbys := order().Standbys
 	for name, tt := range map[string]struct {
 		machine string
@@ -91,13 +91,13 @@ func TestNextState(t *testing.T) {
 		want    *state
 	}{
 		"an election changes only the term": {
-			"a", order(electing), &state{Term: term(4), HolderTerm: term(1), Holder: "c"},
+			"a", order(electing), &state{Term: term(4), PrimaryTerm: term(1), Primary: "c"},
 		},
 		"a standby notes the holder": {
-			"b", order(), &state{Term: term(3), HolderTerm: term(3), Holder: "a", Standbys: standbys},
+			"b", order(), &state{Term: term(3), PrimaryTerm: term(3), Primary: "a", Standbys: standbys},
 		},
 		"the holder notes that it may write": {
-			"a", order(), &state{Term: term(3), HolderTerm: term(3), Holder: "a", Standbys: standbys, Live: term(3)},
+			"a", order(), &state{Term: term(3), PrimaryTerm: term(3), Primary: "a", Standbys: standbys, Live: term(3)},
 		},
 	} {
 		if got := NextState(stored, tt.order, tt.machine); !proto.Equal(got, tt.want) {
@@ -106,7 +106,7 @@ func TestNextState(t *testing.T) {
 	}
 }
 
-func TestHolderStartsFromTheOrigin(t *testing.T) {
+func TestPrimaryStartsFromTheOrigin(t *testing.T) {
 	for name, tt := range map[string]struct {
 		has     Copy
 		want    Source
@@ -133,7 +133,7 @@ func TestHolderStartsFromTheOrigin(t *testing.T) {
 }
 
 func TestHandOverNeedsTheFinalSnapshot(t *testing.T) {
-	holder := Copy{Newest: snapshot(3, 9)}
+	primary := Copy{Newest: snapshot(3, 9)}
 	for name, tt := range map[string]struct {
 		final, successorHas registry.SnapshotID
 		want                bool
@@ -142,7 +142,7 @@ func TestHandOverNeedsTheFinalSnapshot(t *testing.T) {
 		"the successor is behind": {snapshot(3, 9), snapshot(3, 8), false},
 		"the successor has it":    {snapshot(3, 9), snapshot(3, 9), true},
 	} {
-		if got := holder.HasHandedOver(tt.final, tt.successorHas); got != tt.want {
+		if got := primary.HasHandedOver(tt.final, tt.successorHas); got != tt.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}

@@ -10,29 +10,29 @@ import (
 const (
 	// promiseBinds is how long after a heartbeat its sender's units may still run.
 	promiseBinds = registry.PromiseLasts + registry.FreezeMargin
-	// HearsFor is how long after its last heartbeat a holder counts as heard. The standby of a dead
+	// HearsFor is how long after its last heartbeat a primary counts as heard. The standby of a dead
 	// machine says so before that machine's lease has ended.
 	HearsFor = 3500 * time.Millisecond
 )
 
-// Heartbeat is a holder's request for a promise.
+// Heartbeat is a primary's request for a promise.
 type Heartbeat struct {
 	Sender
-	Idle bool // the holder's units don't run
+	Idle bool // the primary's units don't run
 }
 
 // Promise is a standby's record of its promises not to be promoted. It is not stored on disk.
 type Promise struct {
 	Stored  *registry.Term // the latest term on the disk; nil: the disk was not read yet
 	lastAt  time.Time      // of the last promise; zero: none was made
-	unitsAt time.Time      // when the holder last said that its units run
+	unitsAt time.Time      // when the primary last said that its units run
 }
 
 // Renew says whether a machine answers a heartbeat with a promise, and notes that promise. The
 // order can be older than the stored term, as after a restore of the registry.
 func (p *Promise) Renew(order *registry.Dataset, machine string, beat Heartbeat, now time.Time) bool {
 	isClosed := p.Stored == nil || order.GetTerm().Compare(p.Stored) < 0
-	if !beat.IsHolderIn(order) || isClosed || !slices.Contains(order.HoldersGrant().GetGrantors(), machine) {
+	if !beat.IsPrimaryIn(order) || isClosed || !slices.Contains(order.PrimariesGrant().GetGrantors(), machine) {
 		return false
 	}
 	p.lastAt = now
@@ -45,7 +45,7 @@ func (p *Promise) Renew(order *registry.Dataset, machine string, beat Heartbeat,
 // Inherit assumes that the previous process made a promise just before this process started. It is
 // due before each use of [Promise.Age] and [Promise.BindsFor].
 func (p *Promise) Inherit(order *registry.Dataset, c Copy, started time.Time) {
-	// A grantor can be a former holder that still has its writable copy.
+	// A grantor can be a former primary that still has its writable copy.
 	isGrantor := slices.Contains(order.GetGrant().GetGrantors(), c.Machine)
 	mayHavePromised := isGrantor || order.GetGrant() != nil && !c.Writable
 	if p.lastAt.IsZero() && mayHavePromised {
@@ -58,7 +58,7 @@ func (p Promise) Age(now time.Time) (time.Duration, bool) {
 	return now.Sub(p.lastAt), !p.lastAt.IsZero()
 }
 
-// BindsFor returns how much longer a holder's units may run on the last promise; 0: they can't.
+// BindsFor returns how much longer a primary's units may run on the last promise; 0: they can't.
 func (p Promise) BindsFor(now time.Time) time.Duration {
 	age, wasMade := p.Age(now)
 	if !wasMade {
@@ -70,17 +70,17 @@ func (p Promise) BindsFor(now time.Time) time.Duration {
 // HearsUnits says that a recent heartbeat has reported running units.
 func (p Promise) HearsUnits(now time.Time) bool { return now.Sub(p.unitsAt) < HearsFor }
 
-// GrantorsToAsk returns the machines to which the holder of an order sends heartbeats.
+// GrantorsToAsk returns the machines to which the primary of an order sends heartbeats.
 func GrantorsToAsk(order *registry.Dataset) []string {
 	if order.InElection() {
 		return nil
 	}
-	// While the holder is out of touch, the leader can drop a standby and leave it among the grantors.
-	return among(order.HoldersGrant().GetGrantors(), order.Standbys)
+	// While the primary is out of touch, the leader can drop a standby and leave it among the grantors.
+	return among(order.PrimariesGrant().GetGrantors(), order.Standbys)
 }
 
-// Lease is a holder's record of promises: the end of each grantor's last promise, as a time since
-// the holder's boot.
+// Lease is a primary's record of promises: the end of each grantor's last promise, as a time since
+// the primary's boot.
 type Lease map[string]time.Duration
 
 // Note counts a promise from the time at which its heartbeat was sent. The grantor counts from the
@@ -89,10 +89,10 @@ func (l Lease) Note(grantor string, sent time.Duration) { l[grantor] = sent + re
 
 // Deadline returns the end of the earliest promise, so that any one grantor can end the lease. It
 // returns false if the order has no grantors. Grantors that are not asked count, too: the next
-// leader may rely on the short deadline before the holder hears from that leader.
+// leader may rely on the short deadline before the primary hears from that leader.
 func (l Lease) Deadline(order *registry.Dataset) (time.Duration, bool) {
 	var ends []time.Duration
-	for _, id := range order.HoldersGrant().GetGrantors() {
+	for _, id := range order.PrimariesGrant().GetGrantors() {
 		ends = append(ends, l[id])
 	}
 	if len(ends) == 0 {

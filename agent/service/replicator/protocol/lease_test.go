@@ -28,7 +28,7 @@ func TestPromise(t *testing.T) {
 		"it has no order":           {stored: term(3)},
 	} {
 		p := Promise{Stored: tt.stored}
-		promised := p.Renew(tt.order, "b", Heartbeat{holderA, tt.idle}, start)
+		promised := p.Renew(tt.order, "b", Heartbeat{primaryA, tt.idle}, start)
 		if promised != (tt.bindsFor > 0) || p.BindsFor(start) != tt.bindsFor || p.HearsUnits(start) != tt.hears {
 			t.Errorf("%s: promised: %t, for %v; hears: %t", name, promised, p.BindsFor(start), p.HearsUnits(start))
 		}
@@ -42,7 +42,7 @@ func TestLease(t *testing.T) {
 	addsD := func(o *registry.Dataset) { o.Grant.Grantors = []string{"b", "d"} }
 	for name, tt := range map[string]struct {
 		order *registry.Dataset
-		want  string // whom the holder asks, and its deadline
+		want  string // whom the primary asks, and its deadline
 	}{
 		"the earliest promise counts":    {order(), "[b c] 7s true"},
 		"a grantor has never promised":   {order(addsD), "[b] 0s true"},
@@ -84,8 +84,8 @@ func recent[T any](random *rand.Rand, messages []T) T {
 	return messages[max(0, len(messages)-1-random.IntN(3))]
 }
 
-// The holder never learns of the election. Grantors restart, and get old orders again.
-func TestHolderIsFrozenOnceAGrantorReportsNoPromise(t *testing.T) {
+// The primary never learns of the election. Grantors restart, and get old orders again.
+func TestPrimaryIsFrozenOnceAGrantorReportsNoPromise(t *testing.T) {
 	endedLeases := 0
 	for seed := range uint64(400) {
 		random := rand.New(rand.NewPCG(seed, 0))
@@ -107,7 +107,7 @@ func TestHolderIsFrozenOnceAGrantorReportsNoPromise(t *testing.T) {
 			case n < 25:
 				g.heartbeats = append(g.heartbeats, clock)
 			case n < 50:
-				if g.promise.Renew(g.order, g.disk.Machine, Heartbeat{Sender: holderA}, now) {
+				if g.promise.Renew(g.order, g.disk.Machine, Heartbeat{Sender: primaryA}, now) {
 					g.answers = append(g.answers, recent(random, g.heartbeats))
 				}
 			case n < 75:

@@ -27,7 +27,7 @@ func (c *Confirmations) Pause(standbys map[string]Progress) error {
 	return nil
 }
 
-// promotable returns the standbys that the registry lists, and that the holder has not excused.
+// promotable returns the standbys that the registry lists, and that the primary has not excused.
 func (c *Confirmations) promotable() []string { return among(c.roster.listed, c.recorded) }
 
 func (c *Confirmations) working(standbys map[string]Progress) []string {

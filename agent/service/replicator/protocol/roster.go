@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// Roster is the standbys that a holder's answers wait for. It keeps one rule: each standby that the
+// Roster is the standbys that a primary's answers wait for. It keeps one rule: each standby that the
 // registry lists as confirming, or may yet list for a report under way, is awaited.
 type Roster struct {
 	number uint64   // of the proposal
@@ -65,7 +65,7 @@ func (r *Roster) Awaited() []string {
 	return slices.Concat(r.listed, r.owed, slices.Sorted(maps.Keys(r.returning)))
 }
 
-// Proposal is for the holder's report.
+// Proposal is for the primary's report.
 func (r *Roster) Proposal() *registry.Confirming {
 	return &registry.Confirming{Number: r.number, Standbys: slices.Clone(r.listed)}
 }

@@ -10,12 +10,12 @@ import (
 )
 
 // TestRegistryListsOnlyStandbysWithAllConfirmedWrites lets reports arrive late, twice and in any
-// order, orders arrive late, and the holder's process restart.
+// order, orders arrive late, and the primary's process restart.
 func TestRegistryListsOnlyStandbysWithAllConfirmedWrites(t *testing.T) {
 	standbys := []string{"b", "c"}
 	for seed := range uint64(500) {
 		random, now := rand.New(rand.NewPCG(seed, 0)), time.Unix(1, 0)
-		records := []*registry.Confirming{{Standbys: []string{"b"}}} // the holder has read the first
+		records := []*registry.Confirming{{Standbys: []string{"b"}}} // the primary has read the first
 		roster := NewRoster(standbys, records[0], now)
 		var reports []*registry.Confirming
 		var asked, confirmed uint64
@@ -64,7 +64,7 @@ func TestRegistryListsOnlyStandbysWithAllConfirmedWrites(t *testing.T) {
 func TestStandbyThatWasDroppedIsProposedAnew(t *testing.T) {
 	r := NewRoster([]string{"b"}, &registry.Confirming{Standbys: []string{"b"}}, time.Unix(1, 0))
 	first := r.Proposal()
-	r.Follow([]string{"b"}, &registry.Confirming{Number: first.Number}) // dropped and added, and the holder has missed that
+	r.Follow([]string{"b"}, &registry.Confirming{Number: first.Number}) // dropped and added, and the primary has missed that
 	if next := r.Proposal(); next.Number <= first.Number || len(next.Standbys) != 1 {
 		t.Errorf("after %v comes %v", first, next)
 	}
@@ -73,7 +73,7 @@ func TestStandbyThatWasDroppedIsProposedAnew(t *testing.T) {
 	}
 }
 
-// After a holder whose clock was ahead, two processes of the next one count from the same number.
+// After a primary whose clock was ahead, two processes of the next one count from the same number.
 func TestProposalOfAnEarlierProcessIsNotTakenForOurs(t *testing.T) {
 	standbys, before := []string{"b"}, &registry.Confirming{Number: 1 << 60}
 	for ahead := range uint64(3) {
@@ -91,7 +91,7 @@ func TestProposalOfAnEarlierProcessIsNotTakenForOurs(t *testing.T) {
 	}
 }
 
-// The holder's clock was set back, or that of a former holder was ahead. The leader then takes the
+// The primary's clock was set back, or that of a former primary was ahead. The leader then takes the
 // last proposals of the earlier process.
 func TestRestartWithAClockBehindTheRecord(t *testing.T) {
 	standbys, recorded := []string{"b"}, &registry.Confirming{Number: 1 << 50}

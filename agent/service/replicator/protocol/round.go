@@ -15,13 +15,13 @@ func TermText(t *registry.Term) string { return fmt.Sprintf("%d.%d", t.GetEpoch(
 // Sender is the origin of a heartbeat, or of a round's request.
 type Sender struct {
 	Machine string // as its certificate proves
-	Term    string // in which the machine claims to be the holder; see [TermText]
+	Term    string // in which the machine claims to be the primary; see [TermText]
 }
 
-// IsHolderIn says that the receiver's order has the same holder and the same term as the message.
-// An election has a term of its own, so a machine that knows of it refuses the former holder.
-func (s Sender) IsHolderIn(order *registry.Dataset) bool {
-	return order.GetHolder() == s.Machine && TermText(order.GetTerm()) == s.Term
+// IsPrimaryIn says that the receiver's order has the same primary and the same term as the message.
+// An election has a term of its own, so a machine that knows of it refuses the former primary.
+func (s Sender) IsPrimaryIn(order *registry.Dataset) bool {
+	return order.GetPrimary() == s.Machine && TermText(order.GetTerm()) == s.Term
 }
 
 // AllowsRounds says whether a machine may send or receive snapshots under an order. During an
@@ -44,7 +44,7 @@ func RoundsGoOn(before, after *registry.Dataset) bool {
 // Offer announces the stream of a snapshot to a standby.
 type Offer struct {
 	Snapshot registry.SnapshotID
-	Known    registry.SnapshotID // the newest snapshot that the holder believes both machines to have
+	Known    registry.SnapshotID // the newest snapshot that the primary believes both machines to have
 }
 
 var (
@@ -53,8 +53,8 @@ var (
 )
 
 // Check says why a standby in a term must refuse the stream. newest is the standby's newest
-// snapshot, and listed was the newest when the holder last asked. The two differ if a stream
-// that the holder had given up has ended well.
+// snapshot, and listed was the newest when the primary last asked. The two differ if a stream
+// that the primary had given up has ended well.
 func (o Offer) Check(term *registry.Term, newest, listed registry.SnapshotID) error {
 	switch {
 	case o.Snapshot.Term().Compare(term) != 0, o.Snapshot.Compare(newest) <= 0:
@@ -65,7 +65,7 @@ func (o Offer) Check(term *registry.Term, newest, listed registry.SnapshotID) er
 	return nil
 }
 
-// Progress is the holder's knowledge of one standby. The zero value is a standby without a round yet.
+// Progress is the primary's knowledge of one standby. The zero value is a standby without a round yet.
 type Progress struct {
 	Has       registry.SnapshotID // the newest snapshot that the standby has acknowledged
 	Fails     bool                // its last round has failed

@@ -7,11 +7,11 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// holderA is the sender of all messages of term 3.
-var holderA = Sender{Machine: "a", Term: "1.3"}
+// primaryA is the sender of all messages of term 3.
+var primaryA = Sender{Machine: "a", Term: "1.3"}
 
 func TestRoundsUnderANewOrder(t *testing.T) {
-	type decisions struct{ isHolder, allowsRounds, roundsGoOn bool }
+	type decisions struct{ isPrimary, allowsRounds, roundsGoOn bool }
 	for name, tt := range map[string]struct {
 		order *registry.Dataset
 		want  decisions
@@ -22,12 +22,12 @@ func TestRoundsUnderANewOrder(t *testing.T) {
 		"an election ends everything":     {order(electing), decisions{}},
 		"so does a withdrawn order":       {nil, decisions{}},
 	} {
-		got := decisions{holderA.IsHolderIn(tt.order), AllowsRounds(tt.order), RoundsGoOn(order(), tt.order)}
+		got := decisions{primaryA.IsPrimaryIn(tt.order), AllowsRounds(tt.order), RoundsGoOn(order(), tt.order)}
 		if got != tt.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, tt.want)
 		}
 	}
-	if (Sender{Machine: "c", Term: holderA.Term}).IsHolderIn(order()) {
+	if (Sender{Machine: "c", Term: primaryA.Term}).IsPrimaryIn(order()) {
 		t.Error("a standby passes for the holder")
 	}
 }

@@ -30,7 +30,7 @@ const (
 // ErrLost says that the stretch has ended, so that the write may be gone. Asking again won't help.
 var ErrLost = errors.New("the volume's holder has changed or rebooted since the request began")
 
-// Call is a question to a dataset's holder.
+// Call is a question to a dataset's primary.
 type Call struct {
 	Dataset string
 	Stretch uint64
@@ -43,13 +43,13 @@ type Call struct {
 type Result string
 
 const (
-	Replicated Result = "replicated" // on the holder, and on at least one standby
-	Alone      Result = "alone"      // only on the holder
+	Replicated Result = "replicated" // on the primary, and on at least one standby
+	Alone      Result = "alone"      // only on the primary
 )
 
 // Ask returns without an error once the writes that were made before the call are durable. After
-// another error than [ErrLost], the caller may ask again, also at a later holder of the same stretch.
-func Ask(ctx context.Context, holder http.RoundTripper, call Call) (Result, error) {
+// another error than [ErrLost], the caller may ask again, also at a later primary of the same stretch.
+func Ask(ctx context.Context, primary http.RoundTripper, call Call) (Result, error) {
 	method := http.MethodPost
 	if call.Check {
 		method = http.MethodGet
@@ -60,7 +60,7 @@ func Ask(ctx context.Context, holder http.RoundTripper, call Call) (Result, erro
 		return "", err
 	}
 	req.Header.Set(waitedHeader, call.Waited.String())
-	res, err := holder.RoundTrip(req)
+	res, err := primary.RoundTrip(req)
 	if err != nil {
 		return "", err
 	}

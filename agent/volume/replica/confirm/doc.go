@@ -1,4 +1,4 @@
-// Package confirm is the call by which an ingress machine asks a holder to make all writes until
+// Package confirm is the call by which an ingress machine asks a primary to make all writes until
 // now durable on the standbys.
 //
 // The caller notes the dataset's stretch before it forwards a request, and passes it to [Ask] once

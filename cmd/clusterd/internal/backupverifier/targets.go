@@ -44,7 +44,7 @@ func writers(p *status.Snapshot) map[string]map[registry.MachineID]bool {
 	}
 	for volume, d := range p.Datasets() {
 		if secret := d.Backup.For(volume).GetSecret(); secret != "" && !d.Removed {
-			add(secret, registry.MachineID(d.Holder))
+			add(secret, registry.MachineID(d.Primary))
 		}
 	}
 	schedule := registry.Lookup[registry.BackupSchedule](p.View, registry.BackupScheduleKey)

@@ -50,7 +50,7 @@ func inWorld(t *testing.T, known *registry.Repository, test func(*world)) {
 			w.put(registry.MachineKey(m), &registry.Machine{Hostname: string(m)})
 			w.put(registry.AliveKey(m), &registry.Alive{})
 			w.put(registry.DatasetsPrefix+name,
-				&registry.Dataset{Volumes: []string{name}, Holder: string(m), Backup: &registry.BackupOrder{Secret: name}})
+				&registry.Dataset{Volumes: []string{name}, Primary: string(m), Backup: &registry.BackupOrder{Secret: name}})
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 // with a file that begins with r, has RemainAfterExit=yes.
 func unrecorded(t *testing.T, phase, steps string) migration {
 	r := read(t, phase, steps)
-	r.Datasets = []Dataset{{Name: "db", Volume: "db", Term: 7, Holder: "m1", Held: true, Next: 1}}
+	r.Datasets = []Dataset{{Name: "db", Volume: "db", Term: 7, Primary: "m1", Held: true, Next: 1}}
 	m := migration{r, t, r.Steps[0].Members[0]}
 	m.happen("global")
 	m.settle()

@@ -16,9 +16,9 @@ type Dataset struct {
 	Name         string
 	Volume       string // one of them, for messages
 	Term         uint64 // its count
-	Holder       string
-	Boot         string // of the holder; empty: not known
-	Held         bool   // its holder is not dead, and there is no election
+	Primary      string
+	Boot         string // of the primary; empty: not known
+	Held         bool   // its primary is not dead, and there is no election
 	Next, Passed uint64 // numbers of barriers
 }
 
@@ -26,7 +26,7 @@ type Dataset struct {
 // and an election two.
 func (d Dataset) continues(seen *registry.JobDataset) bool {
 	knowsBoots := d.Boot != "" && seen.Boot != ""
-	rebooted := knowsBoots && d.Holder == seen.Holder && d.Boot != seen.Boot
+	rebooted := knowsBoots && d.Primary == seen.Primary && d.Boot != seen.Boot
 	elected := d.Term != seen.Term && d.Term != seen.Term+1
 	return d.Held && !rebooted && !elected
 }
@@ -94,7 +94,7 @@ func (r *Release) nextWork(m *Member, now time.Time) *registry.JobWork {
 		if seen != nil && !d.continues(seen) {
 			return lostWork(m, "volume "+d.Volume+" lost its holder before the job's work was durable")
 		}
-		is := &registry.JobDataset{Name: d.Name, Term: d.Term, Holder: d.Holder, Boot: cmp.Or(d.Boot, seen.GetBoot())}
+		is := &registry.JobDataset{Name: d.Name, Term: d.Term, Primary: d.Primary, Boot: cmp.Or(d.Boot, seen.GetBoot())}
 		if m.succeeded() {
 			if is.Barrier = d.Next; sameRun && !merged {
 				is.Barrier = cmp.Or(seen.GetBarrier(), d.Next)

@@ -53,9 +53,9 @@ func (m migration) happen(event string) {
 	case "die":
 		db.Held = false
 	case "elect":
-		db.Term, db.Holder, db.Boot, db.Held = db.Term+2, "m2", "b2", true
+		db.Term, db.Primary, db.Boot, db.Held = db.Term+2, "m2", "b2", true
 	case "move":
-		db.Term, db.Holder, db.Boot = db.Term+1, db.Holder+"'", db.Boot+"'"
+		db.Term, db.Primary, db.Boot = db.Term+1, db.Primary+"'", db.Boot+"'"
 	case "boot":
 		db.Boot = "again"
 	case "forget-boot":
@@ -121,7 +121,7 @@ func TestWorkOfJobs(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			r := read(t, tt.phase, tt.steps)
 			for _, name := range []string{"db", "files"} {
-				r.Datasets = append(r.Datasets, Dataset{Name: name, Volume: name, Term: 7, Holder: "m1", Boot: "b1", Held: true, Next: 4, Passed: 3})
+				r.Datasets = append(r.Datasets, Dataset{Name: name, Volume: name, Term: 7, Primary: "m1", Boot: "b1", Held: true, Next: 4, Passed: 3})
 			}
 			m, got := migration{r, t, r.Steps[0].Members[0]}, ""
 			for word := range strings.FieldsSeq(tt.events) {

@@ -9,7 +9,7 @@ import (
 )
 
 // An application with confirm=always takes no writes until its volumes are one dataset. So its group
-// does not wait for a restart: its datasets move although programs run, and the holder restarts the
+// does not wait for a restart: its datasets move although programs run, and the primary restarts the
 // units whose volumes are to join.
 
 // findUnjoined lists the volumes with data that a united group has outside a dataset.
@@ -40,23 +40,23 @@ func byPause(a, b *Dataset) int {
 // takesAll says that the datasets of a united group can all move to a machine.
 func (p *planner) takesAll(owned []*Dataset, to string) bool {
 	return !slices.ContainsFunc(owned, func(d *Dataset) bool {
-		return d.Holder != to && !d.vanished() && !p.Cluster.CanMove(d, to)
+		return d.Primary != to && !d.vanished() && !p.Cluster.CanMove(d, to)
 	})
 }
 
 // meetingPlace returns the machine on which the datasets of a united group come together: one of
-// their holders, or else any other that fits; empty if there is none now.
-func (p *planner) meetingPlace(owned []*Dataset, holders []string) string {
-	if len(union(holders)) < 2 {
-		return cmp.Or(holders...)
+// their primaries, or else any other that fits; empty if there is none now.
+func (p *planner) meetingPlace(owned []*Dataset, primaries []string) string {
+	if len(union(primaries)) < 2 {
+		return cmp.Or(primaries...)
 	}
-	for _, id := range holders {
+	for _, id := range primaries {
 		if p.takesAll(owned, id) {
 			return id
 		}
 	}
-	// A holder that fits is worth the wait for its copies.
-	if slices.ContainsFunc(holders, func(id string) bool { return p.Cluster.Refuses(owned[0], id) == "" }) {
+	// A primary that fits is worth the wait for its copies.
+	if slices.ContainsFunc(primaries, func(id string) bool { return p.Cluster.Refuses(owned[0], id) == "" }) {
 		return ""
 	}
 	id := p.Cluster.BestMachine(owned[0])
@@ -65,7 +65,7 @@ func (p *planner) meetingPlace(owned []*Dataset, holders []string) string {
 	}
 	for _, d := range owned {
 		d.JoinWaits = "let all their units fit one machine, or use confirm=replicated; " +
-			p.Cluster.Machine(d.Holder).Name + " " + p.Cluster.Refuses(d, d.Holder)
+			p.Cluster.Machine(d.Primary).Name + " " + p.Cluster.Refuses(d, d.Primary)
 	}
 	return ""
 }

@@ -112,9 +112,9 @@ func (p *planner) findApart(d *Dataset, g *group.Group) {
 		on, _ := p.Cluster.Volume(volume)
 		switch other := p.byVolume[volume]; {
 		case other == nil && slices.Contains(d.Erased, volume): // it is added once its name is free
-		case other == nil && g.Copies > 0 && slices.Contains(on, d.Holder):
+		case other == nil && g.Copies > 0 && slices.Contains(on, d.Primary):
 			d.Apart[volume] = ""
-		case other != nil && (other.Holder == d.Holder || before[volume] != ""):
+		case other != nil && (other.Primary == d.Primary || before[volume] != ""):
 			d.Apart[volume] = other.Name
 		}
 	}

@@ -4,7 +4,7 @@
 // directory, can't be taken from a running container. It joins in steps, and is in one record at all times:
 //
 //  1. The record lists it as joining. Its units run on.
-//  2. Once no container has it, as in a restart, the holder stages it: it makes a copy inside the
+//  2. Once no container has it, as in a restart, the primary stages it: it makes a copy inside the
 //     dataset, and keeps containers off both. It undoes that if the order changes.
 //  3. One transaction moves it from one record to the other, which names its source. Its units start.
 //  4. When all copies have it, the source erases it. A source without volumes is removed.

@@ -24,7 +24,7 @@ func (p *planner) enrol(g *group.Group) {
 		return
 	}
 	d := slices.MinFunc(datasets, byClaim)
-	if !p.Cluster.Machine(d.Holder).Ready || !p.serving(d) {
+	if !p.Cluster.Machine(d.Primary).Ready || !p.serving(d) {
 		return
 	}
 	for _, volume := range without(p.unpooled(g.Volumes), d.Erased...) {
@@ -51,7 +51,7 @@ func (p *planner) enrolOwn(g *group.Group, m group.Member) {
 		}
 	}
 	fresh := p.unpooled(own)
-	here := slices.DeleteFunc(p.datasetsOf(g), func(d *Dataset) bool { return d.Holder != u.On })
+	here := slices.DeleteFunc(p.datasetsOf(g), func(d *Dataset) bool { return d.Primary != u.On })
 	isMissing := func(volume string) bool { return p.Cluster.IsMissing(volume, u.On) }
 	switch {
 	case len(fresh) == 0 || u.On == "":
@@ -68,7 +68,7 @@ func (p *planner) enrolOwn(g *group.Group, m group.Member) {
 
 // create returns a dataset without volumes, named after its first. The revision outgrows the terms
 // of a dataset that had this name before.
-func (p *planner) create(volume, holder string, revision registry.Revision) *Dataset {
+func (p *planner) create(volume, primary string, revision registry.Revision) *Dataset {
 	name := volume
 	for n := 2; p.isTaken(name); n++ {
 		name = fmt.Sprintf("%s-%d", volume, n)
@@ -78,7 +78,7 @@ func (p *planner) create(volume, holder string, revision registry.Revision) *Dat
 		d = &Dataset{Name: name}
 		p.byName[name], p.Datasets = d, append(p.Datasets, d)
 	}
-	d.Dataset = &registry.Dataset{Version: registry.RecordVersion, Holder: holder, Copies: 1, Term: &registry.Term{Epoch: p.Epoch, Count: uint64(revision)}}
+	d.Dataset = &registry.Dataset{Version: registry.RecordVersion, Primary: primary, Copies: 1, Term: &registry.Term{Epoch: p.Epoch, Count: uint64(revision)}}
 	return d
 }
 
@@ -108,15 +108,15 @@ func (p *planner) unrecorded(volume string) *Dataset {
 	return nil
 }
 
-// latestOfRivals is a dataset's latest holder if its units may find no machine: several report a writable
-// copy, or other volumes of the group, or the holder refuses the units. Otherwise it is empty.
+// latestOfRivals is a dataset's latest primary if its units may find no machine: several report a writable
+// copy, or other volumes of the group, or the primary refuses the units. Otherwise it is empty.
 func (p *planner) latestOfRivals(d *Dataset, g *group.Group) string {
 	rivals := slices.DeleteFunc(d.withData(), func(r *registry.DatasetCopy) bool { return r.Live == nil })
-	isPlaceable := len(rivals) == 1 && !p.isScattered(g) && !p.refusesGroup(rivals[0].Holder, g)
+	isPlaceable := len(rivals) == 1 && !p.isScattered(g) && !p.refusesGroup(rivals[0].Primary, g)
 	if len(rivals) == 0 || isPlaceable {
 		return ""
 	}
-	return slices.MaxFunc(rivals, func(a, b *registry.DatasetCopy) int { return a.Live.Compare(b.Live) }).Holder
+	return slices.MaxFunc(rivals, func(a, b *registry.DatasetCopy) int { return a.Live.Compare(b.Live) }).Primary
 }
 
 // isScattered says that several machines report volumes of a group.
@@ -137,12 +137,12 @@ func (p *planner) refusesGroup(id string, g *group.Group) bool {
 
 // recreate gives reported copies a record. Its term is of no epoch, so an election follows.
 func (p *planner) recreate(d *Dataset, g *group.Group, u Unit) {
-	rec := &registry.Dataset{Version: registry.RecordVersion, Holder: cmp.Or(u.On, p.latestOfRivals(d, g)),
+	rec := &registry.Dataset{Version: registry.RecordVersion, Primary: cmp.Or(u.On, p.latestOfRivals(d, g)),
 		Started: true, Term: &registry.Term{Count: uint64(u.Modified)}}
 	var volumes []string
 	for _, r := range d.withData() {
-		if rec.Holder == "" && p.Cluster.Machine(r.Holder).Lost { // the unit waits for that machine, and so would the record
-			rec.Holder = r.Holder
+		if rec.Primary == "" && p.Cluster.Machine(r.Primary).Lost { // the unit waits for that machine, and so would the record
+			rec.Primary = r.Primary
 		}
 		rec.Term.Count = max(rec.Term.Count, r.Term.GetCount())
 		for _, volume := range p.unpooled(r.Volumes) {
@@ -152,7 +152,7 @@ func (p *planner) recreate(d *Dataset, g *group.Group, u Unit) {
 			}
 		}
 	}
-	if rec.Holder != "" {
+	if rec.Primary != "" {
 		d.Dataset = rec
 		p.add(d, volumes...)
 	}

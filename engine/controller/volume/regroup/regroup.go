@@ -124,7 +124,7 @@ func (p *planner) datasetsOf(g *group.Group) (found []*Dataset) {
 	return found
 }
 
-// settled says that a dataset has a holder, and stays there.
+// settled says that a dataset has a primary, and stays there.
 func (p *planner) settled(d *Dataset) bool {
 	return p.serving(d) && d.Successor == "" && d.MoveTo == ""
 }

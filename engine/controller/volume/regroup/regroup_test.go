@@ -54,7 +54,7 @@ func replicated(volumes ...string) *Dataset {
 	term := &registry.Term{Epoch: 1, Count: 5}
 	return &Dataset{
 		Name:    volumes[0],
-		Dataset: &registry.Dataset{Volumes: volumes, Holder: "m1", Standbys: []string{"m2"}, Copies: 2, Started: true, Term: term},
+		Dataset: &registry.Dataset{Volumes: volumes, Primary: "m1", Standbys: []string{"m2"}, Copies: 2, Started: true, Term: term},
 		Reports: map[string]*registry.DatasetCopy{
 			"m1": {Term: term, Volumes: slices.Clone(volumes), Complete: true, Live: term, InSync: []string{"m2"}},
 			"m2": {Term: term, Volumes: slices.Clone(volumes), Complete: true},
@@ -107,7 +107,7 @@ func TestStagedCopyCountsOnlyWhileItIsCurrent(t *testing.T) {
 		"":                            func(*scene) {},
 		"the report's term is over":   func(s *scene) { s.base.Term = &registry.Term{Epoch: 1, Count: 7} },
 		"the join was called off":     func(s *scene) { s.base.Joining = nil },
-		"the source has moved":        func(s *scene) { s.wal.Holder = "m3" },
+		"the source has moved":        func(s *scene) { s.wal.Primary = "m3" },
 		"the source is about to move": func(s *scene) { s.wal.Successor = "m2" },
 		"the target is about to move": func(s *scene) { s.base.MoveTo = "m2" },
 		"the source has no holder":    func(s *scene) { s.wal.Phase = registry.DatasetPhase_DATASET_ELECTING },
@@ -187,7 +187,7 @@ func TestDeclinedMoveDoesNotKeepAGroupApart(t *testing.T) {
 		s := newScene(t)
 		s.activeOn = tt.activeOn
 		s.refusing = strings.Fields(tt.refusing)
-		s.wal.Holder = "m2"
+		s.wal.Primary = "m2"
 		s.wal.Standbys = []string{"m1"}
 		s.base.Declined = tt.baseDeclined
 		s.wal.Declined = "m3 is cordoned"
@@ -205,7 +205,7 @@ func TestUnlistedVolumeIsTakenOnlyIfNoOtherCopyCounts(t *testing.T) {
 		"a machine has not reported": func(s *scene) { delete(s.wal.Reports, "m2") },
 		"it is being erased":         func(s *scene) { s.base.Erased = []string{"wal"} },
 		"only a standby has it": func(s *scene) {
-			s.base.Holder = "m2"
+			s.base.Primary = "m2"
 			s.base.Standbys = []string{"m1"}
 		},
 		"an operation has the volume": func(s *scene) { s.Locked = []string{"wal"} },
@@ -224,7 +224,7 @@ func TestUnlistedVolumeIsTakenOnlyIfNoOtherCopyCounts(t *testing.T) {
 	}
 }
 
-func TestMergeIsRepeatedOnlyOnTheWordOfARecentHolder(t *testing.T) {
+func TestMergeIsRepeatedOnlyOnTheWordOfARecentPrimary(t *testing.T) {
 	for name, change := range map[string]func(*scene){
 		"":                                    func(*scene) {},
 		"it was a standby":                    func(s *scene) { s.base.Reports["m1"].Live = nil },
@@ -242,7 +242,7 @@ func TestMergeIsRepeatedOnlyOnTheWordOfARecentHolder(t *testing.T) {
 	}
 }
 
-func TestSplitIsRepeatedOnlyOnTheWordOfARecentHolder(t *testing.T) {
+func TestSplitIsRepeatedOnlyOnTheWordOfARecentPrimary(t *testing.T) {
 	for name, tt := range map[string]struct {
 		machine   string
 		heldIn    uint64

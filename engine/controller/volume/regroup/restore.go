@@ -27,10 +27,10 @@ func (p *planner) afterRestore(d *Dataset) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.Reports)) {
 		r := d.Reports[id]
-		// A holder that was replaced before the backup also lacks the volumes that joined after its time.
-		isRecentHolder := r.Live != nil && (id == d.Holder || d.heldSinceBackup(id))
+		// A primary that was replaced before the backup also lacks the volumes that joined after its time.
+		isRecentPrimary := r.Live != nil && (id == d.Primary || d.heldSinceBackup(id))
 		for _, volume := range r.Missing {
-			left := isRecentHolder && p.byVolume[volume] == d && p.unrecorded(volume) != nil
+			left := isRecentPrimary && p.byVolume[volume] == d && p.unrecorded(volume) != nil
 			if left && len(d.Volumes) > 1 {
 				d.Volumes = without(d.Volumes, volume)
 				delete(p.byVolume, volume)
@@ -40,13 +40,13 @@ func (p *planner) afterRestore(d *Dataset) {
 }
 
 // listUnlisted gives a restored record the volumes that have joined its dataset since the backup.
-// Otherwise their units would begin with empty ones after a failover. The holder's report from the
-// election is enough, since the holder may be lost before its next one.
+// Otherwise their units would begin with empty ones after a failover. The primary's report from the
+// election is enough, since the primary may be lost before its next one.
 func (p *planner) listUnlisted(d *Dataset) {
 	if !p.serving(d) {
 		return
 	}
-	for _, volume := range without(d.Reports[d.Holder].GetUnlisted(), d.Erased...) {
+	for _, volume := range without(d.Reports[d.Primary].GetUnlisted(), d.Erased...) {
 		from := p.byVolume[volume]
 		on, _ := p.Cluster.Volume(volume)
 		switch {
@@ -87,7 +87,7 @@ func (p *planner) repeatMerge(d *Dataset) {
 	}
 }
 
-// heldSinceBackup says that a machine was the holder in the term before the recovery, or in a later one.
+// heldSinceBackup says that a machine was the primary in the term before the recovery, or in a later one.
 func (d *Dataset) heldSinceBackup(id string) bool {
 	live := d.Reports[id].GetLive()
 	return live != nil && live.Count+1 >= d.Term.GetCount()

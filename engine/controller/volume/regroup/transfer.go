@@ -16,10 +16,10 @@ func pair(a, b *Dataset) bool {
 	return a.With == b
 }
 
-// commitStaged moves the volumes that the holder has staged into the record.
+// commitStaged moves the volumes that the primary has staged into the record.
 func (p *planner) commitStaged(d *Dataset) {
 	var joined []string
-	for _, volume := range d.current(d.Holder).GetStaged() {
+	for _, volume := range d.current(d.Primary).GetStaged() {
 		from := p.byVolume[volume]
 		if !slices.Contains(d.Joining, volume) || from == d || !p.canGive(volume, from, d) {
 			continue
@@ -66,7 +66,7 @@ func (p *planner) transfer(volume string, from, to *Dataset) bool {
 	return true
 }
 
-// undoSplit gives volumes back if their holder is lost before any standby has the new dataset, and
+// undoSplit gives volumes back if their primary is lost before any standby has the new dataset, and
 // an operator has accepted the loss. The copies of their source still have them.
 func (p *planner) undoSplit(d *Dataset) {
 	if !d.AcceptLoss || len(d.Sources) == 0 || d.Phase != registry.DatasetPhase_DATASET_ELECTING {
@@ -88,7 +88,7 @@ func (p *planner) undoSplit(d *Dataset) {
 		}
 	}
 	from.Event = "the writes to " + volume + " since it left these volumes are lost"
-	if len(d.Volumes) == 0 { // not removed: the holder may return with later writes
+	if len(d.Volumes) == 0 { // not removed: the primary may return with later writes
 		d.Dataset = nil
 	}
 }
@@ -125,8 +125,8 @@ func (p *planner) hasArrived(d *Dataset, volume string) bool {
 func (p *planner) forgetErased(d *Dataset) {
 	d.Erased = slices.DeleteFunc(d.Erased, func(volume string) bool {
 		return !slices.ContainsFunc(d.Members(), func(id string) bool {
-			follows := p.Cluster.Machine(id).Ready && slices.Contains(d.Reports[d.Holder].GetInSync(), id)
-			return (id == d.Holder || follows) && !slices.Contains(d.current(id).GetMissing(), volume)
+			follows := p.Cluster.Machine(id).Ready && slices.Contains(d.Reports[d.Primary].GetInSync(), id)
+			return (id == d.Primary || follows) && !slices.Contains(d.current(id).GetMissing(), volume)
 		})
 	})
 }
@@ -137,7 +137,7 @@ func (p *planner) retire(d *Dataset) {
 	if len(d.Volumes)+len(d.Joining) > 0 {
 		return
 	}
-	d.ConfirmsFor = nil // or answers would wait for a dataset that has no holder
+	d.ConfirmsFor = nil // or answers would wait for a dataset that has no primary
 	d.ConfirmsAlways = false
 	d.ConfirmsImplied = false
 	d.GoesAlone = false

@@ -26,15 +26,15 @@ func (p *planner) owned(g *group.Group) []*Dataset {
 
 // unite orders all the volumes that a group has on one machine to join one dataset.
 func (p *planner) unite(g *group.Group) {
-	targets := map[string]*Dataset{} // by holder
+	targets := map[string]*Dataset{} // by primary
 	for _, d := range p.owned(g) {
-		if to := targets[d.Holder]; to != nil {
+		if to := targets[d.Primary]; to != nil {
 			p.merge(g, d, to)
 			continue
 		}
-		targets[d.Holder] = d
+		targets[d.Primary] = d
 		for _, volume := range d.Anchors() {
-			if p.Cluster.IsMissing(volume, d.Holder) {
+			if p.Cluster.IsMissing(volume, d.Primary) {
 				d.JoinWaits = "the disk of " + volume + " is not mounted"
 			} else if slices.Contains(g.Volumes, volume) {
 				p.join(g, volume, nil, d)
@@ -48,11 +48,11 @@ func (p *planner) unite(g *group.Group) {
 		if from == nil || !p.splits(g, from) || p.isLocked(volume, from) {
 			continue
 		}
-		to := cmp.Or(targets[from.Holder], p.forming[volume])
-		if to == nil || to.Holder != from.Holder {
-			to = p.create(volume, from.Holder, registry.Revision(from.Term.Count))
+		to := cmp.Or(targets[from.Primary], p.forming[volume])
+		if to == nil || to.Primary != from.Primary {
+			to = p.create(volume, from.Primary, registry.Revision(from.Term.Count))
 		}
-		targets[from.Holder] = to
+		targets[from.Primary] = to
 		p.join(g, volume, from, to)
 	}
 }
@@ -87,7 +87,7 @@ func (p *planner) merge(g *group.Group, from, to *Dataset) {
 }
 
 // shareStandby gives from a standby of to, and says whether one machine has both copies. If the
-// holder dies before the merged dataset is sent, that machine still has all volumes.
+// primary dies before the merged dataset is sent, that machine still has all volumes.
 func (p *planner) shareStandby(from, to *Dataset) bool {
 	i := slices.IndexFunc(to.Standbys, func(id string) bool { return p.Cluster.Machine(id).Ready && to.Unready[id] == "" })
 	if i >= 0 && from.Started && p.settled(from) && p.settled(to) {
@@ -102,7 +102,7 @@ func (p *planner) shareStandby(from, to *Dataset) bool {
 	return !slices.ContainsFunc(from.Standbys, has) || slices.ContainsFunc(to.Standbys, hasBoth)
 }
 
-// join orders the holder to stage a volume, unless something is in the way. from is nil for a plain one.
+// join orders the primary to stage a volume, unless something is in the way. from is nil for a plain one.
 func (p *planner) join(g *group.Group, volume string, from, to *Dataset) {
 	switch {
 	case !p.canGive(volume, from, to):
@@ -114,12 +114,12 @@ func (p *planner) join(g *group.Group, volume string, from, to *Dataset) {
 	}
 }
 
-// canGive says that the data of a volume is on the holder of to, and stays there.
+// canGive says that the data of a volume is on the primary of to, and stays there.
 func (p *planner) canGive(volume string, from, to *Dataset) bool {
 	if p.isLocked(volume, from) {
 		return false
 	}
-	return p.settled(to) && (from == nil || from.Holder == to.Holder && (p.settled(from) || from.vanished()))
+	return p.settled(to) && (from == nil || from.Primary == to.Primary && (p.settled(from) || from.vanished()))
 }
 
 // isLocked says that an operation has a volume, or another one of its dataset.
@@ -142,16 +142,16 @@ func (p *planner) keepTogether(g *group.Group) {
 		if accepted && len(d.Apart) > 0 && d.Phase == registry.DatasetPhase_DATASET_ELECTING {
 			d.AcceptLoss = true
 		}
-		if to == "" || d.Holder == to {
+		if to == "" || d.Primary == to {
 			continue
 		}
-		canMove := p.settled(d) && p.Cluster.Machine(d.Holder).Ready
+		canMove := p.settled(d) && p.Cluster.Machine(d.Primary).Ready
 		movesNow := canMove && (stopping && d.Declined == "" || !stopping && !p.staysForProgram(g, d))
 		if movesNow {
 			d.MoveTo = to
 			d.Declined = ""
 		} else if d.vanished() { // only the other dataset can have its volumes
-			d.Holder, d.Standbys = to, without(d.Members(), to)
+			d.Primary, d.Standbys = to, without(d.Members(), to)
 		}
 	}
 }
@@ -171,11 +171,11 @@ func (p *planner) destination(g *group.Group, owned []*Dataset) (to string, stop
 		case !p.settled(d):
 			return "", false
 		case p.staysForProgram(g, d):
-			fixed = append(fixed, d.Holder)
+			fixed = append(fixed, d.Primary)
 		case d.Declined != "":
-			declined = append(declined, d.Holder)
+			declined = append(declined, d.Primary)
 		default:
-			others = append(others, d.Holder)
+			others = append(others, d.Primary)
 		}
 	}
 	for _, volume := range p.unpooled(union(g.Volumes, g.Local...)) {
@@ -203,13 +203,13 @@ func (p *planner) destination(g *group.Group, owned []*Dataset) (to string, stop
 // The old reason alone does not count: it may have passed, or concern another machine.
 func (p *planner) declinesAgain(owned []*Dataset, to string) bool {
 	return slices.ContainsFunc(owned, func(d *Dataset) bool {
-		return d.Declined != "" && d.Holder != to && !d.vanished() && !p.Cluster.CanMove(d, to)
+		return d.Declined != "" && d.Primary != to && !d.vanished() && !p.Cluster.CanMove(d, to)
 	})
 }
 
 // isBusy says that a move would stop a program.
 func (p *planner) isBusy(d *Dataset) bool {
 	return slices.ContainsFunc(d.Users, func(name string) bool {
-		return !unit.MakesVolume(unit.Name(name)) && p.Cluster.Unit(unit.Name(name)).ActiveOn == d.Holder
+		return !unit.MakesVolume(unit.Name(name)) && p.Cluster.Unit(unit.Name(name)).ActiveOn == d.Primary
 	})
 }

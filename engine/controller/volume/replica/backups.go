@@ -9,12 +9,12 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// NoteBackups copies into a record what its holder has reported of backups, so that it outlives the holder.
-func NoteBackups(d *registry.Dataset, holder *registry.DatasetCopy, now time.Time) {
-	state, last := holder.GetBackup(), map[string]int64{}
+// NoteBackups copies into a record what its primary has reported of backups, so that it outlives the primary.
+func NoteBackups(d *registry.Dataset, primary *registry.DatasetCopy, now time.Time) {
+	state, last := primary.GetBackup(), map[string]int64{}
 	for _, volume := range d.Volumes {
 		recorded, had := d.LastBackups[volume]
-		reported := max(holder.GetHolds().GetHeld()[volume], state.GetPartial()[volume])
+		reported := max(primary.GetHolds().GetHeld()[volume], state.GetPartial()[volume])
 		if slices.Contains(state.GetVolumes(), volume) {
 			reported = max(reported, state.LastUnixMs)
 		}
@@ -31,7 +31,7 @@ func NoteBackups(d *registry.Dataset, holder *registry.DatasetCopy, now time.Tim
 	}
 	// A choice must not outlast the data that it was about.
 	d.Accepted = slices.DeleteFunc(d.Accepted, func(volume string) bool {
-		return d.InElection() || slices.Contains(holder.GetHolds().GetAccepted(), volume) || !slices.Contains(d.Volumes, volume)
+		return d.InElection() || slices.Contains(primary.GetHolds().GetAccepted(), volume) || !slices.Contains(d.Volumes, volume)
 	})
 }
 

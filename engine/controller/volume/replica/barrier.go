@@ -2,16 +2,16 @@ package replica
 
 import "slices"
 
-// noteBarrier records the holder's answer to a barrier, and which standbys it has left out.
+// noteBarrier records the primary's answer to a barrier, and which standbys it has left out.
 func (k *decider) noteBarrier() {
-	r := k.current(k.d.Holder)
+	r := k.current(k.d.Primary)
 	if r == nil || k.d.InElection() {
 		return
 	}
 	switch {
 	case k.d.BarrierPassed < r.BarrierPassed && r.BarrierPassed <= k.d.BarrierAsked:
 		k.d.BarrierPassed, k.d.MissedBarrier = r.BarrierPassed, slices.Concat(k.d.Standbys, k.d.Dropped)
-	case k.d.BarrierPassed < k.d.BarrierAsked: // the holder need not wait for a standby that is dead and out of sync
+	case k.d.BarrierPassed < k.d.BarrierAsked: // the primary need not wait for a standby that is dead and out of sync
 		for _, id := range k.d.Standbys {
 			if !k.machine(id).Ready && !slices.Contains(k.d.MissedBarrier, id) {
 				k.d.MissedBarrier = append(k.d.MissedBarrier, id)
@@ -19,7 +19,7 @@ func (k *decider) noteBarrier() {
 		}
 	}
 	k.d.MissedBarrier = slices.DeleteFunc(k.d.MissedBarrier, func(id string) bool {
-		return id == k.d.Holder || slices.Contains(r.InSync, id) || !slices.Contains(k.d.Machines(), id)
+		return id == k.d.Primary || slices.Contains(r.InSync, id) || !slices.Contains(k.d.Machines(), id)
 	})
 }
 

@@ -25,12 +25,12 @@ func (k *decider) isBroken(id string) bool {
 	return k.Reports[id].GetBroken() != "" && k.Cluster.Machine(id).Ready
 }
 
-// leaveBrokenHolder begins an election, if that can lead to another holder.
-func (k *decider) leaveBrokenHolder() {
-	broken := Condition{k.d.Holder, "broken"}
-	replaceable := k.Wanted && len(k.d.Standbys) > 0 || k.firstHolder() != ""
+// leaveBrokenPrimary begins an election, if that can lead to another primary.
+func (k *decider) leaveBrokenPrimary() {
+	broken := Condition{k.d.Primary, "broken"}
+	replaceable := k.Wanted && len(k.d.Standbys) > 0 || k.firstPrimary() != ""
 	if !k.hasLasted(broken, brokenAfter) || !replaceable {
-		k.decline(k.machine(k.d.Holder).Name + " has a broken pool")
+		k.decline(k.machine(k.d.Primary).Name + " has a broken pool")
 		return
 	}
 	k.begin(registry.DatasetPhase_DATASET_ELECTING)
@@ -38,17 +38,17 @@ func (k *decider) leaveBrokenHolder() {
 	k.d.SilentMs = k.d.StoppedMs
 }
 
-// firstHolder is a machine on which volumes can begin that their broken holder never made; empty: none.
-func (k *decider) firstHolder() string {
+// firstPrimary is a machine on which volumes can begin that their broken primary never made; empty: none.
+func (k *decider) firstPrimary() string {
 	hasData := k.d.Started || k.HasPlainData || len(k.strangers()) > 0
-	if hasData || !k.isBroken(k.d.Holder) || !k.machine(k.d.Holder).Fenced {
+	if hasData || !k.isBroken(k.d.Primary) || !k.machine(k.d.Primary).Fenced {
 		return ""
 	}
 	return k.Cluster.Standby(k.d.Machines())
 }
 
 func (k *decider) beginElsewhere() {
-	from, to := k.d.Holder, k.firstHolder()
+	from, to := k.d.Primary, k.firstPrimary()
 	k.Event = fmt.Sprintf("begins on %s, because %s has a broken pool", k.machine(to).Name, k.machine(from).Name)
 	k.promote(to, "")
 	k.d.Started, k.d.Standbys, k.d.Dropped = false, nil, slices.Concat(k.d.Dropped, k.d.Standbys)

@@ -2,14 +2,14 @@ package replica
 
 import "slices"
 
-// An operator's promotion begins an election if the holder has stalled, or its disk was set back.
+// An operator's promotion begins an election if the primary has stalled, or its disk was set back.
 // The operator has then agreed before any copy has answered. The record's successor names the standby
 // that the operator expects to take over, and the consent lasts only while that standby can.
 
-// dropStalePromotion forgets a promotion that began no election, because the holder had recovered.
+// dropStalePromotion forgets a promotion that began no election, because the primary had recovered.
 // The same decision can still act on it; see carryPromotion.
 func (k *decider) dropStalePromotion() {
-	if !k.d.InElection() && k.Cluster.Machine(k.d.Holder).Ready {
+	if !k.d.InElection() && k.Cluster.Machine(k.d.Primary).Ready {
 		k.d.AcceptLoss = false
 	}
 }
@@ -23,9 +23,9 @@ func (k *decider) carryPromotion() {
 	}
 }
 
-// expectedStandby is the standby with the writes that the holder lacks, the only one, or a current one.
+// expectedStandby is the standby with the writes that the primary lacks, the only one, or a current one.
 func (k *decider) expectedStandby() string {
-	if id := k.Reports[k.d.Holder].GetSetBack().GetStandby(); id != "" {
+	if id := k.Reports[k.d.Primary].GetSetBack().GetStandby(); id != "" {
 		return id
 	}
 	if len(k.d.Standbys) == 1 {
@@ -40,13 +40,13 @@ func (k *decider) expectedStandby() string {
 }
 
 // checkChoice withdraws the consent if the chosen standby can't take over. Otherwise that consent
-// would select the holder's data, an older copy, or none.
+// would select the primary's data, an older copy, or none.
 func (k *decider) checkChoice(best string) {
 	chosen := k.d.Successor
 	if chosen == "" {
 		return
 	}
-	if best == k.d.Holder || !k.offersWholeCopy(chosen) {
+	if best == k.d.Primary || !k.offersWholeCopy(chosen) {
 		k.d.Successor = ""
 		k.d.AcceptLoss = false
 	}
@@ -64,7 +64,7 @@ func (k *decider) noteAwaitedReports() {
 }
 
 // isGivenUp says that an operator lets the election go on without a live standby's report, and that
-// the standby has had the time to send it. A standby that was chosen over a holder whose disk was set
+// the standby has had the time to send it. A standby that was chosen over a primary whose disk was set
 // back is never given up: the operator would repeat the promotion, and so select the other data.
 func (k *decider) isGivenUp(id string) bool {
 	if id == k.d.Successor && k.setBack() != nil {

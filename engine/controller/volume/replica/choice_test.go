@@ -13,7 +13,7 @@ func (s *site) promotes() {
 	s.Dataset = Decide(s.State).Dataset
 }
 
-// newPartedSite is a site whose holder has served since its disk was set back. b has the lost writes.
+// newPartedSite is a site whose primary has served since its disk was set back. b has the lost writes.
 func newPartedSite(t *testing.T) *site {
 	s := newConfirmingSite(t)
 	s.Dataset.Confirming.Standbys = nil
@@ -34,7 +34,7 @@ func newSiteThatChoseItsStandby(t *testing.T) *site {
 	return s
 }
 
-func TestChosenCopyWinsThoughTheHolderAnswersFirst(t *testing.T) {
+func TestChosenCopyWinsThoughThePrimaryAnswersFirst(t *testing.T) {
 	s := newSiteThatChoseItsStandby(t)
 	s.after(time.Hour, "a [b] to b electing")
 	s.promotes()
@@ -79,7 +79,7 @@ func TestChoiceOfAStandbyIsNoConsentToTheOlderCopy(t *testing.T) {
 			s.after(time.Hour, "a [b] electing")
 			s.wantWaits(offer)
 			s.promotes()
-			if s.Dataset.Holder != "a" || s.Dataset.InElection() {
+			if s.Dataset.Primary != "a" || s.Dataset.InElection() {
 				t.Errorf("a second promotion has no effect: %v", s.Dataset)
 			}
 		})
@@ -97,8 +97,8 @@ func (s *site) addsStandby(id string) {
 	s.Reports[id] = &registry.DatasetCopy{Term: s.Dataset.Term, Complete: true}
 }
 
-// newSiteThatGaveUpItsHolder is a site whose stalled holder an operator has replaced.
-func newSiteThatGaveUpItsHolder(t *testing.T, furtherStandbys ...string) *site {
+// newSiteThatGaveUpItsPrimary is a site whose stalled primary an operator has replaced.
+func newSiteThatGaveUpItsPrimary(t *testing.T, furtherStandbys ...string) *site {
 	s := newSite(t)
 	for _, id := range furtherStandbys {
 		s.addsStandby(id)
@@ -109,7 +109,7 @@ func newSiteThatGaveUpItsHolder(t *testing.T, furtherStandbys ...string) *site {
 }
 
 func TestPromotionTakesTheNewestCopyThoughAnOlderOneAnswersFirst(t *testing.T) {
-	s := newSiteThatGaveUpItsHolder(t, "c")
+	s := newSiteThatGaveUpItsPrimary(t, "c")
 	s.votes("c", 2, 3_600_000)
 	s.after(time.Second, "a [b c] to b electing")
 	s.votes("b", 9, 120_000)
@@ -117,7 +117,7 @@ func TestPromotionTakesTheNewestCopyThoughAnOlderOneAnswersFirst(t *testing.T) {
 }
 
 func TestPromotionGoesOnWithoutStandbysThatNeverAnswer(t *testing.T) {
-	s := newSiteThatGaveUpItsHolder(t, "c", "d")
+	s := newSiteThatGaveUpItsPrimary(t, "c", "d")
 	s.votes("b", 9, 120_000)
 	s.after(brokenAfter-time.Second, "a [b c d] to b electing")
 	s.after(time.Second, "b [a c d]")
@@ -129,12 +129,12 @@ func TestOlderCopyNeedsASecondPromotion(t *testing.T) {
 		"the current standby never answers": func(*site) {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSiteThatGaveUpItsHolder(t, "c")
+			s := newSiteThatGaveUpItsPrimary(t, "c")
 			s.votes("c", 2, 3_600_000)
 			happens(s)
 			s.after(time.Minute, "a [b c] electing")
 			s.promotes()
-			if s.Dataset.Holder != "c" {
+			if s.Dataset.Primary != "c" {
 				t.Errorf("want the holder c, got %v", s.Dataset)
 			}
 		})
@@ -142,7 +142,7 @@ func TestOlderCopyNeedsASecondPromotion(t *testing.T) {
 }
 
 func TestPromotionForAStallGivesNoVolumeUp(t *testing.T) {
-	s := newSiteThatGaveUpItsHolder(t)
+	s := newSiteThatGaveUpItsPrimary(t)
 	s.Reports["a"] = &registry.DatasetCopy{Term: s.Dataset.Term}
 	s.Reports["b"] = &registry.DatasetCopy{Term: s.Dataset.Term}
 	s.says(Decide(s.State).Dataset.GetWaits(), "no machine has a copy")

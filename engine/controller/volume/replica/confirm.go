@@ -11,7 +11,7 @@ import (
 // renamed, and answers may be waiting then.
 const unroutedMax = 40 * time.Second
 
-// noteConfirming follows the holder's boot, and its list of the standbys that have all confirmed writes.
+// noteConfirming follows the primary's boot, and its list of the standbys that have all confirmed writes.
 func (k *decider) noteConfirming() {
 	if len(k.d.ConfirmsFor) == 0 && (k.d.Confirming == nil || k.hasLasted(Condition{Kind: "unrouted"}, unroutedMax)) {
 		k.d.Stretch, k.d.StretchBoot, k.d.Confirming = 0, "", nil
@@ -23,9 +23,9 @@ func (k *decider) noteConfirming() {
 	}
 	k.noteAlone()
 	if k.d.Confirming == nil { // nothing is confirmed yet
-		k.d.Confirming = &registry.Confirming{Standbys: slices.Clone(k.Reports[k.d.Holder].GetInSync())}
+		k.d.Confirming = &registry.Confirming{Standbys: slices.Clone(k.Reports[k.d.Primary].GetInSync())}
 	}
-	r := k.current(k.d.Holder)
+	r := k.current(k.d.Primary)
 	if r == nil || k.d.InElection() {
 		return
 	}
@@ -40,7 +40,7 @@ func (k *decider) noteConfirming() {
 }
 
 // beginStretch fails the answers of all requests that have begun. The clock keeps the number above
-// those that a restored or deleted record has had. Without the holder's boot, nothing is confirmed.
+// those that a restored or deleted record has had. Without the primary's boot, nothing is confirmed.
 func (k *decider) beginStretch(boot string) {
 	k.d.Stretch, k.d.StretchBoot = max(k.d.Stretch+1, uint64(k.Now.UnixMilli())), boot
 	if boot == "" {
@@ -48,17 +48,17 @@ func (k *decider) beginStretch(boot string) {
 	}
 }
 
-// passStretch is called before a member becomes the holder.
+// passStretch is called before a member becomes the primary.
 func (k *decider) passStretch(to string) {
 	c, report := k.d.Confirming, k.Reports[to]
 	if c == nil {
 		return
 	}
-	goesOn := to == k.d.Holder && report.GetLive() != nil && k.setBack() == nil
+	goesOn := to == k.d.Primary && report.GetLive() != nil && k.setBack() == nil
 	if k.d.AcceptLoss && !goesOn && !k.hasProof(to) { // the listed standbys may have another branch
 		c.Standbys = nil
 	}
-	if !goesOn && k.d.InElection() { // no later standby has the writes of the former holder's lapse
+	if !goesOn && k.d.InElection() { // no later standby has the writes of the former primary's lapse
 		k.d.LapseUnixMs = 0
 	}
 	if !goesOn || k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING {
@@ -66,7 +66,7 @@ func (k *decider) passStretch(to string) {
 	}
 	switch {
 	case k.d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER:
-		k.d.StretchBoot, c.Standbys = report.GetBoot(), append(c.Standbys, k.d.Holder)
+		k.d.StretchBoot, c.Standbys = report.GetBoot(), append(c.Standbys, k.d.Primary)
 	case k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING, k.d.Rescue.GetReady():
 		k.beginStretch(report.GetBoot())
 		c.Standbys = nil

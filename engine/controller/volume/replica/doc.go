@@ -3,14 +3,14 @@
 // [Decide] takes a dataset's record and what its machines have reported, and returns the next
 // record. It keeps three rules:
 //
-//   - A term has one holder. The next begins only when that holder has handed over, is fenced, or
+//   - A term has one primary. The next begins only when that primary has handed over, is fenced, or
 //     wins again.
-//   - An election first makes the machines refuse the former holder's streams, and then compares
+//   - An election first makes the machines refuse the former primary's streams, and then compares
 //     their snapshots. So no newer copy can appear afterwards.
 //   - A copy is dropped only while enough others are in sync, and ready, and it is deleted only once
 //     one of them has caught up with it: see ready.go and retiring.go.
 //
-// grant.go has the lease that standbys give the holder, and confirm.go the standbys that have all
+// grant.go has the lease that standbys give the primary, and confirm.go the standbys that have all
 // writes which the ingress has confirmed.
 //
 // Package volume writes the records, and package agent/volume/replica carries them out. The README.md

@@ -38,7 +38,7 @@ func (k *decider) elect() {
 			}
 		case r == nil:
 			k.d.Waits = m.Name + " has not reported its copy yet"
-			if id == k.d.Holder || k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING {
+			if id == k.d.Primary || k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING {
 				return // it may be writing
 			}
 			if !k.isGivenUp(id) && !k.isDispensable(id) {
@@ -68,21 +68,21 @@ func (k *decider) elect() {
 	origin := k.Reports[best].Newest
 	var heldSince *registry.Term
 	switch {
-	case best == k.d.Holder && k.setBack() != nil:
+	case best == k.d.Primary && k.setBack() != nil:
 		k.Event = "goes on with the older copy on " + k.machine(best).Name
-	case k.Reports[best].Live == nil, best != k.d.Holder && k.d.Phase == registry.DatasetPhase_DATASET_ELECTING:
-		k.Event = fmt.Sprintf("the copy on %s takes over from %s; %s", k.machine(best).Name, k.machine(k.d.Holder).Name, k.describeLoss(best))
+	case k.Reports[best].Live == nil, best != k.d.Primary && k.d.Phase == registry.DatasetPhase_DATASET_ELECTING:
+		k.Event = fmt.Sprintf("the copy on %s takes over from %s; %s", k.machine(best).Name, k.machine(k.d.Primary).Name, k.describeLoss(best))
 		if k.d.Phase == registry.DatasetPhase_DATASET_ELECTING {
 			k.Event += k.describeConfirmed(best)
 		}
-	case best == k.d.Holder:
+	case best == k.d.Primary:
 		origin, heldSince = k.d.Origin, lineage.HeldSince(k.d)
 	}
-	if best != k.d.Holder && k.Event != "" {
+	if best != k.d.Primary && k.Event != "" {
 		k.Event += k.describeStall(best)
 	}
 	if k.Event != "" && k.setBack() != nil {
-		k.Event += "; the disk of " + k.machine(k.d.Holder).Name + " was set back"
+		k.Event += "; the disk of " + k.machine(k.d.Primary).Name + " was set back"
 	}
 	recovering := k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING
 	if k.promote(best, origin); recovering { // standbys that the record doesn't know go, unless they are chosen again
@@ -99,7 +99,7 @@ func (k *decider) isDispensable(id string) bool {
 	if k.isPassedOver(id) {
 		return true
 	}
-	last := k.Reports[k.d.Holder]
+	last := k.Reports[k.d.Primary]
 	wasBehind := last.GetStandbyProblems()[id] != "" && !slices.Contains(last.GetInSync(), id)
 	return wasBehind && slices.ContainsFunc(last.GetInSync(), k.offersWholeCopy) && k.hasLasted(Condition{id, "unreported"}, brokenAfter)
 }
@@ -134,7 +134,7 @@ func (k *decider) addReported() {
 	}
 	for i := 0; i < len(k.d.Members()); i++ {
 		if r := k.Reports[k.d.Members()[i]]; r.HasData() {
-			add(r.Holder)
+			add(r.Primary)
 			for _, id := range r.Standbys {
 				add(id)
 			}
@@ -148,18 +148,18 @@ func (k *decider) doubt(best string) string {
 		if k.Reports[id].Term == nil {
 			return k.machine(id).Name + " has a copy that it has not read yet; wait for it, or turn it off and go on"
 		}
-		if best == "" || k.Reports[id].HolderTerm.Compare(k.Reports[best].HolderTerm) > 0 {
+		if best == "" || k.Reports[id].PrimaryTerm.Compare(k.Reports[best].PrimaryTerm) > 0 {
 			return k.machine(id).Name + " reports a newer copy that the restored registry doesn't know; to use the newest copy"
 		}
 	}
-	// A later holder has its data from the last known one, or from a standby that this had noted.
-	last := k.Reports[best].GetHolder()
+	// A later primary has its data from the last known one, or from a standby that this had noted.
+	last := k.Reports[best].GetPrimary()
 	for _, id := range append([]string{last}, k.Reports[last].GetStandbys()...) {
 		switch m, r := k.machine(id), k.current(id); {
 		case id == "":
 		case m.Removed:
 			return m.Name + " had a copy, and is not in the restored registry; bring it back, or go on without it"
-		case r != nil && r.HolderTerm == nil:
+		case r != nil && r.PrimaryTerm == nil:
 			return m.Name + " no longer has its copy, so a machine that the restored registry doesn't know may have a newer one; wait until all are back, or go on"
 		}
 	}
@@ -169,7 +169,7 @@ func (k *decider) doubt(best string) string {
 // obstacle says why the best copy can't be promoted; empty: it can. absent is a member that does
 // not answer, if possible one that may still be writing.
 func (k *decider) obstacle(best, absent string) string {
-	holder, gone := k.machine(k.d.Holder), k.machine(absent)
+	primary, gone := k.machine(k.d.Primary), k.machine(absent)
 	recovering := k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING
 	mayHaveStarted := k.d.Started || recovering // a restored registry misses a start after its backup
 	restore := "restore the backup: see clusterctl restore --help"
@@ -185,14 +185,14 @@ func (k *decider) obstacle(best, absent string) string {
 		return "no reachable machine has a complete copy; " + gone.Name + " must return"
 	case best == "" && k.newestDropped() != "":
 		last := k.newestDropped()
-		return fmt.Sprintf("only %s has a copy, from when it was a standby; if the pool of %s can't be brought back, accept that %s: %s", k.machine(last).Name, holder.Name, k.describeLoss(last), promote)
+		return fmt.Sprintf("only %s has a copy, from when it was a standby; if the pool of %s can't be brought back, accept that %s: %s", k.machine(last).Name, primary.Name, k.describeLoss(last), promote)
 	case best == "" && k.d.LastBackup() != 0 && !k.d.AcceptLoss:
 		return "no machine has a copy; " + restore
 	case best == "" && mayHaveStarted && !k.d.AcceptLoss:
-		if k.d.Backup != nil { // the holder may have been lost before it reported its first one
+		if k.d.Backup != nil { // the primary may have been lost before it reported its first one
 			return "no machine has a copy, and no backup is recorded; begin with new volumes, which wait for a restore if the repository has one: " + promote
 		}
-		return "no machine has a copy; if the pool of " + holder.Name + " can't be brought back, begin with empty volumes: " + promote
+		return "no machine has a copy; if the pool of " + primary.Name + " can't be brought back, begin with empty volumes: " + promote
 	case best == "":
 		return ""
 	case recovering && absent != "" && !gone.Fenced:
@@ -201,12 +201,12 @@ func (k *decider) obstacle(best, absent string) string {
 		return k.recoveryObstacle()
 	case recovering && absent != "" && !k.d.AcceptLoss:
 		return "the registry was restored, and " + gone.Name + " may have a newer copy; to go on without it: " + promote
-	case best == k.d.Holder && k.setBack() != nil && !k.d.AcceptLoss:
-		return "the disk of " + holder.Name + " was set back, and no reachable machine has a newer copy; bring one back, or go on with the older data: " + promote
-	case recovering || best == k.d.Holder:
+	case best == k.d.Primary && k.setBack() != nil && !k.d.AcceptLoss:
+		return "the disk of " + primary.Name + " was set back, and no reachable machine has a newer copy; bring one back, or go on with the older data: " + promote
+	case recovering || best == k.d.Primary:
 		return ""
-	case !holder.Ready && !k.hasLapsed() && !holder.Removed:
-		return holder.Name + " may be writing to it again"
+	case !primary.Ready && !k.hasLapsed() && !primary.Removed:
+		return primary.Name + " may be writing to it again"
 	case k.grantObstacle() != "":
 		return k.grantObstacle()
 	case !k.d.AcceptLoss && k.missedBarrier(best):
@@ -224,11 +224,11 @@ func (k *decider) obstacle(best, absent string) string {
 		k.machine(best).Name, k.maxLoss(), k.waitOr(), k.describeLoss(best), promote)
 }
 
-// waitOr begins the advice to accept a loss. It is empty if the holder was removed, and so can't return.
+// waitOr begins the advice to accept a loss. It is empty if the primary was removed, and so can't return.
 func (k *decider) waitOr() string {
-	holder := k.machine(k.d.Holder)
-	if holder.Removed {
+	primary := k.machine(k.d.Primary)
+	if primary.Removed {
 		return ""
 	}
-	return "wait for " + holder.Name + ", or "
+	return "wait for " + primary.Name + ", or "
 }

@@ -7,16 +7,16 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// noteGrant follows what the machines report of the holder's second lease.
+// noteGrant follows what the machines report of the primary's second lease.
 func (k *decider) noteGrant() {
 	if m := k.Cluster.Machine(k.d.Deposed); m.Ready || m.Removed {
 		k.d.Deposed, k.d.DeposedUnits = "", nil
 	}
-	g := k.d.HoldersGrant()
+	g := k.d.PrimariesGrant()
 	if g == nil {
 		return
 	}
-	// A stored record can have a closed grant of an earlier term. Its holder asks those grantors again.
+	// A stored record can have a closed grant of an earlier term. Its primary asks those grantors again.
 	if g.Term.Compare(k.d.Term) != 0 && len(g.Grantors) > 0 {
 		g.Open = true
 	}
@@ -24,7 +24,7 @@ func (k *decider) noteGrant() {
 		g.Open = g.Open && !slices.ContainsFunc(g.Closers, k.hasClosed)
 		return
 	}
-	if r := k.current(k.d.Holder); r != nil && r.GrantNumber == g.Number {
+	if r := k.current(k.d.Primary); r != nil && r.GrantNumber == g.Number {
 		g.Closers = slices.Clone(g.Grantors)
 		g.Open = len(g.Grantors) > 0
 		g.Short = g.Open
@@ -37,31 +37,31 @@ func (k *decider) hasClosed(id string) bool {
 	return r != nil && !r.Promised
 }
 
-// keepGrant has the holder ask those standbys for promises that can make them.
+// keepGrant has the primary ask those standbys for promises that can make them.
 func (k *decider) keepGrant() {
-	if k.d.Grant != nil && k.d.Grant.Holder != k.d.Holder {
-		k.d.Grant = &registry.StandbyGrant{Holder: k.d.Holder, Number: k.d.Grant.Number + 1}
+	if k.d.Grant != nil && k.d.Grant.Primary != k.d.Primary {
+		k.d.Grant = &registry.StandbyGrant{Primary: k.d.Primary, Number: k.d.Grant.Number + 1}
 	}
 	if !k.d.InElection() {
 		k.chooseGrantors()
 	}
 	if g := k.d.Grant; g != nil {
-		holder := k.Cluster.Machine(k.d.Holder)
-		isMissed := holder.Lost || !holder.Ready && !holder.Unattended
-		g.Term, g.RunsOn = k.d.Term, isMissed && !k.d.InElection() && k.allHearHolder()
+		primary := k.Cluster.Machine(k.d.Primary)
+		isMissed := primary.Lost || !primary.Ready && !primary.Unattended
+		g.Term, g.RunsOn = k.d.Term, isMissed && !k.d.InElection() && k.allHearPrimary()
 	}
 }
 
 func (k *decider) chooseGrantors() {
 	grantors := k.d.Grant.GetGrantors()
-	if k.Cluster.Machine(k.d.Holder).Ready { // another would not learn of a change
+	if k.Cluster.Machine(k.d.Primary).Ready { // another would not learn of a change
 		grantors = k.fitGrantors()
 	}
 	if k.d.Grant == nil && len(grantors) == 0 {
 		return
 	}
 	if k.d.Grant == nil {
-		k.d.Grant = &registry.StandbyGrant{Holder: k.d.Holder}
+		k.d.Grant = &registry.StandbyGrant{Primary: k.d.Primary}
 	}
 	g := k.d.Grant
 	if !slices.Equal(grantors, g.Grantors) {
@@ -72,14 +72,14 @@ func (k *decider) chooseGrantors() {
 		g.Short = false
 	case !g.Open:
 		g.Open, g.Closers = true, slices.Clone(grantors)
-	default: // until the holder reports, it may follow any of the lists since its last report
+	default: // until the primary reports, it may follow any of the lists since its last report
 		g.Closers = slices.DeleteFunc(g.Closers, func(id string) bool { return !slices.Contains(grantors, id) })
 	}
 }
 
 func (k *decider) fitGrantors() []string {
 	wanted := k.Wanted && !k.Manual && !k.d.Removed
-	if !wanted || k.Reports[k.d.Holder] == nil {
+	if !wanted || k.Reports[k.d.Primary] == nil {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(k.d.Standbys), func(id string) bool {
@@ -87,55 +87,55 @@ func (k *decider) fitGrantors() []string {
 	})
 }
 
-// allHearHolder says that the holder's units run on its standbys' promises, if they need to.
-func (k *decider) allHearHolder() bool {
-	grantors := k.d.HoldersGrant().GetGrantors()
-	isDeaf := func(id string) bool { return !k.machine(id).Ready || !k.current(id).GetHearsHolder() }
-	return len(grantors) > 0 && !slices.ContainsFunc(grantors, isDeaf) && !k.Cluster.Machine(k.d.Holder).Confirmed
+// allHearPrimary says that the primary's units run on its standbys' promises, if they need to.
+func (k *decider) allHearPrimary() bool {
+	grantors := k.d.PrimariesGrant().GetGrantors()
+	isDeaf := func(id string) bool { return !k.machine(id).Ready || !k.current(id).GetHearsPrimary() }
+	return len(grantors) > 0 && !slices.ContainsFunc(grantors, isDeaf) && !k.Cluster.Machine(k.d.Primary).Confirmed
 }
 
-// hasLapsed says that the registry's lease no longer lets the holder's units run.
+// hasLapsed says that the registry's lease no longer lets the primary's units run.
 func (k *decider) hasLapsed() bool {
-	holder := k.machine(k.d.Holder)
-	if holder.Fenced || !holder.Lost || !k.hasShortDeadline() {
-		return holder.Fenced
+	primary := k.machine(k.d.Primary)
+	if primary.Fenced || !primary.Lost || !k.hasShortDeadline() {
+		return primary.Fenced
 	}
-	k.decideAgainIn(holder.GrantedFor)
-	return holder.GrantedFor <= 0
+	k.decideAgainIn(primary.GrantedFor)
+	return primary.GrantedFor <= 0
 }
 
 func (k *decider) hasShortDeadline() bool {
-	return k.d.HoldersGrant().GetShort() && len(k.Granted) > 0
+	return k.d.PrimariesGrant().GetShort() && len(k.Granted) > 0
 }
 
-// isToReplace says that a lost holder is to give way.
+// isToReplace says that a lost primary is to give way.
 func (k *decider) isToReplace() bool {
-	runsOn := k.allHearHolder() && !k.PartlyStopped
+	runsOn := k.allHearPrimary() && !k.PartlyStopped
 	isDue := k.d.AcceptLoss || k.Wanted && !runsOn
 	return isDue && len(k.d.Standbys) > 0 && k.hasLapsed()
 }
 
-// grantObstacle says why the holder may still run on promises; empty: it can't.
+// grantObstacle says why the primary may still run on promises; empty: it can't.
 func (k *decider) grantObstacle() string {
-	g, holder := k.d.HoldersGrant(), k.Cluster.Machine(k.d.Holder)
-	if !g.GetOpen() || holder.Ready { // the units of one that is ready are stopped by their assignments
+	g, primary := k.d.PrimariesGrant(), k.Cluster.Machine(k.d.Primary)
+	if !g.GetOpen() || primary.Ready { // the units of one that is ready are stopped by their assignments
 		return ""
 	}
 	for _, id := range g.Closers {
-		mayBind := !holder.Confirmed || k.current(id).GetPromised() // a recent heartbeat outweighs an operator's word
+		mayBind := !primary.Confirmed || k.current(id).GetPromised() // a recent heartbeat outweighs an operator's word
 		if k.machine(id).Ready && mayBind {
-			return k.machine(id).Name + " waits until its last promise to " + holder.Name + " has ended"
+			return k.machine(id).Name + " waits until its last promise to " + primary.Name + " has ended"
 		}
 	}
 	isOff := func(id string) bool { m := k.Cluster.Machine(id); return m.Confirmed || m.Removed }
-	if isOff(k.d.Holder) || slices.ContainsFunc(g.Closers, isOff) {
+	if isOff(k.d.Primary) || slices.ContainsFunc(g.Closers, isOff) {
 		return ""
 	}
-	return holder.Name + " may still run it together with a standby that is out of reach; once " + holder.Name + " is off, confirm it: clusterctl machine confirm-dead " + holder.Name
+	return primary.Name + " may still run it together with a standby that is out of reach; once " + primary.Name + " is off, confirm it: clusterctl machine confirm-dead " + primary.Name
 }
 
 // recoveryObstacle is grantObstacle for a restored record, whose grant may be out of date: any
-// member may be the holder, and any other its grantor.
+// member may be the primary, and any other its grantor.
 func (k *decider) recoveryObstacle() string {
 	var unreached []string
 	promiser, absent := "", ""
@@ -159,9 +159,9 @@ func (k *decider) recoveryObstacle() string {
 	return ""
 }
 
-// depose lets the units of a lost holder start elsewhere before the machine's own fence has acted.
+// depose lets the units of a lost primary start elsewhere before the machine's own fence has acted.
 func (k *decider) depose() {
-	if k.Cluster.Machine(k.d.Holder).Lost && k.hasShortDeadline() && k.hasLapsed() {
-		k.d.Deposed, k.d.DeposedUnits = k.d.Holder, k.Granted
+	if k.Cluster.Machine(k.d.Primary).Lost && k.hasShortDeadline() && k.hasLapsed() {
+		k.d.Deposed, k.d.DeposedUnits = k.d.Primary, k.Granted
 	}
 }

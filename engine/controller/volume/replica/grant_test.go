@@ -10,19 +10,19 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// newGrantedSite is a site whose holder runs on the promises of b, with the short deadline.
+// newGrantedSite is a site whose primary runs on the promises of b, with the short deadline.
 func newGrantedSite(t *testing.T) *site {
 	s := newSite(t)
-	s.Reports["b"].HearsHolder = true
+	s.Reports["b"].HearsPrimary = true
 	s.Granted = []string{"db.service"}
 	s.after(0, "a [b]")
 	s.follows()
 	return s
 }
 
-// follows is the holder's report of the present grant.
+// follows is the primary's report of the present grant.
 func (s *site) follows() {
-	s.Reports[s.Dataset.Holder].GrantNumber = s.Dataset.Grant.Number
+	s.Reports[s.Dataset.Primary].GrantNumber = s.Dataset.Grant.Number
 	s.Dataset = Decide(s.State).Dataset
 }
 
@@ -32,19 +32,19 @@ func (s *site) wantWaits(text string) {
 	}
 }
 
-// dies lets the holder die, and its short deadline pass.
+// dies lets the primary die, and its short deadline pass.
 func (s *site) dies() {
-	s.machines["a"], s.Reports["b"].HearsHolder = Machine{Lost: true}, false
+	s.machines["a"], s.Reports["b"].HearsPrimary = Machine{Lost: true}, false
 }
 
-func TestNoElectionWhileAllStandbysHearTheHolder(t *testing.T) {
+func TestNoElectionWhileAllStandbysHearThePrimary(t *testing.T) {
 	s := newGrantedSite(t)
 	s.machines["a"] = Machine{Lost: true, Fenced: true}
 	if s.after(time.Hour, "a [b]"); !s.Dataset.RunsOnGrant() {
 		t.Errorf("the record does not say so: %v", s.Dataset)
 	}
 	for name, change := range map[string]func(*site){
-		"b no longer hears it": func(s *site) { s.Reports["b"].HearsHolder = false },
+		"b no longer hears it": func(s *site) { s.Reports["b"].HearsPrimary = false },
 		"b is lost, too":       func(s *site) { s.machines["b"] = Machine{Lost: true} },
 		"an operator promotes": func(s *site) { s.Dataset.AcceptLoss = true },
 		"it is confirmed dead": func(s *site) { s.machines["a"] = Machine{Lost: true, Fenced: true, Confirmed: true} },
@@ -82,7 +82,7 @@ func TestElectionWaitsForBothSourcesOfTheLease(t *testing.T) {
 	}
 }
 
-func TestShortWaitOnlyForAHolderThatUsesTheShortDeadline(t *testing.T) {
+func TestShortWaitOnlyForAPrimaryThatUsesTheShortDeadline(t *testing.T) {
 	for name, prepare := range map[string]func(*site){
 		"its unit was started without a grant": func(s *site) { s.Granted = nil },
 		"it has Fencing=manual":                func(s *site) { s.Manual = true },
@@ -105,8 +105,8 @@ func TestShortWaitOnlyForAHolderThatUsesTheShortDeadline(t *testing.T) {
 	}
 }
 
-// TestHolderAndStandbyMayBeCutOffTogether has c join just as a and b are lost, so that a doesn't ask it.
-func TestHolderAndStandbyMayBeCutOffTogether(t *testing.T) {
+// TestPrimaryAndStandbyMayBeCutOffTogether has c join just as a and b are lost, so that a doesn't ask it.
+func TestPrimaryAndStandbyMayBeCutOffTogether(t *testing.T) {
 	for name, ends := range map[string]func(*site){
 		"the holder is confirmed dead":  func(s *site) { s.machines["a"] = Machine{Lost: true, Fenced: true, Confirmed: true} },
 		"the standby is confirmed dead": func(s *site) { s.machines["b"] = Machine{Lost: true, Fenced: true, Confirmed: true} },
@@ -145,7 +145,7 @@ func TestLossCountsTheTimeOnAGrant(t *testing.T) {
 	s.dies()
 	s.machines["a"] = Machine{Lost: true, Fenced: true, Silent: 10 * time.Minute, FencesWithin: 15 * time.Second}
 	s.after(0, "a [b] electing")
-	s.votes("b", 9, 600_000) // its streams have failed all the time, and the holder's report is as old
+	s.votes("b", 9, 600_000) // its streams have failed all the time, and the primary's report is as old
 	s.Reports["b"].UnheardMs = 4000
 	s.after(0, "a [b] electing")
 	s.wantWaits("up to 603 s of writes are lost")
@@ -232,7 +232,7 @@ func TestStandbyThatWasExcusedNeedsAnOperator(t *testing.T) {
 	}
 }
 
-func TestPromiseBindsAlthoughTheHolderIsConfirmedDead(t *testing.T) {
+func TestPromiseBindsAlthoughThePrimaryIsConfirmedDead(t *testing.T) {
 	for name, epoch := range map[string]uint64{"in an election": 1, "after a restore": 2} {
 		t.Run(name, func(t *testing.T) {
 			s := newGrantedSite(t)
@@ -248,7 +248,7 @@ func TestPromiseBindsAlthoughTheHolderIsConfirmedDead(t *testing.T) {
 	}
 }
 
-func TestPromotionIsForgottenWhenTheHolderReturns(t *testing.T) {
+func TestPromotionIsForgottenWhenThePrimaryReturns(t *testing.T) {
 	s := newGrantedSite(t)
 	s.machines["a"] = Machine{} // suspected
 	s.after(0, "a [b]")
@@ -260,7 +260,7 @@ func TestPromotionIsForgottenWhenTheHolderReturns(t *testing.T) {
 	s.after(time.Hour, "a [b]")
 }
 
-// The holder hears of no stop, so only the end of its grant stops the unit.
+// The primary hears of no stop, so only the end of its grant stops the unit.
 func TestOperatorEndsTheGrantOfAStoppedUnit(t *testing.T) {
 	s := newGrantedSite(t)
 	s.Wanted, s.machines["a"] = false, Machine{Lost: true, Fenced: true}
@@ -271,11 +271,11 @@ func TestOperatorEndsTheGrantOfAStoppedUnit(t *testing.T) {
 
 // A stored record can have the grant and the stretch of an earlier term.
 func TestGrantOfAnEarlierTerm(t *testing.T) {
-	inLaterTerm := func(t *testing.T, holder, standby string) *site {
+	inLaterTerm := func(t *testing.T, primary, standby string) *site {
 		s := newConfirmingSite(t)
 		s.Dataset.Grant.Open = false // an election had closed it
 		term := &registry.Term{Epoch: 1, Count: 3}
-		s.Dataset.Term, s.Dataset.Holder, s.Dataset.Standbys = term, holder, []string{standby}
+		s.Dataset.Term, s.Dataset.Primary, s.Dataset.Standbys = term, primary, []string{standby}
 		return s
 	}
 	t.Run("the same holder asks for promises again", func(t *testing.T) {

@@ -11,7 +11,7 @@ const firstCopyMax = 30 * time.Second
 
 // noteAlone suspends confirm=always from an operator's confirmation that the last standby is dead, until
 // a standby has all confirmed writes again. The dataset has the rules of confirm=replicated meanwhile,
-// so its holder takes the dead machine off the confirming list before it confirms a write alone.
+// so its primary takes the dead machine off the confirming list before it confirms a write alone.
 func (k *decider) noteAlone() {
 	if len(k.d.ConfirmsFor) == 0 { // the record keeps its rules until the stretch ends
 		return
@@ -47,7 +47,7 @@ func (k *decider) noteLapse() {
 	case isAlone && !wasAlone && !k.isStartingUp():
 		k.d.LapseUnixMs = k.Now.UnixMilli()
 		k.d.Lapses++
-		k.Event = "answers are confirmed without a standby, and would be lost with " + k.machine(k.d.Holder).Name
+		k.Event = "answers are confirmed without a standby, and would be lost with " + k.machine(k.d.Primary).Name
 	case !isAlone && wasAlone:
 		lasted := max(k.Now.Sub(time.UnixMilli(k.d.LapseUnixMs)), time.Second).Round(time.Second)
 		k.d.LapseUnixMs = 0
@@ -58,7 +58,7 @@ func (k *decider) noteLapse() {
 	}
 }
 
-// isStartingUp says that the holder confirms nothing yet, or that its first copy is under way.
+// isStartingUp says that the primary confirms nothing yet, or that its first copy is under way.
 func (k *decider) isStartingUp() bool {
 	if k.d.Stretch == 0 {
 		return true

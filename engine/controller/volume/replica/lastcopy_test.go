@@ -36,13 +36,13 @@ func TestDrainedCopyStaysWhileItsReplacementIsEmpty(t *testing.T) {
 	s.after(0, "a [c]")
 }
 
-func TestLastStandbyStaysUntilTheHolderHasReadItsData(t *testing.T) {
+func TestLastStandbyStaysUntilThePrimaryHasReadItsData(t *testing.T) {
 	s := newSite(t)
-	holder := s.Reports["a"]
-	s.Dataset.Copies, s.Dataset.Standbys, holder.Unverified = 1, []string{"b", "c"}, true
+	primary := s.Reports["a"]
+	s.Dataset.Copies, s.Dataset.Standbys, primary.Unverified = 1, []string{"b", "c"}, true
 	s.after(time.Hour, "a [b]") // c has no data
-	holder.Unverified, holder.Damage = false, `"data/file"`
+	primary.Unverified, primary.Damage = false, `"data/file"`
 	s.after(time.Hour, "a [b]")
-	holder.Damage = ""
+	primary.Damage = ""
 	s.after(0, "a []")
 }

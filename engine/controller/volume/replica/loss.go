@@ -10,23 +10,23 @@ import (
 
 func (k *decider) maxLoss() time.Duration { return time.Duration(k.d.MaxLossMs) * time.Millisecond }
 
-// noteSilence records, as an election begins, until when the holder may have written.
-func (k *decider) noteSilence(holder Machine) {
-	k.d.Unfenced = holder.Unfenced
-	if holder.Unattended {
+// noteSilence records, as an election begins, until when the primary may have written.
+func (k *decider) noteSilence(primary Machine) {
+	k.d.Unfenced = primary.Unfenced
+	if primary.Unattended {
 		return
 	}
-	k.d.SilentMs = holder.Silent.Milliseconds()
-	if !holder.Unfenced && holder.FencesWithin > 0 {
-		k.d.StoppedMs = max(holder.Silent-holder.FencesWithin, 0).Milliseconds()
+	k.d.SilentMs = primary.Silent.Milliseconds()
+	if !primary.Unfenced && primary.FencesWithin > 0 {
+		k.d.StoppedMs = max(primary.Silent-primary.FencesWithin, 0).Milliseconds()
 	}
 }
 
-// quietMs returns for how long before the election the holder had surely not written, which is
+// quietMs returns for how long before the election the primary had surely not written, which is
 // negative if a promise outlasted that moment, and for how long nobody had heard it.
 func (k *decider) quietMs() (stopped, silent int64) {
 	stopped, silent = k.d.StoppedMs, k.d.SilentMs
-	if k.Cluster.Machine(k.d.Holder).Ready { // it has stopped for another reason than its lease
+	if k.Cluster.Machine(k.d.Primary).Ready { // it has stopped for another reason than its lease
 		return stopped, silent
 	}
 	for _, id := range k.d.Standbys {
@@ -38,7 +38,7 @@ func (k *decider) quietMs() (stopped, silent int64) {
 }
 
 // lossMs is the longest time whose writes a copy can lack: from when it was last current until the
-// holder had surely stopped. It returns false if the copy's age is not known.
+// primary had surely stopped. It returns false if the copy's age is not known.
 func (k *decider) lossMs(r *registry.DatasetCopy) (int64, bool) {
 	stopped, _ := k.quietMs()
 	return max(r.BehindMs-stopped, 0), r.BehindMs > 0
@@ -52,27 +52,27 @@ func (k *decider) withinLimit(best string) bool {
 		return false
 	case known && loss <= k.d.MaxLossMs:
 		return true
-	case k.d.Unfenced || k.machine(k.d.Holder).Unattended: // it may have written long after its last report
+	case k.d.Unfenced || k.machine(k.d.Primary).Unattended: // it may have written long after its last report
 		return false
 	case r.Restarted: // its age may include a blackout, in which nobody wrote
 		return !r.Overdue && k.wasInSync(r)
 	}
 	_, silent := k.quietMs()
 	silent += k.hungMs(best)
-	return r.BehindMs-silent <= k.d.MaxLossMs && k.wasInSync(r) // or the holder's service has hung
+	return r.BehindMs-silent <= k.d.MaxLossMs && k.wasInSync(r) // or the primary's service has hung
 }
 
-// wasInSync says whether the holder's last report vouches for a copy. That is the newest of those
+// wasInSync says whether the primary's last report vouches for a copy. That is the newest of those
 // that have answered, so any of them may be on the list, unless its disk was set back since.
 func (k *decider) wasInSync(best *registry.DatasetCopy) bool {
-	last := k.Reports[k.d.Holder]
+	last := k.Reports[k.d.Primary]
 	if last.GetLive() == nil || last.Term.Compare(k.d.Term) >= 0 {
 		return false
 	}
 	return slices.ContainsFunc(last.InSync, k.offersWholeCopy) && position(best).Compare(registry.ParseSnapshotID(last.InSyncFrom)) >= 0
 }
 
-// describeLoss names an upper bound, since a holder that is cut off writes on without a lease.
+// describeLoss names an upper bound, since a primary that is cut off writes on without a lease.
 func (k *decider) describeLoss(best string) string {
 	r := k.Reports[best]
 	loss, known := k.lossMs(r)
@@ -86,7 +86,7 @@ func (k *decider) describeLoss(best string) string {
 	most, ifOff := loss/1000+1, max(r.BehindMs-silent, 0)/1000+1
 	text := fmt.Sprintf("up to %d s of writes are lost", most)
 	if ifOff < most {
-		text += fmt.Sprintf(" (%d s if %s lost its power)", ifOff, k.machine(k.d.Holder).Name)
+		text += fmt.Sprintf(" (%d s if %s lost its power)", ifOff, k.machine(k.d.Primary).Name)
 	}
 	if r.Restarted {
 		text += ", all made after " + time.UnixMilli(r.CurrentUnixMs).UTC().Format("2006-01-02 15:04:05 MST")

@@ -13,7 +13,7 @@ import (
 // has caught up, and has their images.
 func (k *decider) move() {
 	back := k.wayBack()
-	if k.d.MoveTo == k.d.Holder {
+	if k.d.MoveTo == k.d.Primary {
 		k.d.MoveTo = ""
 	}
 	k.declineIfAnchored()
@@ -25,7 +25,7 @@ func (k *decider) move() {
 	}
 	k.d.Successor = k.d.MoveTo
 	mayChoose := k.d.Successor == "" && !k.pausesMoves()
-	if mayChoose && (k.Wanted || k.machine(k.d.Holder).Drained) {
+	if mayChoose && (k.Wanted || k.machine(k.d.Primary).Drained) {
 		k.d.Successor = cmp.Or(Heir(k.d, k.Reports, k.Cluster), back)
 	}
 	switch to := k.d.Successor; {
@@ -33,10 +33,10 @@ func (k *decider) move() {
 	case !slices.Contains(k.d.Standbys, to):
 		k.enlist(to)
 	case k.Kept && k.d.MoveTo == "":
-	case k.Cluster.Occupied(k.d.Holder) != "": // the other units would stop for a hand-over that never ends
-		k.decline(k.Cluster.Occupied(k.d.Holder))
+	case k.Cluster.Occupied(k.d.Primary) != "": // the other units would stop for a hand-over that never ends
+		k.decline(k.Cluster.Occupied(k.d.Primary))
 	case k.awaitsImages(to):
-	case k.machine(k.d.Holder).Ready && k.current(k.d.Holder).GetCaughtUp() == to:
+	case k.machine(k.d.Primary).Ready && k.current(k.d.Primary).GetCaughtUp() == to:
 		k.d.Phase = registry.DatasetPhase_DATASET_HANDING_OVER
 	}
 }
@@ -52,16 +52,16 @@ func (k *decider) awaitsImages(successor string) bool {
 
 // CanMove says that a move to a machine would be neither declined nor held up, as far as is known now.
 func CanMove(d *registry.Dataset, to string, reports map[string]*registry.DatasetCopy, c Cluster) bool {
-	holder := reports[d.Holder]
-	if holder.GetBroken() != "" || holder.GetStandbyProblems()[to] != "" {
+	primary := reports[d.Primary]
+	if primary.GetBroken() != "" || primary.GetStandbyProblems()[to] != "" {
 		return false
 	}
-	// A failed hand-over begins a term, in which the holder has forgotten the problem.
-	inSync := holder.GetTerm().Compare(d.Term) == 0 && slices.Contains(holder.GetInSync(), to)
+	// A failed hand-over begins a term, in which the primary has forgotten the problem.
+	inSync := primary.GetTerm().Compare(d.Term) == 0 && slices.Contains(primary.GetInSync(), to)
 	if slices.Contains(d.Standbys, to) && !inSync {
 		return false
 	}
-	return len(d.Anchors()) == 0 && c.Occupied(d.Holder) == "" && refuses(to, reports, c) == ""
+	return len(d.Anchors()) == 0 && c.Occupied(d.Primary) == "" && refuses(to, reports, c) == ""
 }
 
 func (k *decider) decline(why string) {
@@ -70,16 +70,16 @@ func (k *decider) decline(why string) {
 	}
 }
 
-// Heir is the standby that takes over because units are to leave the holder, or that is unready;
+// Heir is the standby that takes over because units are to leave the primary, or that is unready;
 // empty otherwise, or if none can. A standby that fails to take snapshots would hold up a drain.
 func Heir(d *registry.Dataset, reports map[string]*registry.DatasetCopy, c Cluster) (best string) {
 	if len(d.Anchors()) > 0 {
 		return ""
 	}
-	if holder := c.Machine(d.Holder); !holder.Ready || !holder.Leaving && d.Unready[d.Holder] == "" {
+	if primary := c.Machine(d.Primary); !primary.Ready || !primary.Leaving && d.Unready[d.Primary] == "" {
 		return ""
 	}
-	report := reports[d.Holder]
+	report := reports[d.Primary]
 	if report.GetProblem() != "" && len(report.GetInSync()) == 0 {
 		return ""
 	}
@@ -93,7 +93,7 @@ func Heir(d *registry.Dataset, reports map[string]*registry.DatasetCopy, c Clust
 		return n
 	}
 	for _, id := range d.Standbys {
-		if c.Machine(id).Crowded && d.Unready[d.Holder] == "" {
+		if c.Machine(id).Crowded && d.Unready[d.Primary] == "" {
 			continue // the members of a store would stay together after the drain
 		}
 		better := best == "" || rank(id) > rank(best)
@@ -104,10 +104,10 @@ func Heir(d *registry.Dataset, reports map[string]*registry.DatasetCopy, c Clust
 	return best
 }
 
-// handOver ends a move: the successor has the holder's last snapshot, or can't get it.
+// handOver ends a move: the successor has the primary's last snapshot, or can't get it.
 func (k *decider) handOver() {
-	from, to := k.machine(k.d.Holder), k.machine(k.d.Successor)
-	report := k.current(k.d.Holder)
+	from, to := k.machine(k.d.Primary), k.machine(k.d.Successor)
+	report := k.current(k.d.Primary)
 	problem, damage := report.GetStandbyProblems()[k.d.Successor], k.Reports[k.d.Successor].GetDamage()
 	if damage != "" {
 		problem = "its copy is damaged: " + damage
@@ -118,7 +118,7 @@ func (k *decider) handOver() {
 		k.noteWayBack()
 		k.d.MoveTo, k.d.Stayed = "", false
 		k.promote(k.d.Successor, report.HandedOver)
-	case k.d.MoveTo == k.d.Holder:
+	case k.d.MoveTo == k.d.Primary:
 		k.stay()
 	case !to.Ready || problem != "":
 		if problem == "" {
@@ -132,7 +132,7 @@ func (k *decider) handOver() {
 	}
 }
 
-// stay ends a hand-over without a move. The units have left the holder, and must be let back in.
+// stay ends a hand-over without a move. The units have left the primary, and must be let back in.
 func (k *decider) stay() {
 	k.begin(registry.DatasetPhase_DATASET_SERVING)
 	k.d.Stayed = true

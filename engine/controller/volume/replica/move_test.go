@@ -14,7 +14,7 @@ func (openCluster) Refuses(string) string  { return "" }
 func (openCluster) Occupied(string) string { return "" }
 
 func TestMoveIsRepeatedOnlyToAStandbyThatIsInSync(t *testing.T) {
-	d := &registry.Dataset{Holder: "a", Standbys: []string{"b"}, Term: &registry.Term{Count: 2}}
+	d := &registry.Dataset{Primary: "a", Standbys: []string{"b"}, Term: &registry.Term{Count: 2}}
 	for name, report := range map[string]*registry.DatasetCopy{
 		"":                      {Term: d.Term, InSync: []string{"b"}},
 		"no round has ended":    {Term: d.Term},
@@ -44,7 +44,7 @@ func TestUnitsRunUntilTheSuccessorHasTheirImages(t *testing.T) {
 		"its pull never ends": {fit: Fit{Image: "db"}, waited: time.Hour, handsOver: true},
 	} {
 		var k decider
-		k.d = &registry.Dataset{Holder: "a", Standbys: []string{"b"}, MoveTo: "b", Started: true, Term: &registry.Term{}}
+		k.d = &registry.Dataset{Primary: "a", Standbys: []string{"b"}, MoveTo: "b", Started: true, Term: &registry.Term{}}
 		k.Cluster = readyCluster{}
 		k.Reports = map[string]*registry.DatasetCopy{"a": {Term: k.d.Term, CaughtUp: "b"}}
 		k.Fits = map[string]Fit{"b": tt.fit}

@@ -12,8 +12,8 @@ const returnAfter = 30 * time.Second
 // noteWayBack is called as a hand-over succeeds.
 func (k *decider) noteWayBack() {
 	k.d.ReturnTo = ""
-	if from := k.machine(k.d.Holder); from.LeadsPair && from.Leaving && k.d.MoveTo == "" {
-		k.d.ReturnTo = k.d.Holder
+	if from := k.machine(k.d.Primary); from.LeadsPair && from.Leaving && k.d.MoveTo == "" {
+		k.d.ReturnTo = k.d.Primary
 	}
 }
 
@@ -24,7 +24,7 @@ func (k *decider) wayBack() string {
 		return ""
 	}
 	isOverruled := k.d.MoveTo != "" || k.Manual
-	if isOverruled || to == k.d.Holder || !k.machine(to).LeadsPair {
+	if isOverruled || to == k.d.Primary || !k.machine(to).LeadsPair {
 		k.d.ReturnTo = ""
 		return ""
 	}

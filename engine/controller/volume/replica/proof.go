@@ -46,7 +46,7 @@ func (k *decider) ignoresMaxLoss() bool {
 
 // confirmedObstacle says why only a person may promote the best copy; empty: confirmed writes are no reason.
 func (k *decider) confirmedObstacle(best, absent string) string {
-	// A holder that has not served since it was set back has nothing to wait for.
+	// A primary that has not served since it was set back has nothing to wait for.
 	isAllThatIsLeft := k.setBack() != nil && k.setBack().ServedMs == 0 && absent == "" && !k.d.ConfirmsAlways
 	var doubt string
 	switch {
@@ -60,7 +60,7 @@ func (k *decider) confirmedObstacle(best, absent string) string {
 		return ""
 	}
 	choice := fmt.Sprintf("accept that %s: clusterctl volume promote %s", k.describeLoss(best), k.d.Volumes[0])
-	if !k.machine(k.d.Holder).Ready {
+	if !k.machine(k.d.Primary).Ready {
 		choice = k.waitOr() + choice
 	}
 	return fmt.Sprintf("the copy on %s %s; %s", k.machine(best).Name, doubt, choice)
@@ -75,7 +75,7 @@ func (k *decider) describeConfirmed(best string) string {
 		return "; confirmed writes may be among them"
 	case len(k.Beside) > 0:
 		return "; " + strings.Join(k.Beside, ", ") + " did not go back to the same instant, which can lose confirmed work"
-	case k.Reports[k.d.Holder].GetFlushProblem() != "":
+	case k.Reports[k.d.Primary].GetFlushProblem() != "":
 		return "; a standby was in sync, but a renamed file without fsync may be empty"
 	case !k.hasProof(best):
 		return "; confirmed writes are kept only if no disk was reverted at a reboot"

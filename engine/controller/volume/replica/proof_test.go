@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// newProvenSite is a confirming site whose holder has seen b in its present boot.
+// newProvenSite is a confirming site whose primary has seen b in its present boot.
 func newProvenSite(t *testing.T) *site {
 	s := newConfirmingSite(t)
 	s.Reports["b"].SeenBoot = "b1"

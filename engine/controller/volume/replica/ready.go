@@ -8,7 +8,7 @@ import (
 
 // Fit is how a member suits the dataset's units, apart from their data.
 type Fit struct {
-	// Misfit says why they can't run there. Of the holder, it says why one of them can't come.
+	// Misfit says why they can't run there. Of the primary, it says why one of them can't come.
 	Misfit   string
 	Cordoned bool
 	// Image is one that the machine lacks, and ImageProblem why; empty while its first pull lasts.
@@ -41,13 +41,13 @@ const (
 type flaw struct {
 	kind, why                 string
 	noticeAfter, replaceAfter time.Duration
-	// shared says that the cause may be the holder or an image registry, so that any machine would have it.
+	// shared says that the cause may be the primary or an image registry, so that any machine would have it.
 	shared bool
 }
 
-// flawOf judges a reachable standby by its own report and by the holder's. Whether it is in sync
+// flawOf judges a reachable standby by its own report and by the primary's. Whether it is in sync
 // is another matter: that decides whether it is promoted.
-func flawOf(id string, fit Fit, own, holder *registry.DatasetCopy) flaw {
+func flawOf(id string, fit Fit, own, primary *registry.DatasetCopy) flaw {
 	switch {
 	case own.GetBroken() != "":
 		return flaw{kind: "broken", why: "has a broken pool: " + own.Broken, replaceAfter: brokenAfter}
@@ -59,20 +59,20 @@ func flawOf(id string, fit Fit, own, holder *registry.DatasetCopy) flaw {
 		return flaw{kind: "cordoned", why: "is cordoned", noticeAfter: strandedAfter, replaceAfter: ReplaceAfter}
 	case fit.Misfit != "":
 		return flaw{kind: "misfit", why: fit.Misfit, noticeAfter: strandedAfter, replaceAfter: misfitReplaceAfter}
-	case holder.GetSendProblem() != "": // a whole copy for another machine needs no damaged parent
-		why := "gets no snapshots from its holder: " + holder.SendProblem
+	case primary.GetSendProblem() != "": // a whole copy for another machine needs no damaged parent
+		why := "gets no snapshots from its holder: " + primary.SendProblem
 		return flaw{"rounds", why, failureNoticeAfter, ReplaceAfter, true}
-	case holder.GetStandbyProblems()[id] != "":
-		return flaw{"rounds", "takes no snapshots: " + holder.StandbyProblems[id], failureNoticeAfter, ReplaceAfter, true}
+	case primary.GetStandbyProblems()[id] != "":
+		return flaw{"rounds", "takes no snapshots: " + primary.StandbyProblems[id], failureNoticeAfter, ReplaceAfter, true}
 	case fit.ImageProblem != "" && fit.HasImage:
 		why := "has the image " + fit.Image + ", but can't reserve it: " + fit.ImageProblem
 		return flaw{"image", why, failureNoticeAfter, ReplaceAfter, true}
 	case fit.ImageProblem != "":
 		return flaw{"image", "lacks the image " + fit.Image + ": " + fit.ImageProblem, failureNoticeAfter, ReplaceAfter, true}
-	case own.GetLacksFree() && holder != nil && !holder.LacksFree: // no other machine may have the room either
+	case own.GetLacksFree() && primary != nil && !primary.LacksFree: // no other machine may have the room either
 		return flaw{"room", "lacks the free room of DataFree=", failureNoticeAfter, ReplaceAfter, true}
-	case holder.GetMissingSnapshots()[id] != "":
-		return flaw{"snapshots", holder.MissingSnapshots[id], 0, pullReplaceAfter, true}
+	case primary.GetMissingSnapshots()[id] != "":
+		return flaw{"snapshots", primary.MissingSnapshots[id], 0, pullReplaceAfter, true}
 	case fit.Image != "":
 		return flaw{"pulling", "is still pulling the image " + fit.Image, pullNoticeAfter, pullReplaceAfter, true}
 	}
@@ -87,7 +87,7 @@ func (k *decider) flaw(id string) flaw {
 	if m.Leaving { // a reboot passes, and a drain replaces it anyway
 		fit.Misfit, fit.Cordoned = "", false
 	}
-	return flawOf(id, fit, k.Reports[id], k.current(k.d.Holder))
+	return flawOf(id, fit, k.Reports[id], k.current(k.d.Primary))
 }
 
 // age notes that a condition holds, and returns for how long it has.
@@ -128,12 +128,12 @@ func (k *decider) noteUnready() {
 	for _, id := range k.d.Standbys {
 		note(id, k.flaw(id))
 	}
-	switch holder := k.d.Holder; {
-	case k.d.Copies < 2 || !k.machine(holder).Ready:
-	case k.Reports[holder].GetDamage() != "":
-		note(holder, flawOf(holder, Fit{}, k.Reports[holder], nil))
-	case !k.machine(holder).Leaving:
-		note(holder, flaw{kind: "stranded", why: k.Fits[holder].Misfit, noticeAfter: strandedAfter})
+	switch primary := k.d.Primary; {
+	case k.d.Copies < 2 || !k.machine(primary).Ready:
+	case k.Reports[primary].GetDamage() != "":
+		note(primary, flawOf(primary, Fit{}, k.Reports[primary], nil))
+	case !k.machine(primary).Leaving:
+		note(primary, flaw{kind: "stranded", why: k.Fits[primary].Misfit, noticeAfter: strandedAfter})
 	}
 }
 
@@ -143,7 +143,7 @@ func refuses(id string, reports map[string]*registry.DatasetCopy, c Cluster) str
 	return flawOf(id, Fit{Misfit: c.Refuses(id)}, reports[id], nil).why
 }
 
-// isReadier says that of two equally new copies, the first is the better holder.
+// isReadier says that of two equally new copies, the first is the better primary.
 func (k *decider) isReadier(id, other string) bool {
 	damaged := k.Reports[id].GetDamage() != ""
 	if otherDamaged := k.Reports[other].GetDamage() != ""; damaged != otherDamaged {

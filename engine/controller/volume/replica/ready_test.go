@@ -21,7 +21,7 @@ type site struct {
 func newSite(t *testing.T) *site {
 	term := &registry.Term{Epoch: 1, Count: 1}
 	s := &site{t: t, machines: map[string]Machine{}, State: State{
-		Dataset: &registry.Dataset{Volumes: []string{"data"}, Copies: 2, MaxLossMs: 60_000, Term: term, Started: true, Holder: "a", Standbys: []string{"b"}},
+		Dataset: &registry.Dataset{Volumes: []string{"data"}, Copies: 2, MaxLossMs: 60_000, Term: term, Started: true, Primary: "a", Standbys: []string{"b"}},
 		Reports: map[string]*registry.DatasetCopy{"a": {Term: term, Live: term}},
 		Epoch:   1, Wanted: true, Fits: map[string]Fit{}, Now: time.Unix(1, 0),
 	}}
@@ -54,15 +54,15 @@ func (s *site) Standby(members []string) string {
 	return ""
 }
 
-// syncs gives a standby a current copy. The holder follows the grant that includes it.
+// syncs gives a standby a current copy. The primary follows the grant that includes it.
 func (s *site) syncs(id string) {
 	s.Reports[id] = &registry.DatasetCopy{Term: s.Dataset.Term, Complete: true}
 	if s.Dataset.Grant != nil {
 		s.Dataset = Decide(s.State).Dataset
 		s.follows()
 	}
-	holder := s.Reports[s.Dataset.Holder]
-	holder.InSync = append(holder.InSync, id)
+	primary := s.Reports[s.Dataset.Primary]
+	primary.InSync = append(primary.InSync, id)
 }
 
 func (s *site) votes(id string, sequence int, behindMs int64) {
@@ -88,7 +88,7 @@ func (s *site) after(d time.Duration, want string) {
 			break
 		}
 	}
-	got := fmt.Sprint(s.Dataset.Holder, " ", s.Dataset.Standbys)
+	got := fmt.Sprint(s.Dataset.Primary, " ", s.Dataset.Standbys)
 	if s.Dataset.Successor != "" {
 		got += " to " + s.Dataset.Successor
 	}
@@ -210,7 +210,7 @@ func TestNothingMovesOntoABadCopy(t *testing.T) {
 	}
 }
 
-func TestDamagedHolderHandsOver(t *testing.T) {
+func TestDamagedPrimaryHandsOver(t *testing.T) {
 	s := newSite(t)
 	s.Reports["a"].Damage = "f"
 	s.after(0, "a [b] to b")
@@ -219,7 +219,7 @@ func TestDamagedHolderHandsOver(t *testing.T) {
 	s.says(s.events, "no write was lost")
 }
 
-func TestHolderWithABrokenPoolFailsOver(t *testing.T) {
+func TestPrimaryWithABrokenPoolFailsOver(t *testing.T) {
 	s := newSite(t)
 	s.Wanted = false
 	s.breaks("a")

@@ -16,7 +16,7 @@ func BeforeReboot(s State, id string) string {
 		return ""
 	case k.unsettled() != "":
 		return k.unsettled()
-	case id != k.d.Holder:
+	case id != k.d.Primary:
 		return k.awaitsRelief(id)
 	}
 	why, moves := "", k.Wanted && len(k.d.Anchors()) == 0
@@ -49,36 +49,36 @@ func AfterReboot(s State, id string) string {
 	switch {
 	case !k.concernsReboot(id):
 		return ""
-	case id == k.d.Holder:
+	case id == k.d.Primary:
 		return k.unsettled()
 	}
 	return cmp.Or(k.unsettled(), k.lag(id))
 }
 
-// concernsReboot says that the machine has one of several copies, and that the holder can report on them.
+// concernsReboot says that the machine has one of several copies, and that the primary can report on them.
 func (k *decider) concernsReboot(id string) bool {
-	holder := k.machine(k.d.Holder)
+	primary := k.machine(k.d.Primary)
 	replicated := k.d.Started && !k.d.Removed && len(k.d.Standbys) > 0
-	reports := holder.Ready && !holder.Unattended
+	reports := primary.Ready && !primary.Unattended
 	return replicated && reports && slices.Contains(k.d.Members(), id)
 }
 
-// unsettled says how far a change of the holder is; empty: it is complete.
+// unsettled says how far a change of the primary is; empty: it is complete.
 func (k *decider) unsettled() string {
 	switch {
 	case k.d.InElection():
 		return "has no holder"
 	case k.d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER:
 		return "is moving to its standby"
-	case k.current(k.d.Holder).GetLive() == nil:
-		return "is not writable on " + k.machine(k.d.Holder).Name + " yet"
+	case k.current(k.d.Primary).GetLive() == nil:
+		return "is not writable on " + k.machine(k.d.Primary).Name + " yet"
 	}
 	return ""
 }
 
 // lag says why a standby's copy is not current; empty: it is.
 func (k *decider) lag(id string) string {
-	report, name := k.current(k.d.Holder), k.machine(id).Name
+	report, name := k.current(k.d.Primary), k.machine(id).Name
 	problem := report.GetStandbyProblems()[id]
 	mayBePromoted := !k.d.ConfirmsAlways || k.Reports[id].WasSeenInThisBoot()
 	if problem == "" && k.inSync(id) && mayBePromoted {

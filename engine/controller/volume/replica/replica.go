@@ -46,8 +46,8 @@ type Cluster interface {
 	Machine(id string) Machine
 	// Refuses says why the dataset's units can't go to a machine; empty: they can.
 	Refuses(id string) string
-	// Occupied names a user of the dataset that the engine would not take off the holder; empty: none.
-	Occupied(holder string) string
+	// Occupied names a user of the dataset that the engine would not take off the primary; empty: none.
+	Occupied(primary string) string
 	// Standby returns the best machine for one more copy; empty: none fits.
 	Standby(members []string) string
 }
@@ -61,7 +61,7 @@ type State struct {
 	Cluster Cluster
 	Kept    bool // its units must not stop for a drain now
 	Manual  bool // they have Fencing=manual
-	// Granted are its units on a lost holder, if all of them have the short deadline.
+	// Granted are its units on a lost primary, if all of them have the short deadline.
 	Granted []string
 	// PartlyStopped says that one of its units there ends with the machine's lease, whatever standbys promise.
 	PartlyStopped bool
@@ -71,7 +71,7 @@ type State struct {
 	Beside []string
 
 	Fits         map[string]Fit // by member
-	HasPlainData bool           // the holder has reported one of the volumes, which may be outside its pool
+	HasPlainData bool           // the primary has reported one of the volumes, which may be outside its pool
 	Now          time.Time
 	Since        map[Condition]time.Time // the last decision's Lasting
 }
@@ -101,8 +101,8 @@ func Decide(s State) Decision {
 	k.dropStalePromotion()
 	k.noteDismissals()
 	k.dismissHungSuccessor()
-	k.d.Started = k.d.Started || k.Reports[k.d.Holder].HasData()
-	switch holder := k.machine(k.d.Holder); {
+	k.d.Started = k.d.Started || k.Reports[k.d.Primary].HasData()
+	switch primary := k.machine(k.d.Primary); {
 	case k.d.Removed:
 		k.remove()
 	case k.d.Term.GetEpoch() < s.Epoch:
@@ -110,18 +110,18 @@ func Decide(s State) Decision {
 		k.d.Rescue = nil
 	case k.needsRescue():
 		k.rescue()
-	case k.d.Phase == registry.DatasetPhase_DATASET_ELECTING && k.firstHolder() != "":
+	case k.d.Phase == registry.DatasetPhase_DATASET_ELECTING && k.firstPrimary() != "":
 		k.beginElsewhere()
 	case k.isToDismiss():
 		k.dismiss()
 	case k.d.InElection():
 		k.elect()
-	case k.isBroken(k.d.Holder):
-		k.leaveBrokenHolder()
-	case holder.Removed, k.isToReplace(), holder.Ready && k.holderLostItsData():
+	case k.isBroken(k.d.Primary):
+		k.leaveBrokenPrimary()
+	case primary.Removed, k.isToReplace(), primary.Ready && k.primaryLostItsData():
 		k.begin(registry.DatasetPhase_DATASET_ELECTING)
-		k.noteSilence(holder)
-	case holder.Ready && k.setBack() != nil:
+		k.noteSilence(primary)
+	case primary.Ready && k.setBack() != nil:
 		k.yield()
 	case k.d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER:
 		k.handOver()
@@ -148,9 +148,9 @@ func (k *decider) current(id string) *registry.DatasetCopy {
 	return nil
 }
 
-// holderLostItsData says that the holder has a new or empty pool.
-func (k *decider) holderLostItsData() bool {
-	r := k.current(k.d.Holder)
+// primaryLostItsData says that the primary has a new or empty pool.
+func (k *decider) primaryLostItsData() bool {
+	r := k.current(k.d.Primary)
 	return k.d.Started && r != nil && !r.HasData()
 }
 
@@ -163,13 +163,13 @@ func (k *decider) begin(phase registry.DatasetPhase) {
 	k.d.HeldUntil, k.d.StoppedMs, k.d.Unfenced = k.d.Term, 0, false
 }
 
-// promote makes a member the holder, and the former holder a standby.
+// promote makes a member the primary, and the former primary a standby.
 func (k *decider) promote(id, origin string) {
-	if k.passStretch(id); id != k.d.Holder {
+	if k.passStretch(id); id != k.d.Primary {
 		k.depose()
 	}
 	k.d.Standbys = without(k.d.Members(), id)
-	k.d.Holder, k.d.Origin, k.d.Started = id, origin, true
+	k.d.Primary, k.d.Origin, k.d.Started = id, origin, true
 	k.begin(registry.DatasetPhase_DATASET_SERVING)
 	k.d.HeldSince = nil
 	k.forgetRemoved()
@@ -187,11 +187,11 @@ func (k *decider) forgetRemoved() {
 }
 
 // emptied says that a machine has nothing left, and has stopped being a standby. An empty report that
-// names a holder is not enough: the first snapshot may have arrived since, and no order would remove it.
+// names a primary is not enough: the first snapshot may have arrived since, and no order would remove it.
 func (k *decider) emptied(id string) bool {
 	r := k.current(id)
 	hasNothing := r != nil && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
-	return hasNothing && r.HolderTerm == nil
+	return hasNothing && r.PrimaryTerm == nil
 }
 
 // keepsOnlySnapshots says that a machine stays among the dropped ones only for its history or its
@@ -213,5 +213,5 @@ func (k *decider) remove() {
 }
 
 func (k *decider) inSync(id string) bool {
-	return k.machine(id).Ready && slices.Contains(k.current(k.d.Holder).GetInSync(), id)
+	return k.machine(id).Ready && slices.Contains(k.current(k.d.Primary).GetInSync(), id)
 }

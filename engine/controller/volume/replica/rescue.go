@@ -7,9 +7,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// needsRescue says that a restore asks for another holder, and that no member has returned with its data.
+// needsRescue says that a restore asks for another primary, and that no member has returned with its data.
 func (k *decider) needsRescue() bool {
-	if k.d.Rescue == nil || k.machine(k.d.Holder).Ready && !k.d.InElection() {
+	if k.d.Rescue == nil || k.machine(k.d.Primary).Ready && !k.d.InElection() {
 		return false
 	}
 	return !slices.ContainsFunc(k.d.Members(), k.offersData)
@@ -17,11 +17,11 @@ func (k *decider) needsRescue() bool {
 
 func (k *decider) offersData(id string) bool { return k.machine(id).Ready && k.Reports[id].HasData() }
 
-// rescue chooses the machine that downloads the backups. It becomes the holder only once it has them
-// all, so a restore that fails leaves the dataset to its former holder.
+// rescue chooses the machine that downloads the backups. It becomes the primary only once it has them
+// all, so a restore that fails leaves the dataset to its former primary.
 func (k *decider) rescue() {
 	r := k.d.Rescue
-	if k.d.HoldersGrant().GetOpen() && !k.d.InElection() { // a grantor without a whole copy must close the term, too
+	if k.d.PrimariesGrant().GetOpen() && !k.d.InElection() { // a grantor without a whole copy must close the term, too
 		k.begin(registry.DatasetPhase_DATASET_ELECTING)
 	}
 	k.d.Waits = "it is being restored from its backups"
@@ -61,7 +61,7 @@ func (k *decider) rescueObstacle() string {
 	return k.grantObstacle()
 }
 
-// rescuer prefers a member, such as a holder that has got a new disk.
+// rescuer prefers a member, such as a primary that has got a new disk.
 func (k *decider) rescuer() string {
 	for _, id := range k.d.Members() {
 		if k.machine(id).Ready && k.Cluster.Refuses(id) == "" {
@@ -73,7 +73,7 @@ func (k *decider) rescuer() string {
 
 // takeOver begins a term without an origin. A former member that returns therefore sets its copy aside.
 func (k *decider) takeOver(id string) {
-	k.Event = fmt.Sprintf("is restored from backups on %s; the data on %s is no longer served", k.machine(id).Name, k.machine(k.d.Holder).Name)
+	k.Event = fmt.Sprintf("is restored from backups on %s; the data on %s is no longer served", k.machine(id).Name, k.machine(k.d.Primary).Name)
 	k.promote(id, "")
 	k.d.Started, k.d.Standbys, k.d.Dropped = false, nil, slices.Concat(k.d.Dropped, k.d.Standbys)
 	k.d.Retiring = nil

@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// withoutStandby is a site whose only copy is on a, and for which a restore asks for another holder.
+// withoutStandby is a site whose only copy is on a, and for which a restore asks for another primary.
 func withoutStandby(t *testing.T, a Machine) *site {
 	s := newSite(t)
 	s.Dataset.Copies, s.Dataset.Standbys, s.Dataset.Rescue, s.Wanted = 1, nil, &registry.Rescue{}, false
@@ -33,7 +33,7 @@ func TestRescuerTakesOverOnlyWithTheBackups(t *testing.T) {
 	}
 }
 
-func TestHolderThatReturnsBeforeTheTakeOverKeepsItsVolumes(t *testing.T) {
+func TestPrimaryThatReturnsBeforeTheTakeOverKeepsItsVolumes(t *testing.T) {
 	s := withoutStandby(t, Machine{Fenced: true})
 	s.after(0, "a [b]")
 	s.Dataset.Rescue.Ready, s.machines["a"] = true, Machine{Ready: true}

@@ -2,11 +2,11 @@ package replica
 
 import "slices"
 
-// A surplus standby may have a snapshot that the remaining standbys lack, and the holder may die
+// A surplus standby may have a snapshot that the remaining standbys lack, and the primary may die
 // before it has sent them that snapshot. So a standby is dropped in two steps:
 //
 //  1. It retires: it gets no more rounds, but keeps its copy, and returns for an election.
-//  2. The holder reports that another standby has caught up with it. Then it deletes its copy.
+//  2. The primary reports that another standby has caught up with it. Then it deletes its copy.
 
 // retire is the first step.
 func (k *decider) retire(id string) {
@@ -16,17 +16,17 @@ func (k *decider) retire(id string) {
 	delete(k.d.Unready, id)
 }
 
-// mayRetire says that a surplus standby is not needed for a failover, as far as the holder has reported.
+// mayRetire says that a surplus standby is not needed for a failover, as far as the primary has reported.
 func (k *decider) mayRetire(id string) bool {
 	// The report is about an earlier retirement, and would end this one at once.
-	isOutdated := slices.Contains(k.current(k.d.Holder).GetOvertaken(), id)
+	isOutdated := slices.Contains(k.current(k.d.Primary).GetOvertaken(), id)
 	return !isOutdated && !k.isLastCloser(id)
 }
 
-// isLastCloser says that no other standby could end the holder's lease yet, so that a failover
+// isLastCloser says that no other standby could end the primary's lease yet, so that a failover
 // without this one would need an operator.
 func (k *decider) isLastCloser(id string) bool {
-	g := k.d.HoldersGrant()
+	g := k.d.PrimariesGrant()
 	remains := func(closer string) bool { return closer != id && slices.Contains(k.d.Standbys, closer) }
 	isNeeded := k.d.Copies > 1 && slices.Contains(k.fitGrantors(), id)
 	return isNeeded && slices.Contains(g.GetClosers(), id) && !slices.ContainsFunc(g.Closers, remains)
@@ -35,7 +35,7 @@ func (k *decider) isLastCloser(id string) bool {
 // endRetirements is the second step. It also forgets machines that are standbys again, or removed.
 func (k *decider) endRetirements() {
 	k.d.Retiring = slices.DeleteFunc(k.d.Retiring, func(id string) bool {
-		isSpare := k.d.Copies < 2 || slices.Contains(k.current(k.d.Holder).GetOvertaken(), id)
+		isSpare := k.d.Copies < 2 || slices.Contains(k.current(k.d.Primary).GetOvertaken(), id)
 		return isSpare && !k.d.InElection() || !slices.Contains(k.d.Dropped, id)
 	})
 }

@@ -49,7 +49,7 @@ func TestRetirementEnds(t *testing.T) {
 func TestDroppedStandbyIsKnownUntilItHasDeletedItsCopy(t *testing.T) {
 	s := newRetiringSite(t)
 	term := s.Dataset.Term
-	s.Reports["b"] = &registry.DatasetCopy{Term: term, HolderTerm: term, Holder: "a"} // its first snapshot arrives
+	s.Reports["b"] = &registry.DatasetCopy{Term: term, PrimaryTerm: term, Primary: "a"} // its first snapshot arrives
 	s.after(time.Hour, "a [c]")
 	s.wantRetiring("[b]")
 	s.Reports["b"] = &registry.DatasetCopy{Term: term}
@@ -88,7 +88,7 @@ func TestElectionGoesOnWithoutASilentRetiringMachine(t *testing.T) {
 	s.wantRetiring("[b]")
 }
 
-func TestLastCloserStaysUntilTheHolderCountsAnother(t *testing.T) {
+func TestLastCloserStaysUntilThePrimaryCountsAnother(t *testing.T) {
 	s := newGrantedSite(t)
 	s.machines["b"] = Machine{Ready: true, Leaving: true, Drained: true}
 	s.after(0, "a [b c]")

@@ -23,7 +23,7 @@ var firstTerm = &registry.Term{Epoch: 1, Count: 1}
 func newTrio() *trio {
 	return &trio{
 		Cluster: fixed{}, lost: map[string]Machine{},
-		d:       &registry.Dataset{Volumes: []string{"data"}, Copies: 3, MaxLossMs: 20_000, Term: firstTerm, Started: true, Holder: "a", Standbys: []string{"b", "c"}},
+		d:       &registry.Dataset{Volumes: []string{"data"}, Copies: 3, MaxLossMs: 20_000, Term: firstTerm, Started: true, Primary: "a", Standbys: []string{"b", "c"}},
 		reports: map[string]*registry.DatasetCopy{"a": {Live: firstTerm, Term: firstTerm}, "b": {}, "c": {}},
 	}
 }
@@ -62,7 +62,7 @@ func (c *trio) elects(t *testing.T, want string) {
 	}
 }
 
-func TestHolderThatReturnsSetBackLosesTheElection(t *testing.T) {
+func TestPrimaryThatReturnsSetBackLosesTheElection(t *testing.T) {
 	c := newTrio()
 	c.lost["a"] = Machine{}
 	c.step()
@@ -80,29 +80,29 @@ func TestElectionPrefersTheBranchThatWasServedLast(t *testing.T) {
 		clear(c.lost)
 		c.has("a", 6, line)
 		c.has("b", 9, "1.1.5/a/100 1.1.9/c/300")
-		if c.step(); c.d.Holder != want || c.d.InElection() {
+		if c.step(); c.d.Primary != want || c.d.InElection() {
 			t.Errorf("a has %s: want the holder %s, got %v", line, want, c.d)
 		}
 	}
 }
 
-func TestHolderThatWinsAgainGivesNoWriteUp(t *testing.T) {
+func TestPrimaryThatWinsAgainGivesNoWriteUp(t *testing.T) {
 	c := newTrio()
 	c.lost["a"] = Machine{}
 	c.step()
 	clear(c.lost)
 	c.has("a", 9, "1.1.9/a/0")
 	c.has("b", 9, "1.1.9/a/0")
-	if c.step(); c.d.Holder != "a" || c.d.InElection() || lineage.HeldSince(c.d).Count != 1 {
+	if c.step(); c.d.Primary != "a" || c.d.InElection() || lineage.HeldSince(c.d).Count != 1 {
 		t.Fatalf("got %v", c.d)
 	}
-	c.d.Term, c.d.Holder = &registry.Term{Epoch: 1, Count: 5}, "b"
+	c.d.Term, c.d.Primary = &registry.Term{Epoch: 1, Count: 5}, "b"
 	if got := lineage.HeldSince(c.d); got.Count != 5 {
 		t.Errorf("in a later term with another holder, b is to have all writes since %v", got)
 	}
 }
 
-func TestSetBackHolderStopsItsUnitsAndYields(t *testing.T) {
+func TestSetBackPrimaryStopsItsUnitsAndYields(t *testing.T) {
 	c := newTrio()
 	c.has("a", 50, "1.1.5/a/0 1.1.50/b/0").SetBack = &registry.SetBack{Standby: "c", ServedMs: 15_000, InUse: true}
 	c.has("b", 50, "1.1.5/a/0 1.1.50/b/0")
@@ -116,10 +116,10 @@ func TestSetBackHolderStopsItsUnitsAndYields(t *testing.T) {
 	c.elects(t, "the copy on c takes over from a; up to 41 s of writes are lost; the disk of a was set back")
 }
 
-func TestSetBackHolderKeepsMoreThanMaxLossOfNewWrites(t *testing.T) {
+func TestSetBackPrimaryKeepsMoreThanMaxLossOfNewWrites(t *testing.T) {
 	c := newTrio()
 	c.reports["a"].SetBack = &registry.SetBack{Standby: "c", ServedMs: 3_600_000, InUse: true}
-	if got := c.step(); !strings.Contains(got, "kept on c") || c.d.Holder != "a" || lineage.HeldSince(c.d).Count != 2 {
+	if got := c.step(); !strings.Contains(got, "kept on c") || c.d.Primary != "a" || lineage.HeldSince(c.d).Count != 2 {
 		t.Errorf("%s: %v", got, c.d)
 	}
 }
@@ -148,7 +148,7 @@ func TestLossIsAnUpperBound(t *testing.T) {
 	lease := Machine{Silent: fence, FencesWithin: fence}
 	for _, tt := range []struct {
 		name               string
-		holder             Machine
+		primary            Machine
 		sequence           int
 		behindMs           int64
 		restarted, overdue bool
@@ -166,7 +166,7 @@ func TestLossIsAnUpperBound(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newTrio()
-			c.lost["a"], c.reports["a"].InSync, c.reports["a"].InSyncFrom = tt.holder, []string{"b"}, "1.1.7.00000000"
+			c.lost["a"], c.reports["a"].InSync, c.reports["a"].InSyncFrom = tt.primary, []string{"b"}, "1.1.7.00000000"
 			r := c.has("b", tt.sequence, "")
 			r.BehindMs, r.Restarted, r.Overdue = tt.behindMs, tt.restarted, tt.overdue
 			c.elects(t, tt.want)
@@ -174,7 +174,7 @@ func TestLossIsAnUpperBound(t *testing.T) {
 	}
 }
 
-func TestLossIsNamedIfAFormerHoldersWritableCopyTakesOver(t *testing.T) {
+func TestLossIsNamedIfAFormerPrimariesWritableCopyTakesOver(t *testing.T) {
 	c := newTrio()
 	c.d.Term, c.lost["a"] = &registry.Term{Epoch: 1, Count: 3}, Machine{}
 	c.has("b", 5, "1.1.5/a/0").Live = firstTerm

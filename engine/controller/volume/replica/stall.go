@@ -9,15 +9,15 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// A live holder that has stalled for 30 s is dismissed, in three steps:
+// A live primary that has stalled for 30 s is dismissed, in three steps:
 //
 //  1. An election closes its term, and compares the other copies. Its units run on.
 //  2. When nothing else keeps a standby from being promoted, the record names the units to kill.
-//  3. The holder reports that it has killed them, and the standby is promoted.
+//  3. The primary reports that it has killed them, and the standby is promoted.
 //
-// So a holder whose standbys turn out to be unfit has stopped nothing.
+// So a primary whose standbys turn out to be unfit has stopped nothing.
 
-// recoveryGap is how much later than its standby a holder may recover from a hang of their shared storage.
+// recoveryGap is how much later than its standby a primary may recover from a hang of their shared storage.
 const recoveryGap = 10 * time.Second
 
 // stallOf is what a live machine reports; nil: it makes progress, or its pool is broken.
@@ -34,9 +34,9 @@ func (k *decider) stallOf(id string) *registry.Stall {
 
 func failsRounds(s *registry.Stall) bool { return s.GetCause() == registry.StallCause_STALL_ROUNDS }
 
-// isDismissed says that the present election leaves out a live holder.
+// isDismissed says that the present election leaves out a live primary.
 func (k *decider) isDismissed(id string) bool {
-	return id == k.d.Holder && k.d.DismissalOf(id) != nil && k.Cluster.Machine(id).Ready
+	return id == k.d.Primary && k.d.DismissalOf(id) != nil && k.Cluster.Machine(id).Ready
 }
 
 // noteDismissals deletes those that have ended.
@@ -45,7 +45,7 @@ func (k *decider) noteDismissals() {
 		switch {
 		case k.d.DismissalOf(id) == nil, !slices.Contains(k.d.Machines(), id):
 			return true
-		case id == k.d.Holder:
+		case id == k.d.Primary:
 			return k.mayGoOn()
 		}
 		return k.current(id) != nil && k.current(id).Live == nil // no container has the volumes any more
@@ -55,23 +55,23 @@ func (k *decider) noteDismissals() {
 	}
 }
 
-// mayGoOn says that a dismissed holder is to take part in the election after all. A disk or a service
-// has recovered if the holder reports the election's term. Rounds rest in an election, so their
-// holder goes on only if no standby takes over.
+// mayGoOn says that a dismissed primary is to take part in the election after all. A disk or a service
+// has recovered if the primary reports the election's term. Rounds rest in an election, so their
+// primary goes on only if no standby takes over.
 func (k *decider) mayGoOn() bool {
-	if k.current(k.d.Holder) == nil || k.stallOf(k.d.Holder) != nil {
+	if k.current(k.d.Primary) == nil || k.stallOf(k.d.Primary) != nil {
 		return false
 	}
-	if !failsRounds(k.d.DismissalOf(k.d.Holder).Stall) {
+	if !failsRounds(k.d.DismissalOf(k.d.Primary).Stall) {
 		return true
 	}
-	return k.hasLasted(Condition{k.d.Holder, "dismissed"}, brokenAfter)
+	return k.hasLasted(Condition{k.d.Primary, "dismissed"}, brokenAfter)
 }
 
-// isToDismiss says that the holder has stalled for long enough, and that an election may replace it.
+// isToDismiss says that the primary has stalled for long enough, and that an election may replace it.
 func (k *decider) isToDismiss() bool {
-	stall := k.stallOf(k.d.Holder)
-	if stall == nil || k.isDismissed(k.d.Holder) || k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING {
+	stall := k.stallOf(k.d.Primary)
+	if stall == nil || k.isDismissed(k.d.Primary) || k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING {
 		return false
 	}
 	isDue := k.hasLasted(k.stalled(), registry.StallMax-registry.StallReportAfter)
@@ -86,18 +86,18 @@ func (k *decider) isToDismiss() bool {
 		return false
 	}
 	hasHeir := slices.ContainsFunc(k.d.Standbys, k.mayTakeOver)
-	isReplaceable := hasHeir && k.hasLasted(Condition{k.d.Holder, "replaceable"}, recoveryGap)
+	isReplaceable := hasHeir && k.hasLasted(Condition{k.d.Primary, "replaceable"}, recoveryGap)
 	return isDue && isReplaceable
 }
 
-func (k *decider) stalled() Condition { return Condition{k.d.Holder, "stalled"} }
+func (k *decider) stalled() Condition { return Condition{k.d.Primary, "stalled"} }
 
-// listedStandbys are those that the holder last knew to be current.
+// listedStandbys are those that the primary last knew to be current.
 func (k *decider) listedStandbys() []string {
 	if k.d.Confirming != nil {
 		return k.d.Confirming.Standbys
 	}
-	return k.Reports[k.d.Holder].GetInSync()
+	return k.Reports[k.d.Primary].GetInSync()
 }
 
 // mayTakeOver judges a standby by what is known before an election.
@@ -110,21 +110,21 @@ func (k *decider) mayTakeOver(id string) bool {
 // cordoned, or does not fit, passes the dataset on to another machine.
 func (k *decider) canRunAfter(promoted string) bool {
 	fits := func(id string) bool { return refuses(id, k.Reports, k.Cluster) == "" }
-	if failsRounds(k.stallOf(k.d.Holder)) { // such a holder looks sound as a standby, and would get the dataset back
+	if failsRounds(k.stallOf(k.d.Primary)) { // such a primary looks sound as a standby, and would get the dataset back
 		return fits(promoted)
 	}
 	return slices.ContainsFunc(k.d.Standbys, fits) || k.nextStandby() != ""
 }
 
-// dismiss is the first step. An election may be under way, if the holder was lost for a while.
+// dismiss is the first step. An election may be under way, if the primary was lost for a while.
 func (k *decider) dismiss() {
-	stall := k.stallOf(k.d.Holder)
+	stall := k.stallOf(k.d.Primary)
 	lasted := k.age(k.stalled()) + registry.StallReportAfter
 	if !k.d.InElection() {
 		k.begin(registry.DatasetPhase_DATASET_ELECTING)
 		k.carryPromotion()
 	}
-	k.addDismissal(k.d.Holder, &registry.Dismissal{Term: k.d.Term, Stall: stall, StalledMs: lasted.Milliseconds()})
+	k.addDismissal(k.d.Primary, &registry.Dismissal{Term: k.d.Term, Stall: stall, StalledMs: lasted.Milliseconds()})
 }
 
 func (k *decider) addDismissal(id string, d *registry.Dismissal) {
@@ -134,13 +134,13 @@ func (k *decider) addDismissal(id string, d *registry.Dismissal) {
 	k.d.Dismissals[id] = d
 }
 
-// dismissHungSuccessor lets the units return to the holder after a failed hand-over. The successor
-// may be unable to report them as gone. It need not kill them, since they start only on a holder.
+// dismissHungSuccessor lets the units return to the primary after a failed hand-over. The successor
+// may be unable to report them as gone. It need not kill them, since they start only on a primary.
 func (k *decider) dismissHungSuccessor() {
 	if !k.d.Stayed || k.d.Phase != registry.DatasetPhase_DATASET_SERVING {
 		return
 	}
-	for _, id := range without(k.d.Machines(), k.d.Holder) {
+	for _, id := range without(k.d.Machines(), k.d.Primary) {
 		r := k.Reports[id]
 		hasMissedTerm := r.HasHungDisk() && k.current(id) == nil
 		if hasMissedTerm && r.Live == nil && k.d.Dismissals[id] == nil {
@@ -151,12 +151,12 @@ func (k *decider) dismissHungSuccessor() {
 
 // awaitsKill is the second step. It returns false once the best copy may be promoted.
 func (k *decider) awaitsKill() bool {
-	d := k.d.DismissalOf(k.d.Holder)
-	hasKilled := k.Reports[k.d.Holder].GetKilledIn().Compare(k.d.Term) == 0
+	d := k.d.DismissalOf(k.d.Primary)
+	hasKilled := k.Reports[k.d.Primary].GetKilledIn().Compare(k.d.Term) == 0
 	switch {
 	case d == nil, len(k.d.Users) == 0:
 		return false
-	case !hasKilled && !k.isDismissed(k.d.Holder): // it is lost by now, and its lease has ended the units
+	case !hasKilled && !k.isDismissed(k.d.Primary): // it is lost by now, and its lease has ended the units
 		d.Units = nil
 		return false
 	case len(d.Units) == 0:
@@ -165,7 +165,7 @@ func (k *decider) awaitsKill() bool {
 	if hasKilled {
 		return false
 	}
-	k.d.Waits = k.machine(k.d.Holder).Name + " has not reported yet that it has killed the units"
+	k.d.Waits = k.machine(k.d.Primary).Name + " has not reported yet that it has killed the units"
 	return true
 }
 
@@ -175,10 +175,10 @@ func (k *decider) isPassedOver(id string) bool {
 	return k.stallOf(id) != nil && slices.ContainsFunc(k.d.Members(), hasAnswered)
 }
 
-// hungMs is for how long the holder's disk had taken no write when the holder was last heard.
+// hungMs is for how long the primary's disk had taken no write when the primary was last heard.
 func (k *decider) hungMs(best string) int64 {
-	hung := k.Reports[best].GetHolderHungMs()
-	if d := k.d.DismissalOf(k.d.Holder); d.GetStall().GetCause() == registry.StallCause_STALL_DISK {
+	hung := k.Reports[best].GetPrimaryHungMs()
+	if d := k.d.DismissalOf(k.d.Primary); d.GetStall().GetCause() == registry.StallCause_STALL_DISK {
 		return max(hung, d.StalledMs)
 	}
 	return hung
@@ -186,12 +186,12 @@ func (k *decider) hungMs(best string) int64 {
 
 // describeStall ends a failover's event with its cause, if that is a stall.
 func (k *decider) describeStall(best string) string {
-	holder := k.machine(k.d.Holder).Name
+	primary := k.machine(k.d.Primary).Name
 	if hung := time.Duration(k.hungMs(best)) * time.Millisecond; hung > 0 {
-		return fmt.Sprintf("; the disk of %s had taken no writes for %d s", holder, hung/time.Second)
+		return fmt.Sprintf("; the disk of %s had taken no writes for %d s", primary, hung/time.Second)
 	}
-	if d := k.d.DismissalOf(k.d.Holder); d != nil {
-		return "; " + d.Stall.Describe(holder)
+	if d := k.d.DismissalOf(k.d.Primary); d != nil {
+		return "; " + d.Stall.Describe(primary)
 	}
 	return ""
 }

@@ -17,7 +17,7 @@ const (
 // declineIfStalled ends an operator's move whose successor can't catch up. A slow copy goes on.
 func (k *decider) declineIfStalled() {
 	to := k.d.MoveTo
-	report := k.current(k.d.Holder)
+	report := k.current(k.d.Primary)
 	why := ""
 	switch problem := report.GetStandbyProblems()[to]; {
 	case to == "" || report.GetCaughtUp() == to:
@@ -31,10 +31,10 @@ func (k *decider) declineIfStalled() {
 	}
 }
 
-// undoIfStalled gives the holder its units back if a hand-over can't end.
+// undoIfStalled gives the primary its units back if a hand-over can't end.
 func (k *decider) undoIfStalled() {
-	from := k.machine(k.d.Holder).Name
-	why := k.Cluster.Occupied(k.d.Holder)
+	from := k.machine(k.d.Primary).Name
+	why := k.Cluster.Occupied(k.d.Primary)
 	if why == "" {
 		if !k.hasLasted(Condition{k.d.Successor, "hand-over"}, handOverMax) {
 			return
@@ -48,7 +48,7 @@ func (k *decider) undoIfStalled() {
 	k.stay()
 }
 
-func (k *decider) timedOut() Condition { return Condition{k.d.Holder, "hand-over timed out"} }
+func (k *decider) timedOut() Condition { return Condition{k.d.Primary, "hand-over timed out"} }
 
 // pausesMoves says that only an operator may begin a move now. A new leader tries once more.
 func (k *decider) pausesMoves() bool {

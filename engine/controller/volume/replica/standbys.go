@@ -15,17 +15,17 @@ func (k *decider) keepCopies() {
 	if k.d.Started { // so no standby has data that the record denies
 		k.addStandbys(wanted)
 	}
-	holder := k.current(k.d.Holder)
-	sound := k.machine(k.d.Holder).Ready && holder.GetLive() != nil && holder.Damage == ""
-	if sound && k.d.Successor == "" && k.d.Unready[k.d.Holder] == "" {
+	primary := k.current(k.d.Primary)
+	sound := k.machine(k.d.Primary).Ready && primary.GetLive() != nil && primary.Damage == ""
+	if sound && k.d.Successor == "" && k.d.Unready[k.d.Primary] == "" {
 		k.dropStandbys(max(wanted, 0))
 	}
 }
 
 // addStandbys adds one for each that is missing, or is to be replaced.
 func (k *decider) addStandbys(wanted int) {
-	// Units that can't run on the holder don't wait for a standby to recover.
-	urgent := k.d.Unready[k.d.Holder] != "" && k.Fits[k.d.Holder].Misfit != "" && k.d.Successor == ""
+	// Units that can't run on the primary don't wait for a standby to recover.
+	urgent := k.d.Unready[k.d.Primary] != "" && k.Fits[k.d.Primary].Misfit != "" && k.d.Successor == ""
 	lostLast := k.hasLostLastStandby()
 	var counted, flawed, shared int
 	for _, id := range k.d.Standbys {
@@ -87,9 +87,9 @@ func (k *decider) hasLostLastStandby() bool {
 	return len(k.d.ConfirmsFor) > 0 && !slices.ContainsFunc(k.d.Standbys, remains)
 }
 
-// isGone says that a standby takes no snapshots, and that the holder is not to blame.
+// isGone says that a standby takes no snapshots, and that the primary is not to blame.
 func (k *decider) isGone(id string) bool {
-	return k.machine(id).Lost || k.isBroken(id) || slices.Contains(k.current(k.d.Holder).GetFailing(), id)
+	return k.machine(id).Lost || k.isBroken(id) || slices.Contains(k.current(k.d.Primary).GetFailing(), id)
 }
 
 // pausesWrites says that a standby is about to go down, for which confirm=always needs another.
@@ -99,13 +99,13 @@ func (k *decider) pausesWrites(id string) bool { return k.d.ConfirmsAlways && k.
 // is in sync, and the rest only to ready ones.
 func (k *decider) dropStandbys(wanted int) {
 	whole := slices.DeleteFunc(slices.Clone(k.d.Standbys), func(id string) bool {
-		intact := k.Reports[id].HasData() && k.Reports[id].GetDamage() == "" // the holder is late to learn of a lost disk
+		intact := k.Reports[id].HasData() && k.Reports[id].GetDamage() == "" // the primary is late to learn of a lost disk
 		isGoing := k.machine(id).Drained || k.isGone(id) || k.pausesWrites(id)
 		return !intact || !k.inSync(id) || isGoing
 	})
 	ready := slices.DeleteFunc(slices.Clone(whole), func(id string) bool { return k.flaw(id).why != "" })
 	for _, id := range slices.Clone(k.d.Standbys) {
-		if wanted == 0 && k.Reports[k.d.Holder].GetUnverified() && k.Reports[id].HasData() {
+		if wanted == 0 && k.Reports[k.d.Primary].GetUnverified() && k.Reports[id].HasData() {
 			continue // it may be the only undamaged copy
 		}
 		if slices.Contains(k.d.Witnesses, id) {

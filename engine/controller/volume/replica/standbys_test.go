@@ -52,14 +52,14 @@ func TestLostLastStandbyIsReplacedWhateverItWasDoing(t *testing.T) {
 	}
 }
 
-func TestPromotedLastStandbyIsReplacedWhateverTheHolderWasDoing(t *testing.T) {
+func TestPromotedLastStandbyIsReplacedWhateverThePrimaryWasDoing(t *testing.T) {
 	for pursuit, begin := range pursuits {
 		t.Run(pursuit, func(t *testing.T) {
 			s := newProvenSite(t)
 			s.Dataset.ConfirmsAlways = true
 			begin(s, "a")
 			s.change("a", die)
-			s.Reports["b"].HearsHolder = false
+			s.Reports["b"].HearsPrimary = false
 			s.after(0, "a [b] electing")
 			s.votes("b", 9, 3000)
 			s.after(0, "b [a c]")

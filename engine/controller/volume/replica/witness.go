@@ -6,11 +6,11 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// A holder can come back from a reboot with a reverted disk, and only a standby from before the
+// A primary can come back from a reboot with a reverted disk, and only a standby from before the
 // reboot can tell. Such a witness is therefore not dropped until the two were compared, and with
 // confirm=always no other standby takes its place.
 
-// callWitnesses is due when the holder reports another boot.
+// callWitnesses is due when the primary reports another boot.
 func (k *decider) callWitnesses() {
 	if k.d.StretchBoot == "" || len(k.d.Witnesses) > 0 {
 		return
@@ -22,10 +22,10 @@ func (k *decider) callWitnesses() {
 	}
 }
 
-// dismissWitnesses takes the holder's report. Each round begins with a comparison of the copies,
+// dismissWitnesses takes the primary's report. Each round begins with a comparison of the copies,
 // for which a standby need not be able to write.
-func (k *decider) dismissWitnesses(holder *registry.DatasetCopy) {
-	compared := slices.Concat(holder.InSync, holder.Compared)
+func (k *decider) dismissWitnesses(primary *registry.DatasetCopy) {
+	compared := slices.Concat(primary.InSync, primary.Compared)
 	if slices.ContainsFunc(k.d.Witnesses, func(id string) bool { return slices.Contains(compared, id) }) {
 		k.d.Witnesses = nil
 	}
@@ -43,6 +43,6 @@ func (k *decider) declineWithoutWitness() {
 	k.noteUnready()
 	k.d.Successor = ""
 	if !slices.ContainsFunc(k.d.Witnesses, func(id string) bool { return !k.isGone(id) }) {
-		k.decline(k.machine(k.d.Holder).Name + " was not compared with a standby since its reboot; see clusterctl status")
+		k.decline(k.machine(k.d.Primary).Name + " was not compared with a standby since its reboot; see clusterctl status")
 	}
 }

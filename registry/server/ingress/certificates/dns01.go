@@ -208,7 +208,7 @@ func (h Handlers) storeTXTRecords(r *handler.Request, in ingress.TXTRecords) err
 
 // UnsignedWildcards has a warning for each wildcard route that the ACME server of these settings will
 // not sign. It leaves out the hosts that one of the units gives another certificate.
-func UnsignedWildcards(settings *registry.Ingress, units iter.Seq[ownership.Holder]) map[route.Host]string {
+func UnsignedWildcards(settings *registry.Ingress, units iter.Seq[ownership.Claimant]) map[route.Host]string {
 	isOrdered := map[route.Host]bool{}
 	for u := range units {
 		for _, rule := range u.Rules {

@@ -44,7 +44,7 @@ func (e Excluded) String() string {
 
 // Excludes lists each such host once, with its first unit. Without settings, ACME may yet be
 // chosen, so only hosts with certificate=cluster count.
-func (l Limit) Excludes(settings *registry.Ingress, units iter.Seq[ownership.Holder]) []Excluded {
+func (l Limit) Excludes(settings *registry.Ingress, units iter.Seq[ownership.Claimant]) []Excluded {
 	if len(l) == 0 {
 		return nil
 	}
@@ -76,8 +76,8 @@ func (l Limit) Excludes(settings *registry.Ingress, units iter.Seq[ownership.Hol
 }
 
 // RoutedUnits yields the stored units that may have routes.
-func RoutedUnits(view registry.View) iter.Seq[ownership.Holder] {
-	return ownership.NewFrontendReader(view.File).Holders(view)
+func RoutedUnits(view registry.View) iter.Seq[ownership.Claimant] {
+	return ownership.NewFrontendReader(view.File).Claimants(view)
 }
 
 func parseLimit(domains []string) (limit Limit, _ error) {

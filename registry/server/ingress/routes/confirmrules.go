@@ -67,7 +67,7 @@ func (c confirmRules) fill(r *ingress.Route, known datasets) {
 	}
 	r.Datasets = needed
 	r.GoesAlone = slices.ContainsFunc(r.Datasets, known.goesAlone)
-	// Such a holder never goes on alone, so a request that skipped the check would only time out.
+	// Such a primary never goes on alone, so a request that skipped the check would only time out.
 	r.ConfirmAlways = r.ConfirmAlways || slices.ContainsFunc(r.Datasets, known.confirmsAlways)
 	r.Uniting = r.ConfirmAlways && slices.ContainsFunc(units, known.areApart)
 }

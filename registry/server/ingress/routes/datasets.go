@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// datasets has the datasets that confirm answers. Only their records count: a holder whose
+// datasets has the datasets that confirm answers. Only their records count: a primary whose
 // clusterd hangs still confirms.
 type datasets struct {
 	byName map[string]dataset
@@ -33,7 +33,7 @@ func newDatasets() datasets {
 func (x *index) readDataset(p *status.Snapshot, name string) {
 	var now dataset
 	if d := registry.Lookup[registry.Dataset](p.View, registry.DatasetKey(name)); len(d.GetConfirmsFor()) > 0 {
-		now.Dataset = ingress.Dataset{Name: name, Holder: registry.MachineID(d.Holder), Address: d.Addresses[d.Holder], Stretch: d.Stretch, Electing: d.InElection()}
+		now.Dataset = ingress.Dataset{Name: name, Primary: registry.MachineID(d.Primary), Address: d.Addresses[d.Primary], Stretch: d.Stretch, Electing: d.InElection()}
 		now.units = d.ConfirmsFor
 		now.always = d.ConfirmsAlways || d.GoesAlone
 		now.alone = d.GoesAlone

@@ -25,8 +25,8 @@ func confirming(table *ingress.Table) string {
 	return strings.Join(lines, "; ")
 }
 
-func heldBy(name, holder string, stretch uint64, edits ...func(*registry.Dataset)) ops {
-	d := &registry.Dataset{Holder: holder, Stretch: stretch, Addresses: map[string]string{holder: "at-" + holder}, ConfirmsFor: []string{"web.service"}}
+func heldBy(name, primary string, stretch uint64, edits ...func(*registry.Dataset)) ops {
+	d := &registry.Dataset{Primary: primary, Stretch: stretch, Addresses: map[string]string{primary: "at-" + primary}, ConfirmsFor: []string{"web.service"}}
 	for _, edit := range edits {
 		edit(d)
 	}

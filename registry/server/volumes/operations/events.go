@@ -14,7 +14,7 @@ import (
 
 // logEvents records the result of an operation for each unit that has its volumes, or else for the cluster.
 func logEvents(log *slog.Logger, p *status.Snapshot, o *registry.Operation) {
-	if o.Kind == operation.HandOver { // the engine reports the new holder
+	if o.Kind == operation.HandOver { // the engine reports the new primary
 		return
 	}
 	units := slices.DeleteFunc(slices.Clone(o.Users), func(name string) bool { return unit.MakesVolume(unit.Name(name)) })

@@ -162,7 +162,7 @@ func newWorld(t *testing.T, s scenario, seed uint64, faults map[int]fault) *worl
 	if s.replicated { // one dataset each, as before a merge
 		w.machines["b"].volumes = maps.Clone(w.machines["a"].volumes)
 		for name := range w.machines["a"].volumes {
-			w.put(registry.DatasetKey(name), &registry.Dataset{Volumes: []string{name}, Holder: "a", Standbys: []string{"b"}, Term: &registry.Term{Count: 1}})
+			w.put(registry.DatasetKey(name), &registry.Dataset{Volumes: []string{name}, Primary: "a", Standbys: []string{"b"}, Term: &registry.Term{Count: 1}})
 		}
 	}
 	w.round()
@@ -296,7 +296,7 @@ func (w *world) run(m *machine) {
 // home is where placement sees a volume. Of two plain copies it takes the one that was made last.
 func (w *world) home(volume string) string {
 	if d := get[registry.Dataset](w, registry.DatasetKey(volume)); d != nil {
-		return d.Holder
+		return d.Primary
 	}
 	for _, name := range []string{"b", "a"} {
 		spare := slices.ContainsFunc(w.operation().GetSpares(), func(s *registry.SpareCopy) bool { return s.Machine == name && s.Volume == volume })
@@ -311,28 +311,28 @@ func (w *world) home(volume string) string {
 // replicate sends only for a barrier or a hand-over, so a failover loses all that it may.
 func (w *world) replicate(volume string) {
 	d := get[registry.Dataset](w, registry.DatasetKey(volume))
-	holder, standby := w.machines[d.Holder], w.machines[d.Standbys[0]]
+	primary, standby := w.machines[d.Primary], w.machines[d.Standbys[0]]
 	promote := func() {
-		d.Holder, d.Standbys, d.Phase, d.Term.Count = d.Standbys[0], []string{d.Holder}, 0, d.Term.Count+1
+		d.Primary, d.Standbys, d.Phase, d.Term.Count = d.Standbys[0], []string{d.Primary}, 0, d.Term.Count+1
 	}
 	switch {
-	case holder.off && !standby.off:
+	case primary.off && !standby.off:
 		promote()
-	case holder.off || w.random.IntN(2) == 0:
-	case d.MoveTo == d.Holder:
+	case primary.off || w.random.IntN(2) == 0:
+	case d.MoveTo == d.Primary:
 		d.MoveTo, d.Phase = "", 0
 	case d.MoveTo != "" && standby.off:
 		d.MoveTo, d.Phase, d.Declined = "", 0, "it does not answer"
 	case d.MoveTo != "" && d.Phase == 0:
 		d.Phase = registry.DatasetPhase_DATASET_HANDING_OVER
 	case d.MoveTo != "":
-		standby.volumes[volume], d.MoveTo = holder.volumes[volume], ""
+		standby.volumes[volume], d.MoveTo = primary.volumes[volume], ""
 		promote()
 	case d.BarrierPassed < d.BarrierAsked:
-		standby.volumes[volume], d.BarrierPassed = holder.volumes[volume], d.BarrierAsked
+		standby.volumes[volume], d.BarrierPassed = primary.volumes[volume], d.BarrierAsked
 	}
 	w.put(registry.DatasetKey(volume), d)
-	w.put(registry.CopyReportsOf(registry.MachineID(d.Holder))+volume, &registry.DatasetCopy{Term: d.Term})
+	w.put(registry.CopyReportsOf(registry.MachineID(d.Primary))+volume, &registry.DatasetCopy{Term: d.Term})
 }
 
 func (w *world) release() {

@@ -29,7 +29,7 @@ const (
 	defaultSecret = "backup"
 )
 
-// Lister lists backups, whether or not their volumes have a holder.
+// Lister lists backups, whether or not their volumes have a primary.
 type Lister struct {
 	Remote    *handler.Remote
 	Authority *pki.Authority // opens the secrets
@@ -129,7 +129,7 @@ func (q ListQuery) machines(p *status.Snapshot) (all []registry.MachineID) {
 	return all
 }
 
-// queriesFor returns where to look for the backups of a volume, or of all if it is empty. Each holder
+// queriesFor returns where to look for the backups of a volume, or of all if it is empty. Each primary
 // is asked, because a directory may be another one on each machine.
 func queriesFor(datasets map[string]status.Dataset, volume, secret string) (all []ListQuery) {
 	if d := datasets[volume]; d.GetBackup() != nil {
@@ -139,7 +139,7 @@ func queriesFor(datasets map[string]status.Dataset, volume, secret string) (all 
 		d := datasets[name]
 		own := d.Backup.For(name).GetSecret()
 		wanted := own != "" && cmp.Or(secret, own) == own
-		same := func(q ListQuery) bool { return q.Secret == own && q.Dataset.Holder == d.Holder }
+		same := func(q ListQuery) bool { return q.Secret == own && q.Dataset.Primary == d.Primary }
 		if wanted && !slices.ContainsFunc(all, same) {
 			all = append(all, ListQuery{Secret: own, Dataset: d})
 		}

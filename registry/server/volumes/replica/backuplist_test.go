@@ -10,8 +10,8 @@ import (
 )
 
 func TestWhereBackupsAreLookedFor(t *testing.T) {
-	on := func(holder string, backup *registry.BackupOrder) status.Dataset {
-		return status.Dataset{Dataset: &registry.Dataset{Holder: holder, Backup: backup}}
+	on := func(primary string, backup *registry.BackupOrder) status.Dataset {
+		return status.Dataset{Dataset: &registry.Dataset{Primary: primary, Backup: backup}}
 	}
 	shop := on("m1", &registry.BackupOrder{Secret: "near", Elsewhere: map[string]*registry.BackupOrder{"media": {Secret: "far"}}})
 	site := map[string]status.Dataset{"db": shop, "media": shop, "wal": shop, "cache": on("m3", nil), "wiki": on("m2", &registry.BackupOrder{Secret: "near"})}
@@ -30,7 +30,7 @@ func TestWhereBackupsAreLookedFor(t *testing.T) {
 	} {
 		var got []string
 		for _, q := range queriesFor(row.datasets, row.volume, row.secret) {
-			got = append(got, q.Secret+"@"+q.Dataset.GetHolder())
+			got = append(got, q.Secret+"@"+q.Dataset.GetPrimary())
 		}
 		if strings.Join(got, " ") != row.want {
 			t.Errorf("%s: got %v, want %s", row.name, got, row.want)

@@ -49,7 +49,7 @@ func (h handlers) checkBackup(r *handler.Request, in api.BackupCheck) (*api.Back
 	for _, v := range p.Volumes(in.Volume) { // with Backup= in a .volume file, the container is another unit
 		in.Units = append(in.Units, v.Units...)
 	}
-	out, err := AskHolder(r.Context(), h.Remote, p, d, calls.LocalCheckBackupCall, in)
+	out, err := AskPrimary(r.Context(), h.Remote, p, d, calls.LocalCheckBackupCall, in)
 	r.Audit.Skip = err == nil && out.UnderWay
 	return out, audited(r, err)
 }

@@ -72,19 +72,19 @@ func FindToChange(p *status.Snapshot, volume string) (status.Dataset, error) {
 	return d, err
 }
 
-// AskHolder makes a call about a {dataset} on the machine that holds it.
-func AskHolder[In, Out any](ctx context.Context, remote *handler.Remote, p *status.Snapshot, d status.Dataset, call api.Call[In, Out], in In) (*Out, error) {
-	holder := registry.MachineID(d.Holder)
-	if m := p.Machine(holder); !m.Reachable() {
-		return nil, api.Conflict("volume %s: it is on %s, which is %s; try again once it has a holder", d.Volumes[0], p.Called(holder), m.State)
+// AskPrimary makes a call about a {dataset} on the machine that holds it.
+func AskPrimary[In, Out any](ctx context.Context, remote *handler.Remote, p *status.Snapshot, d status.Dataset, call api.Call[In, Out], in In) (*Out, error) {
+	primary := registry.MachineID(d.Primary)
+	if m := p.Machine(primary); !m.Reachable() {
+		return nil, api.Conflict("volume %s: it is on %s, which is %s; try again once it has a holder", d.Volumes[0], p.Called(primary), m.State)
 	}
-	client, err := remote.Peer(p, holder)
+	client, err := remote.Peer(p, primary)
 	if err != nil {
 		return nil, err
 	}
 	out, err := call.At(d.Name).Do(ctx, client, in)
 	if err != nil {
-		return nil, fmt.Errorf("machine %s: %w", p.Called(holder), err)
+		return nil, fmt.Errorf("machine %s: %w", p.Called(primary), err)
 	}
 	return &out, nil
 }
@@ -106,25 +106,25 @@ func Change(ctx context.Context, w *handler.Writer, volume string, change func(*
 
 func (h handlers) promote(r *handler.Request, _ api.None) error {
 	return audited(r, Change(r.Context(), h.Writer, r.PathValue("volume"), func(p *status.Snapshot, d status.Dataset) error {
-		holder := p.Called(registry.MachineID(d.Holder))
+		primary := p.Called(registry.MachineID(d.Primary))
 		switch {
-		case d.InElection(), d.RunsOnGrant(), p.CopyReport(d, d.Holder).GetSetBack() != nil:
+		case d.InElection(), d.RunsOnGrant(), p.CopyReport(d, d.Primary).GetSetBack() != nil:
 			d.AcceptLoss = true
 			return nil
-		case p.StallOf(d, d.Holder) != nil && len(d.Standbys) > 0:
+		case p.StallOf(d, d.Primary) != nil && len(d.Standbys) > 0:
 			d.AcceptLoss = true
 			return nil
 		case p.OnlyBackupIsLeft(d):
-			return api.Conflict("volume %s has no standby copy; bring %s back, or restore its backup: %s", r.PathValue("volume"), holder, p.RestoreCommand(d))
+			return api.Conflict("volume %s has no standby copy; bring %s back, or restore its backup: %s", r.PathValue("volume"), primary, p.RestoreCommand(d))
 		case slices.Contains(p.HeldVolumes(d), r.PathValue("volume")):
 			d.Accepted = slices.Compact(slices.Sorted(slices.Values(append(d.Accepted, p.HeldVolumes(d)...))))
 			return nil
-		case p.Machine(registry.MachineID(d.Holder)).Reachable():
-			return api.Conflict("%s holds volume %s, and is alive; to choose another holder: clusterctl volume move %[2]s MACHINE", holder, r.PathValue("volume"))
+		case p.Machine(registry.MachineID(d.Primary)).Reachable():
+			return api.Conflict("%s holds volume %s, and is alive; to choose another holder: clusterctl volume move %[2]s MACHINE", primary, r.PathValue("volume"))
 		case len(d.Standbys) == 0:
-			return api.Conflict("volume %s has no standby copy; %s must return", r.PathValue("volume"), holder)
+			return api.Conflict("volume %s has no standby copy; %s must return", r.PathValue("volume"), primary)
 		}
-		return api.Conflict("%s may still write to volume %s, or no unit is to run with it; once that machine is off, confirm it: clusterctl machine confirm-dead %[1]s", holder, r.PathValue("volume"))
+		return api.Conflict("%s may still write to volume %s, or no unit is to run with it; once that machine is off, confirm it: clusterctl machine confirm-dead %[1]s", primary, r.PathValue("volume"))
 	}))
 }
 
@@ -139,7 +139,7 @@ func audited(r *handler.Request, err error, more ...any) error {
 func (h handlers) handOver(r *handler.Request, in api.VolumeHandOver) error {
 	return audited(r, Change(r.Context(), h.Writer, r.PathValue("volume"), func(p *status.Snapshot, d status.Dataset) error {
 		to, err := p.Find(in.Machine)
-		if err == nil && string(to) != d.Holder { // that calls a move off
+		if err == nil && string(to) != d.Primary { // that calls a move off
 			err = operation.CheckVolumeFree(p, r.PathValue("volume"), to)
 		}
 		if err == nil {
@@ -155,12 +155,12 @@ func (h handlers) handOver(r *handler.Request, in api.VolumeHandOver) error {
 
 // CheckHandOver returns an error if a volume's dataset can't be asked to move now.
 func CheckHandOver(p *status.Snapshot, d status.Dataset, volume string, to registry.MachineID) error {
-	switch holder := registry.MachineID(d.Holder); {
+	switch primary := registry.MachineID(d.Primary); {
 	case d.Removed:
 		return api.Conflict("volume %s is being removed", volume)
-	case d.InElection() || !p.Machine(holder).Reachable():
+	case d.InElection() || !p.Machine(primary).Reachable():
 		return api.Conflict("volume %s has no holder that could hand it over; see clusterctl volume problems", volume)
-	case d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && d.Successor != string(to) && to != holder:
+	case d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && d.Successor != string(to) && to != primary:
 		return api.Conflict("volume %s is just moving to %s; try again afterwards", volume, p.Called(registry.MachineID(d.Successor)))
 	}
 	return nil
@@ -172,5 +172,5 @@ func (h handlers) lag(r *handler.Request, _ api.None) (*api.VolumeLag, error) {
 	if err != nil {
 		return nil, err
 	}
-	return AskHolder(r.Context(), h.Remote, p, d, calls.LocalVolumeLagCall, api.None{})
+	return AskPrimary(r.Context(), h.Remote, p, d, calls.LocalVolumeLagCall, api.None{})
 }

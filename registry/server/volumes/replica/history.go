@@ -56,7 +56,7 @@ func ofVolume[In, Out any](h handlers, handle func(*handler.Request, *status.Sna
 	}
 }
 
-// askMachine is AskHolder for any machine of a dataset.
+// askMachine is AskPrimary for any machine of a dataset.
 func askMachine[In, Out any](ctx context.Context, remote *handler.Remote, p *status.Snapshot, d status.Dataset, m registry.MachineID, call api.Call[In, Out], in In) (out Out, err error) {
 	if info := p.Machine(m); !info.Reachable() {
 		return out, api.Conflict("machine %s is %s", p.Called(m), info.State)
@@ -87,11 +87,11 @@ func (h handlers) listSnapshots(r *handler.Request, p *status.Snapshot, d status
 
 func (h handlers) takeSnapshot(r *handler.Request, p *status.Snapshot, d status.Dataset, _ api.None) (*api.VolumeSnapshot, error) {
 	r.Audit.Add("volume", r.PathValue("volume"))
-	s, err := AskHolder(r.Context(), h.Remote, p, d, calls.LocalTakeSnapshotCall, api.SnapshotRequest{})
+	s, err := AskPrimary(r.Context(), h.Remote, p, d, calls.LocalTakeSnapshotCall, api.SnapshotRequest{})
 	if err != nil {
 		return nil, err
 	}
-	return &api.VolumeSnapshot{Name: s.String(), Snapshot: *s, MachineName: machineName(p, registry.MachineID(d.Holder))}, nil
+	return &api.VolumeSnapshot{Name: s.String(), Snapshot: *s, MachineName: machineName(p, registry.MachineID(d.Primary))}, nil
 }
 
 func (h handlers) deleteSnapshot(r *handler.Request, p *status.Snapshot, d status.Dataset, _ api.None) (*api.VolumeSnapshot, error) {
@@ -106,7 +106,7 @@ func (h handlers) deleteSnapshot(r *handler.Request, p *status.Snapshot, d statu
 	return &s, err
 }
 
-// deleteCopy succeeds if the snapshot is gone already: a standby follows its holder's deletions.
+// deleteCopy succeeds if the snapshot is gone already: a standby follows its primary's deletions.
 func (h handlers) deleteCopy(ctx context.Context, p *status.Snapshot, d status.Dataset, m registry.MachineID, s api.VolumeSnapshot) (err error) {
 	if s.Kind == history.Kept {
 		_, err = askMachine(ctx, h.Remote, p, d, m, calls.LocalDeleteKeptCall, calls.SnapshotName{Name: s.Name})
@@ -132,7 +132,7 @@ func volumesToRestore(volume string, p *status.Snapshot, d status.Dataset, in ap
 	return volumes, operation.CheckVolumeFree(p, volume, "")
 }
 
-// CheckRestore returns the volumes of a restore, if their holder has the snapshot.
+// CheckRestore returns the volumes of a restore, if their primary has the snapshot.
 func CheckRestore(ctx context.Context, remote *handler.Remote, p *status.Snapshot, volume string, in api.VolumeRestore) ([]api.Volume, error) {
 	h := handlers{Remote: remote}
 	d, err := Find(p, volume)
@@ -143,14 +143,14 @@ func CheckRestore(ctx context.Context, remote *handler.Remote, p *status.Snapsho
 	if err != nil {
 		return nil, err
 	}
-	holder := registry.MachineID(d.Holder)
+	primary := registry.MachineID(d.Primary)
 	switch s, err := h.findSnapshot(ctx, p, d, in.Snapshot, in.Volumes...); {
 	case err != nil:
 		return nil, err
 	case s.Kind == history.Kept:
 		return nil, api.BadRequest("%s has writes of a former holder, and can't be restored; export it, and import what you need: clusterctl volume export %s FILE --snapshot %[1]s", s.Name, in.Volumes[0])
-	case s.Machine != holder:
-		return nil, api.Conflict("snapshot %s is on %s, and %s holds the volume; move it there first: clusterctl volume move %s %[2]s", s.Name, p.Called(s.Machine), p.Called(holder), in.Volumes[0])
+	case s.Machine != primary:
+		return nil, api.Conflict("snapshot %s is on %s, and %s holds the volume; move it there first: clusterctl volume move %s %[2]s", s.Name, p.Called(s.Machine), p.Called(primary), in.Volumes[0])
 	}
 	return volumes, nil
 }
@@ -160,7 +160,7 @@ func (h handlers) planRestore(r *handler.Request, p *status.Snapshot, d status.D
 	if err != nil {
 		return nil, err
 	}
-	units, err := volumemove.PlanUnits(p, volumes, registry.MachineID(d.Holder), in.Stop) // as for a move to where they are
+	units, err := volumemove.PlanUnits(p, volumes, registry.MachineID(d.Primary), in.Stop) // as for a move to where they are
 	if err != nil {
 		return nil, err
 	}

@@ -72,7 +72,7 @@ func (l LastBackups) Take(ctx context.Context, p *status.Snapshot, in lastbackup
 	return l.ask(ctx, p, in.Volumes, lastbackup.Order{Attempt: in.Attempt})
 }
 
-// TakeIfChanged is Take for the volumes that have changed since their holder has made a last backup.
+// TakeIfChanged is Take for the volumes that have changed since their primary has made a last backup.
 func (l LastBackups) TakeIfChanged(
 	ctx context.Context, p *status.Snapshot, in lastbackup.Request,
 ) (api.VolumeBackups, error) {
@@ -101,7 +101,7 @@ func (l LastBackups) ask(
 		own := byDataset[name]
 		asking.Go(func() {
 			var err error
-			results[i], err = l.askHolder(ctx, p, datasets[own[0]], own, order)
+			results[i], err = l.askPrimary(ctx, p, datasets[own[0]], own, order)
 			if err != nil {
 				errs[i] = api.Conflict("the last backup of %s has failed: %v", phrase.SomeOf(own), err)
 			}
@@ -111,16 +111,16 @@ func (l LastBackups) ask(
 	return sumOf(results), cmp.Or(errs...)
 }
 
-func (l LastBackups) askHolder(
+func (l LastBackups) askPrimary(
 	ctx context.Context, p *status.Snapshot, d status.Dataset, volumes []string, order lastbackup.Order,
 ) (api.VolumeBackups, error) {
 	order.Repositories = map[string]lastbackup.Repository{}
 	for _, volume := range volumes {
 		secret := backupSecretOf(d, volume)
-		value, _ := secrets.Current(p, l.Authority, secret) // the holder misses it only if the volume has data
+		value, _ := secrets.Current(p, l.Authority, secret) // the primary misses it only if the volume has data
 		order.Repositories[volume] = lastbackup.Repository{Secret: secret, Value: value}
 	}
-	made, err := AskHolder(ctx, l.Remote, p, d, lastbackup.LocalCall, order)
+	made, err := AskPrimary(ctx, l.Remote, p, d, lastbackup.LocalCall, order)
 	if err != nil {
 		return api.VolumeBackups{}, err
 	}

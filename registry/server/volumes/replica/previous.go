@@ -7,7 +7,7 @@ import (
 )
 
 // restoreBackupRoute serves a control machine of 0.5, which passes [api.RestoreBackupCall] on to the
-// volume's holder, without an operation.
+// volume's primary, without an operation.
 func restoreBackupRoute(keeper *api.Client) handler.Route {
 	return Relay(keeper, calls.LocalRestoreBackupCall)
 }

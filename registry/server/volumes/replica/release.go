@@ -24,7 +24,7 @@ import (
 const releaseWait = 20 * time.Second
 
 const (
-	// moveWait is how long one call waits for the end of a hand-over, and then for the new holder.
+	// moveWait is how long one call waits for the end of a hand-over, and then for the new primary.
 	moveWait      = 5 * time.Second
 	moveLookEvery = 250 * time.Millisecond
 )
@@ -96,7 +96,7 @@ func (r Release) Snapshot(
 		moving := slices.IndexFunc(all, func(d *setDataset) bool { return d.isHandedOver(p) })
 		switch {
 		case moving >= 0 && time.Now().Before(moveEnd):
-			retryEnd = time.Now().Add(moveWait) // the new holder needs a moment, too
+			retryEnd = time.Now().Add(moveWait) // the new primary needs a moment, too
 		case moving >= 0 && r.NeedsSnapshot:
 			return nil, all[moving].movingError(p, r.Set)
 		default:
@@ -113,15 +113,15 @@ func (r Release) Snapshot(
 	}
 }
 
-// isHandedOver says that the dataset is between two holders in a planned move.
+// isHandedOver says that the dataset is between two primaries in a planned move.
 func (d *setDataset) isHandedOver(p *status.Snapshot) bool {
-	return d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && p.Machine(registry.MachineID(d.Holder)).Reachable()
+	return d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && p.Machine(registry.MachineID(d.Primary)).Reachable()
 }
 
-// mayPass says that a working holder has declined the snapshot, as it does just before and after a move.
+// mayPass says that a working primary has declined the snapshot, as it does just before and after a move.
 func (d *setDataset) mayPass(p *status.Snapshot) bool {
 	isDeclined := d.err != nil && api.ProblemOf(d.err).Status == http.StatusConflict
-	return isDeclined && !d.InElection() && p.Machine(registry.MachineID(d.Holder)).Reachable()
+	return isDeclined && !d.InElection() && p.Machine(registry.MachineID(d.Primary)).Reachable()
 }
 
 func (d *setDataset) movingError(p *status.Snapshot, set string) error {
@@ -132,8 +132,8 @@ func (d *setDataset) movingError(p *status.Snapshot, set string) error {
 func (r Release) take(ctx context.Context, remote *handler.Remote, p *status.Snapshot, all []*setDataset) {
 	eachDataset(ctx, all, func(ctx context.Context, d *setDataset) {
 		request := api.SnapshotRequest{Release: r.ID}
-		holder := registry.MachineID(d.Holder)
-		d.taken, d.err = askMachine(ctx, remote, p, d.Dataset, holder, calls.LocalTakeSnapshotCall, request)
+		primary := registry.MachineID(d.Primary)
+		d.taken, d.err = askMachine(ctx, remote, p, d.Dataset, primary, calls.LocalTakeSnapshotCall, request)
 	})
 }
 
@@ -142,7 +142,7 @@ func (r Release) take(ctx context.Context, remote *handler.Remote, p *status.Sna
 func discard(ctx context.Context, remote *handler.Remote, p *status.Snapshot, all []*setDataset) {
 	eachDataset(ctx, all, func(ctx context.Context, d *setDataset) {
 		if d.err == nil {
-			_, _ = askMachine(ctx, remote, p, d.Dataset, registry.MachineID(d.Holder), calls.LocalDeleteSnapshotCall, d.taken)
+			_, _ = askMachine(ctx, remote, p, d.Dataset, registry.MachineID(d.Primary), calls.LocalDeleteSnapshotCall, d.taken)
 		}
 	})
 }
@@ -153,9 +153,9 @@ func (r Release) conclude(
 ) (notes []string, err error) {
 	var failures []string
 	for _, d := range all {
-		volumes, holder := strings.Join(d.used, ", "), p.Called(registry.MachineID(d.Holder))
+		volumes, primary := strings.Join(d.used, ", "), p.Called(registry.MachineID(d.Primary))
 		if d.err != nil && call.Caller.IsDeployer() { // the cause may name the volumes of others
-			d.err = errors.New("machine " + holder + " did not take it; an operator sees why in clusterctl status")
+			d.err = errors.New("machine " + primary + " did not take it; an operator sees why in clusterctl status")
 		}
 		if d.err != nil {
 			failures = append(failures, fmt.Sprintf("volume %s has no snapshot from before this release: %v", volumes, d.err))

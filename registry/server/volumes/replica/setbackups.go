@@ -83,13 +83,13 @@ func PartialNotes(p *status.Snapshot, restored []string) []string {
 func (h handlers) newRound(p *status.Snapshot, datasets []status.Dataset, in api.BackupRequest) *setbackup.Round {
 	round := &setbackup.Round{Request: in}
 	for _, d := range datasets {
-		holder := registry.MachineID(d.Holder)
-		m := &setbackup.Member{Dataset: d.Name, Machine: p.Called(holder)}
+		primary := registry.MachineID(d.Primary)
+		m := &setbackup.Member{Dataset: d.Name, Machine: p.Called(primary)}
 		m.Volumes = slices.DeleteFunc(slices.Clone(d.Volumes), func(volume string) bool {
 			return volume != in.Volume && slices.Contains(d.Unused, volume)
 		})
-		if info := p.Machine(holder); info.Reachable() {
-			m.Holder, m.Err = h.Peer(p, holder)
+		if info := p.Machine(primary); info.Reachable() {
+			m.Primary, m.Err = h.Peer(p, primary)
 		} else {
 			m.Err = api.Conflict("machine %s is %s", m.Machine, info.State)
 		}
@@ -99,19 +99,19 @@ func (h handlers) newRound(p *status.Snapshot, datasets []status.Dataset, in api
 }
 
 // backUpWithSet serves an operator, and so covers the whole set, whatever its schedules. A take-over
-// is for the named volume's dataset alone; its holder then asks for a backup of the set.
+// is for the named volume's dataset alone; its primary then asks for a backup of the set.
 func (h handlers) backUpWithSet(
 	ctx context.Context, p *status.Snapshot, d status.Dataset, in api.BackupRequest,
 ) (*api.VolumeBackups, error) {
 	datasets := withItsSet(p, d)
 	if len(datasets) == 1 || in.TakeOver {
-		return AskHolder(ctx, h.Remote, p, d, calls.LocalBackUpCall, in)
+		return AskPrimary(ctx, h.Remote, p, d, calls.LocalBackUpCall, in)
 	}
 	made, roundErr := h.newRound(p, datasets, in).Requested(ctx)
 	if !errors.Is(roundErr, setbackup.ErrNoOffer) {
 		return &made, roundErr
 	}
-	alone, err := AskHolder(ctx, h.Remote, p, d, calls.LocalBackUpCall, in)
+	alone, err := AskPrimary(ctx, h.Remote, p, d, calls.LocalBackUpCall, in)
 	if err != nil {
 		return nil, err
 	}
@@ -126,13 +126,13 @@ func findHeld(r *handler.Request, e *handler.Env, volume string) (*status.Snapsh
 		return nil, status.Dataset{}, err
 	}
 	d := p.Datasets()[volume]
-	if d.GetBackup() == nil || d.Holder != r.Caller.ID.Name {
+	if d.GetBackup() == nil || d.Primary != r.Caller.ID.Name {
 		return nil, d, api.Conflict("this machine holds no volume %s with Backup=", volume)
 	}
 	return p, d, nil
 }
 
-// beginSetBackup serves a holder, and so leaves out the datasets that have other times.
+// beginSetBackup serves a primary, and so leaves out the datasets that have other times.
 func (h handlers) beginSetBackup(r *handler.Request, in setbackup.Question) (*setbackup.Begun, error) {
 	p, own, err := findHeld(r, h.Env, in.Volume)
 	if err != nil {
@@ -149,7 +149,7 @@ func (h handlers) beginSetBackup(r *handler.Request, in setbackup.Question) (*se
 	return &setbackup.Begun{}, round.Scheduled(r.Context())
 }
 
-// completeBackups reads the repositories of the whole set, of which a holder may know only its own.
+// completeBackups reads the repositories of the whole set, of which a primary may know only its own.
 func (l Lister) completeBackups(
 	ctx context.Context, p *status.Snapshot, own status.Dataset, volume string,
 ) (*setbackup.CompleteBackups, error) {
@@ -180,7 +180,7 @@ func (l Lister) completeBackups(
 }
 
 // ListAll reads all repositories at once, so that one which hangs costs the others no time, and returns
-// a function for the result of each query. Each holder is asked for itself, since a directory may be
+// a function for the result of each query. Each primary is asked for itself, since a directory may be
 // another repository on each machine.
 func (l Lister) ListAll(
 	ctx context.Context, p *status.Snapshot, queries []ListQuery,
@@ -189,7 +189,7 @@ func (l Lister) ListAll(
 		backups []backuplist.Backup
 		err     error
 	}
-	key := func(q ListQuery) [2]string { return [2]string{q.Secret, q.Dataset.Holder} }
+	key := func(q ListQuery) [2]string { return [2]string{q.Secret, q.Dataset.Primary} }
 	lists := map[[2]string]*listing{}
 	var asking sync.WaitGroup
 	for _, q := range queries {

@@ -48,7 +48,7 @@ func (h handlers) snapshotsOf(ctx context.Context, p *status.Snapshot, d status.
 	return merge(listings, volumes)
 }
 
-// merge lists each snapshot once. The first listing is the holder's.
+// merge lists each snapshot once. The first listing is the primary's.
 func merge(listings []listing, volumes []string) *api.VolumeSnapshots {
 	list, usable := &api.VolumeSnapshots{Snapshots: []api.VolumeSnapshot{}}, map[string]bool{}
 	add := func(all []api.VolumeSnapshot, l listing, name string, s history.Snapshot) []api.VolumeSnapshot {

@@ -51,7 +51,7 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 		}
 		noteDrawbacks(cmd.Context(), p, client, drained(machines))
 		noteTiedInstances(cmd.Context(), p, client, machines)
-		whatif.NoteDrainedHolders(cmd.Context(), p, client, machines)
+		whatif.NoteDrainedPrimaries(cmd.Context(), p, client, machines)
 		whatif.NotePauses(cmd.Context(), p, client, machines...)
 		before, err := unitsToMove(cmd.Context(), client, machines)
 		if err != nil {

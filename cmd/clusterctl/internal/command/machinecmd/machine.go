@@ -226,7 +226,7 @@ func orPreview(p *cli.Program, dry *bool, scenario func([]api.Machine) api.Scena
 		whatif.Print(p, prospect, list.Machines, "No unit would move")
 		if cmd.Name() == "drain" {
 			noteTiedInstances(cmd.Context(), p, client, machines)
-			whatif.NoteDrainedHolders(cmd.Context(), p, client, machines)
+			whatif.NoteDrainedPrimaries(cmd.Context(), p, client, machines)
 			whatif.NotePauses(cmd.Context(), p, client, machines...)
 		}
 		return nil

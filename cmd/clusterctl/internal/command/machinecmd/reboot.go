@@ -210,7 +210,7 @@ func planCopies(ctx context.Context, p *cli.Program, client *api.Client, alone [
 		fmt.Fprintf(p.Stdout, "   %s\n", text)
 		alone[i].Machine = m.ID // an earlier reboot may bring it here
 	}
-	whatif.NoteMovedHolders(ctx, p, client, alone, other)
+	whatif.NoteMovedPrimaries(ctx, p, client, alone, other)
 }
 
 // rebootOf says where units of a machine would go, and which would stop with it. It counts in arrived

@@ -221,7 +221,7 @@ func leaveOutFlag(volumes []string) string {
 	return " --leave-out " + strings.Join(volumes, ",")
 }
 
-// mayReplace is false if only a report says that the volumes are empty. Their holder then checks that itself.
+// mayReplace is false if only a report says that the volumes are empty. Their primary then checks that itself.
 func (m *applicationRestore) mayReplace(a volumeop.Application) bool {
 	return !m.isForNewSite || slices.ContainsFunc(a.Backups, func(b volumeop.Backup) bool { return b.LostOn != "" })
 }

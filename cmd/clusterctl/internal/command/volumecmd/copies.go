@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	lagWait  = 2 * time.Second // for all holders together; the list is of use without
+	lagWait  = 2 * time.Second // for all primaries together; the list is of use without
 	pollEach = 100 * time.Millisecond
 	// promoteWait is how long the leader gets to promote a copy.
 	promoteWait = 15 * time.Second
@@ -33,7 +33,7 @@ func anyReplicated(all []api.Volume, names []string) bool {
 	return slices.ContainsFunc(all, func(v api.Volume) bool { return isReplicated(v) && slices.Contains(names, v.Name) })
 }
 
-// AddLags asks the holders how far their standbys are behind.
+// AddLags asks the primaries how far their standbys are behind.
 func AddLags(ctx context.Context, client *api.Client, volumes []api.Volume) {
 	ctx, cancel := context.WithTimeout(ctx, lagWait)
 	defer cancel()
@@ -198,10 +198,10 @@ func isSettled(v api.Volume) bool { return v.Replication.Waits == "" && !v.Repli
 func awaitPromotion(ctx context.Context, p *cli.Program, client *api.Client, was api.Volume) error {
 	const verb = "volume promote"
 	end, now := time.Now().Add(promoteWait), was
-	if isReplicated(was) && was.Replication.OnGrant { // the holder must count as dead first, and both its leases must end
+	if isReplicated(was) && was.Replication.OnGrant { // the primary must count as dead first, and both its leases must end
 		end = end.Add(time.Minute)
 	}
-	// A volume with a stalled holder is the only kind that looks sound, and that the cluster promotes.
+	// A volume with a stalled primary is the only kind that looks sound, and that the cluster promotes.
 	wasStalled := isReplicated(was) && isSettled(was) && !isHeld(was)
 	err := awaitVolume(ctx, client, verb, was.Name, func(v api.Volume) (bool, error) {
 		now = v
@@ -258,7 +258,7 @@ func (m *volumeMove) handOver(ctx context.Context, all []api.Volume) error {
 	if len(moving) == 0 {
 		return cli.Failure(api.ExitFailed, "%s: %s is there already", verb, m.names[0])
 	}
-	whatif.NoteMovedHolders(ctx, m.p, m.client, moving, m.to.ID)
+	whatif.NoteMovedPrimaries(ctx, m.p, m.client, moving, m.to.ID)
 	if !m.dryRun {
 		return m.watchHandOver(ctx, moving)
 	}

@@ -44,7 +44,7 @@ func (w *watcher) plan(ctx context.Context, request volumeop.Request) error {
 	return nil
 }
 
-// findBackups completes the backups that a draft leaves to the volume's holder: the latest, or one
+// findBackups completes the backups that a draft leaves to the volume's primary: the latest, or one
 // of which the beginning of its ID is given.
 func (w *watcher) findBackups(ctx context.Context, parts []volumeop.Part) error {
 	for _, part := range parts {

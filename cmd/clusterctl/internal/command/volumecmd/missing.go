@@ -102,7 +102,7 @@ func awaitOperations(ctx context.Context, p *cli.Program, client *api.Client) (r
 	return restored, nil
 }
 
-// heldVolumes returns the empty volumes whose units wait for a restore. A holder reports the end of a
+// heldVolumes returns the empty volumes whose units wait for a restore. A primary reports the end of a
 // hold only after the restore has ended, so it gets some time for the restored ones. That time is limited,
 // because a restore may be from before the site was lost.
 func heldVolumes(ctx context.Context, client *api.Client, restored []string) ([]string, error) {

@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-func TestMoveAndDrainWarnOfAHolderOnTheSecondMachine(t *testing.T) {
+func TestMoveAndDrainWarnOfAPrimaryOnTheSecondMachine(t *testing.T) {
 	for _, test := range []struct {
 		name     string
 		machines string // the volume goes from the first to the second; * votes, - has no pool
@@ -61,11 +61,11 @@ func TestMoveAndDrainWarnOfAHolderOnTheSecondMachine(t *testing.T) {
 			t.Fatal(err)
 		}
 		check("move", test.warns)
-		whatif.NoteDrainedHolders(t.Context(), c.program, c.client, machines[:1])
+		whatif.NoteDrainedPrimaries(t.Context(), c.program, c.client, machines[:1])
 		check("a drain", test.warns)
-		whatif.NoteDrainedHolders(t.Context(), c.program, c.client, machines[1:])
+		whatif.NoteDrainedPrimaries(t.Context(), c.program, c.client, machines[1:])
 		check("a drain of the standby", false)
-		whatif.NoteDrainedHolders(t.Context(), c.program, c.client, machines)
+		whatif.NoteDrainedPrimaries(t.Context(), c.program, c.client, machines)
 		check("a drain of all", false)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-func TestPromotionWaitsForTheNewHolder(t *testing.T) {
+func TestPromotionWaitsForTheNewPrimary(t *testing.T) {
 	onGrant := api.Volume{Name: "rows", Machine: "m1", Hostname: "m1", Replication: &api.Replication{OnGrant: true}}
 	electing := api.Volume{Name: "rows", Machine: "m1", Hostname: "m1", Replication: &api.Replication{Waits: "its copies are being compared"}}
 	promoted := api.Volume{Name: "rows", Machine: "m2", Hostname: "m2", Replication: &api.Replication{}}

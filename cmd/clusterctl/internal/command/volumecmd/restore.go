@@ -102,7 +102,7 @@ func (m *volumeRestore) snapshotAt(ctx context.Context, text string) (string, er
 	return s.String(), nil
 }
 
-// restoreFromBackups leaves the choice of a single volume's backup to its holder.
+// restoreFromBackups leaves the choice of a single volume's backup to its primary.
 func (w *watcher) restoreFromBackups(ctx context.Context, r volumeop.Request, atText string) error {
 	at, err := backupMoment(w.verb, atText)
 	if err != nil {

@@ -72,7 +72,7 @@ func (m *dataRollback) plan(ctx context.Context) error {
 	}
 	var snapshots, lacking []string
 	for _, v := range all {
-		// A holder knows only the units that have run there. Without any, the release's snapshot tells.
+		// A primary knows only the units that have run there. Without any, the release's snapshot tells.
 		isOwn := slices.ContainsFunc(v.Units, func(name unit.Name) bool { return slices.Contains(m.Units, name) })
 		if !isOwn && len(v.Units) > 0 {
 			continue

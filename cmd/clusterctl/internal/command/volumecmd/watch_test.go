@@ -61,7 +61,7 @@ func TestWatcherReportsAnOperation(t *testing.T) {
 	}
 }
 
-func TestMoveToTheHolderCallsOffAMove(t *testing.T) {
+func TestMoveToThePrimaryCallsOffAMove(t *testing.T) {
 	rows := api.Volume{Name: "rows", Machine: "m1", Replication: &api.Replication{Volumes: []string{"rows"}}}
 	wal := api.Volume{Name: "wal", Machine: "m2", Replication: &api.Replication{Volumes: []string{"wal"}}}
 	for want, moving := range map[string][]api.Volume{

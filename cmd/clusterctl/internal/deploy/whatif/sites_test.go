@@ -13,9 +13,9 @@ import (
 
 func TestSitesWhenMachineAIsLost(t *testing.T) {
 	for _, c := range []struct {
-		instances, entries, holder string // a letter for each machine
-		moves, dark                bool
-		want                       string
+		instances, entries, primary string // a letter for each machine
+		moves, dark                 bool
+		want                        string
 	}{
 		{"ab", "ab", "b", false, false, ""},
 		{"ab", "a", "a", false, true, "no ingress machine"},
@@ -28,7 +28,7 @@ func TestSitesWhenMachineAIsLost(t *testing.T) {
 		var route ingress.RouteState
 		var entry ingress.State
 		var prospect api.Prospect
-		route.Units, route.Ready, entry.Holder.Machine = []unit.Name{"web.service"}, len(c.instances), registry.MachineID(c.holder)
+		route.Units, route.Ready, entry.Holder.Machine = []unit.Name{"web.service"}, len(c.instances), registry.MachineID(c.primary)
 		for _, id := range c.instances {
 			var i ingress.InstanceState
 			i.Machine, i.Ready = registry.MachineID(id), true

@@ -10,13 +10,13 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// lagWait is for all holders together; the answer is of use without their figures.
+// lagWait is for all primaries together; the answer is of use without their figures.
 const lagWait = 2 * time.Second
 
-// NoLag is the lag below which the holder has just found a volume unchanged.
+// NoLag is the lag below which the primary has just found a volume unchanged.
 const NoLag = 50 * time.Millisecond
 
-// AddLags asks the holders of replicated volumes how much the copies that would take over lack.
+// AddLags asks the primaries of replicated volumes how much the copies that would take over lack.
 func AddLags(ctx context.Context, client *api.Client, prospect *api.Prospect) {
 	ctx, cancel := context.WithTimeout(ctx, lagWait)
 	defer cancel()

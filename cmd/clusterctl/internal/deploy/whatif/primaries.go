@@ -16,15 +16,15 @@ import (
 
 // These warnings stop no command: if a call fails, the command's own next call reports that.
 
-// NoteMovedHolders warns of the volumes whose units would stop with their standby after a move.
-func NoteMovedHolders(ctx context.Context, p *cli.Program, client *api.Client, volumes []api.Volume, to registry.MachineID) {
+// NoteMovedPrimaries warns of the volumes whose units would stop with their standby after a move.
+func NoteMovedPrimaries(ctx context.Context, p *cli.Program, client *api.Client, volumes []api.Volume, to registry.MachineID) {
 	if control, other, isPair := askPair(ctx, client); isPair && other.ID == to {
-		noteHolders(ctx, p, client, volumes, control, "to undo that, ")
+		notePrimaries(ctx, p, client, volumes, control, "to undo that, ")
 	}
 }
 
-// NoteDrainedHolders is NoteMovedHolders for a drain.
-func NoteDrainedHolders(ctx context.Context, p *cli.Program, client *api.Client, drained []api.Machine) {
+// NoteDrainedPrimaries is NoteMovedPrimaries for a drain.
+func NoteDrainedPrimaries(ctx context.Context, p *cli.Program, client *api.Client, drained []api.Machine) {
 	isDrained := func(m api.Machine) bool {
 		return slices.ContainsFunc(drained, func(d api.Machine) bool { return d.ID == m.ID })
 	}
@@ -32,7 +32,7 @@ func NoteDrainedHolders(ctx context.Context, p *cli.Program, client *api.Client,
 	isClosed := other.Cordon || other.Drain || isDrained(other)
 	if isPair && isDrained(control) && !isClosed {
 		list, _ := client.Volumes(ctx)
-		noteHolders(ctx, p, client, list.Volumes, control, "if it has not moved back after machine restore, ")
+		notePrimaries(ctx, p, client, list.Volumes, control, "if it has not moved back after machine restore, ")
 	}
 }
 
@@ -54,7 +54,7 @@ func askPair(ctx context.Context, client *api.Client) (control, other api.Machin
 	return pools[true][0], pools[false][0], true
 }
 
-func noteHolders(ctx context.Context, p *cli.Program, client *api.Client, volumes []api.Volume, control api.Machine, when string) {
+func notePrimaries(ctx context.Context, p *cli.Program, client *api.Client, volumes []api.Volume, control api.Machine, when string) {
 	seen := map[string]bool{}
 	for _, v := range volumes {
 		r := v.Replication

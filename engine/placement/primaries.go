@@ -6,9 +6,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// holderLadder puts the only control machine first for a unit with a standby, if only one other
+// primaryLadder puts the only control machine first for a unit with a standby, if only one other
 // machine can have a copy. On that one the unit would be fenced when its standby dies.
-func (c *Cluster) holderLadder(u *member) [][]*set {
+func (c *Cluster) primaryLadder(u *member) [][]*set {
 	if !c.isPair() || !c.hasStandby(u) {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/unit/container"
 )
 
-func TestAHolderPrefersTheOnlyControlMachine(t *testing.T) {
+func TestAPrimaryPrefersTheOnlyControlMachine(t *testing.T) {
 	const pair = `machine m1 volume-pool=btrfs clusterd.control=yes
 		machine m2 volume-pool=btrfs
 		unit busy.service on m1 port 80

@@ -42,7 +42,7 @@ type Config struct {
 	CutOff  own.CutOffFile // empty: the machine never counts as cut off
 }
 
-type holder struct {
+type owner struct {
 	Config
 	wire    *wire
 	link    netlink.Link // that has the address, or had it last
@@ -55,7 +55,7 @@ type holder struct {
 
 // Hold keeps the address until ctx ends, and then removes it.
 func Hold(ctx context.Context, c Config) (err error) {
-	h := holder{Config: c}
+	h := owner{Config: c}
 	if h.wire, err = openWire(c.Address.Addr()); err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func Hold(ctx context.Context, c Config) (err error) {
 
 var errClaimed = errors.New("another host has the address")
 
-func (h *holder) keep(ctx context.Context, changed <-chan struct{}, claims <-chan claim, claimed func()) {
+func (h *owner) keep(ctx context.Context, changed <-chan struct{}, claims <-chan claim, claimed func()) {
 	pause := announceFirst
 	next := time.NewTimer(pause)
 	defer next.Stop()
@@ -139,7 +139,7 @@ func (h *holder) keep(ctx context.Context, changed <-chan struct{}, claims <-cha
 }
 
 // ensure puts the address on its link, and says whether neighbours need to hear of that.
-func (h *holder) ensure() (anew bool, err error) {
+func (h *owner) ensure() (anew bool, err error) {
 	ip := h.Address.Addr()
 	lasting, floats, err := own.List()
 	if err != nil {
@@ -167,7 +167,7 @@ func (h *holder) ensure() (anew bool, err error) {
 }
 
 // yield removes the address, so that the kernel no longer answers the neighbours that ask for it.
-func (h *holder) yield(to net.HardwareAddr) {
+func (h *owner) yield(to net.HardwareAddr) {
 	if h.hasYielded {
 		return
 	}
@@ -180,7 +180,7 @@ func (h *holder) yield(to net.HardwareAddr) {
 	h.running.Store(false)
 }
 
-func (h *holder) announce() {
+func (h *owner) announce() {
 	now := time.Now()
 	h.deference.observe(now, h.CutOff.Exists(), false)
 	if h.hasYielded || h.deference.isQuiet(now) {
@@ -191,7 +191,7 @@ func (h *holder) announce() {
 	}
 }
 
-func (h *holder) warn(text string) {
+func (h *owner) warn(text string) {
 	if text != h.logged {
 		fmt.Fprintln(h.Log, "<4>"+text)
 	}

@@ -23,7 +23,7 @@ func tellOfPair(t *testing.T, change func(*layout), story func(replicatedPair)) 
 	}
 }
 
-// The unit stays assigned to its former holder. It must neither start on the old data there, nor
+// The unit stays assigned to its former primary. It must neither start on the old data there, nor
 // keep that machine from getting the new data.
 //
 //test:norace it simulates clusters
@@ -32,19 +32,19 @@ func TestDataReturnsToTheOnlyMachineThatFits(t *testing.T) {
 		t.Run(fmt.Sprint("volume files ", volumeFiles), func(t *testing.T) {
 			tellOfPair(t, func(l *layout) { l.volumeFiles = volumeFiles }, func(p replicatedPair) {
 				for _, m := range p.machines {
-					if m != p.holder {
+					if m != p.primary {
 						m.unfit = true
 						p.settings("take the tier from", m, &registry.Settings{Version: registry.RecordVersion})
 					}
 				}
-				p.isolateHolder()
-				if p.run(time.Minute); p.datasetNow("cp2").Holder != string(p.standby.id) {
+				p.isolatePrimary()
+				if p.run(time.Minute); p.datasetNow("cp2").Primary != string(p.standby.id) {
 					p.broken("the standby is not promoted")
 				}
-				p.holder.pool.blocked = time.Time{}
-				p.holder.heal()
+				p.primary.pool.blocked = time.Time{}
+				p.primary.heal()
 				p.run(time.Minute)
-				p.wantOn(p.holder)
+				p.wantOn(p.primary)
 			})
 		})
 	}
@@ -53,8 +53,8 @@ func TestDataReturnsToTheOnlyMachineThatFits(t *testing.T) {
 //test:norace it simulates a cluster
 func TestWritersLeaveABrokenPoolBeforeTheyStartElsewhere(t *testing.T) {
 	tellOfPair(t, func(l *layout) { l.volumeFiles, l.side = true, byVolume }, func(p replicatedPair) {
-		p.holder.pool.Break()
-		p.holder.pool.failed = true
+		p.primary.pool.Break()
+		p.primary.pool.failed = true
 		p.wantOn(p.standby)
 	})
 }
