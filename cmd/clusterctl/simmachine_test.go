@@ -120,7 +120,7 @@ func (m *simMachine) startClusterd() {
 	ctx, end := context.WithCancelCause(context.Background())
 	m.end = end
 	served := must(server.New(server.Config{Version: "test", Cluster: "test", Machine: m.id, Credentials: m.credentials, Log: m.log(),
-		Local: m.systemd, Journal: &c.journal, Volumes: onDisk, Keeper: c.client(m.name+"/calls", nil), Peers: m}))
+		Local: m.systemd, Journal: &c.journal, Volumes: onDisk, Replicator: c.client(m.name+"/calls", nil), Peers: m}))
 	served.SetOrdinary(record.Api != simControl)
 	if record.Api == simControl {
 		m.control(ctx, served)

@@ -92,7 +92,7 @@ func (w *world) addCallers(l *ledger) *callers {
 	w.floats = true
 	c := &callers{world: w, l: l}
 	w.after(6*time.Second, func() {
-		c.machine = w.keepers.Add(ingressID, filepath.Join(w.root, ingressID))
+		c.machine = w.replicators.Add(ingressID, filepath.Join(w.root, ingressID))
 		c.machine.Start(func(ctx context.Context, h *host.Host) func() {
 			c.peers = h.Peers
 			return func() { <-ctx.Done() }

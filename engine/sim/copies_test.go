@@ -89,7 +89,7 @@ var copyMishaps = []mishap{
 	{"keeper's crash", func(w *world, m *machine) {
 		if m.on {
 			w.say("%s: the keeper crashes", m.name)
-			m.startKeeper()
+			m.startReplicator()
 		}
 	}},
 }
@@ -178,7 +178,7 @@ func (w *world) liveWithLedgers(restores bool, more []mishap, all ...*ledger) {
 	}
 }
 
-// recoverCopies ends the faults of keepers, and lets an operator start all units as the manual says.
+// recoverCopies ends the faults of replicators, and lets an operator start all units as the manual says.
 func (w *world) recoverCopies() {
 	for _, m := range w.machines {
 		m.pool.blocked = time.Time{}

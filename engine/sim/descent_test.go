@@ -153,7 +153,7 @@ var descentStories = []struct {
 		p := w.startPair("")
 		p.primary.pool.Freeze(time.Hour)
 		w.run(2 * time.Minute)
-		p.standby.startKeeper()
+		p.standby.startReplicator()
 		p.primary.powerOff()
 		p.wantOperator()
 	}},

@@ -10,7 +10,7 @@ import (
 )
 
 // grantStory has a unit with standbys and callers. Its seeds are odd, so that a machine which is cut
-// off from the registry still reaches the other keepers, and no multiples of five, so that it can freeze.
+// off from the registry still reaches the other replicators, and no multiples of five, so that it can freeze.
 type grantStory struct {
 	*callers
 	primary, standby, third *machine
@@ -103,7 +103,7 @@ var grantStories = []struct {
 		g.third.block(time.Hour)
 		g.standby.block(25 * time.Second)
 		g.wantServiceFor(15 * time.Second)
-		g.primary.startKeeper()
+		g.primary.startReplicator()
 		g.run(time.Second)
 		g.primary.powerOff()
 		g.run(time.Minute)
@@ -140,7 +140,7 @@ var grantStories = []struct {
 		g.primary.cutOff()
 		g.run(40 * time.Second)
 		g.wish("volume promote", g.l.kind, func(d *registry.Dataset) bool { d.AcceptLoss = true; return true })
-		g.standby.startKeeper()
+		g.standby.startReplicator()
 		g.wantOnWithin(15*time.Second, g.standby)
 	}},
 	{"the freezer hangs", "cp2", func(g grantStory) {
@@ -174,7 +174,7 @@ var grantStories = []struct {
 	{"services restart without a quorum", "cp3", func(g grantStory) {
 		g.leaderless = true
 		g.store.Cut()
-		for _, happens := range []func(){g.standby.startKeeper, g.primary.startKeeper, g.standby.restart, g.primary.restart, g.elect} {
+		for _, happens := range []func(){g.standby.startReplicator, g.primary.startReplicator, g.standby.restart, g.primary.restart, g.elect} {
 			g.run(15 * time.Second)
 			g.wantSameRun("though its standbys are there")
 			happens()

@@ -30,7 +30,7 @@ type ledger struct {
 	interrupted spell // except that a primary was shut down, and the copies have not caught up yet
 	movedLate   bool  // an operator chose the successor after the primary was told to reboot
 
-	atNextTerm func() // a story's fault, which must strike before a keeper acts on the term
+	atNextTerm func() // a story's fault, which must strike before a replicator acts on the term
 }
 
 // state is the content of a volume: the number of its last write; 0: it is empty.

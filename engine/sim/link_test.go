@@ -17,7 +17,7 @@ type link struct {
 	to      int         // which registry it leads to, by how often that was restored before
 	from    int         // the address it began at, by how often the machine had moved before
 	crashed atomic.Bool // the program is gone; what is left of it does nothing
-	killed  func() bool // the same for a keeper, which has only a log; nil for others
+	killed  func() bool // the same for a replicator, which has only a log; nil for others
 	watches atomic.Int64
 }
 

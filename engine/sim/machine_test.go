@@ -96,7 +96,7 @@ func (m *machine) boot() {
 	m.say("%s boots", m.name)
 	m.markIfFirstOfPair()
 	if m.ledgers != nil {
-		m.startKeeper()
+		m.startReplicator()
 	}
 	m.start()
 	m.spread()

@@ -26,7 +26,7 @@ import (
 )
 
 // TestOperationsAreFinishedOrUndone has operators restore snapshots, move volumes, and cancel both.
-// The planner, the locks and the keepers are real; the API server around the planner is a model.
+// The planner, the locks and the replicators are real; the API server around the planner is a model.
 //
 //test:norace it simulates many clusters
 //test:data restores and moves
@@ -94,8 +94,8 @@ func (w *world) leaderView() *status.Snapshot {
 	return nil
 }
 
-// callKeeper makes a call of the API on a machine. Its answer may be lost.
-func callKeeper[In, Out any](m *machine, call api.Call[In, Out], dataset string, in In, then func(Out, error)) {
+// callReplicator makes a call of the API on a machine. Its answer may be lost.
+func callReplicator[In, Out any](m *machine, call api.Call[In, Out], dataset string, in In, then func(Out, error)) {
 	var out Out
 	var err error = api.NoAnswer("%s does not answer", m.name)
 	if m.run == nil || m.cut {
@@ -141,7 +141,7 @@ func (w *world) snapshotAndRestore(l *ledger) {
 		part := &registry.OperationPart{Volumes: d.GetVolumes(), Machine: d.GetPrimary(), Source: s.String(), Term: d.GetTerm().GetCount()}
 		w.beginOperation(l, &registry.Operation{Kind: operation.Restore, Parts: []*registry.OperationPart{part}}, states)
 	}
-	callKeeper(w.machineOf(registry.MachineID(d.Primary)), apicalls.LocalTakeSnapshotCall, name, api.SnapshotRequest{}, func(s history.Snapshot, err error) {
+	callReplicator(w.machineOf(registry.MachineID(d.Primary)), apicalls.LocalTakeSnapshotCall, name, api.SnapshotRequest{}, func(s history.Snapshot, err error) {
 		if w.say("operator: volume snapshot %s: %v", name, err); err == nil {
 			w.after(w.dice("regret").upTo(30*time.Second), func() { restore(s) })
 		}
@@ -221,9 +221,9 @@ func (d *driver) work(o *registry.Operation, t operation.Task) {
 	in := api.VolumeRestore{ID: fmt.Sprintf("%s/%d/%d", o.Id, t.Part, t.Term), Volumes: part.Volumes, Snapshot: part.Source}
 	switch {
 	case t.Verb == operation.RestoreVolumes:
-		callKeeper(m, apicalls.LocalRestoreCall, t.Dataset, in, record)
+		callReplicator(m, apicalls.LocalRestoreCall, t.Dataset, in, record)
 	case t.Verb == operation.RevertVolumes:
-		callKeeper(m, volumeop.LocalRevertCall, t.Dataset, in, record)
+		callReplicator(m, volumeop.LocalRevertCall, t.Dataset, in, record)
 	case m.run == nil || m.cut:
 		record(api.VolumeRestored{}, api.NoAnswer("%s does not answer", m.name))
 	default:

@@ -16,10 +16,10 @@ import (
 	"github.com/clusterd/clusterd/registry/volume/history"
 )
 
-// takeSnapshot is the agent's call to its keeper.
+// takeSnapshot is the agent's call to its replicator.
 func (l *link) takeSnapshot(ctx context.Context, dataset string, in api.SnapshotRequest) error {
 	return l.ask(ctx, &question{who: l.who, text: "take a snapshot", fate: func(q *question) {
-		callKeeper(l.machine, apicalls.LocalTakeSnapshotCall, dataset, in, func(_ history.Snapshot, err error) {
+		callReplicator(l.machine, apicalls.LocalTakeSnapshotCall, dataset, in, func(_ history.Snapshot, err error) {
 			q.answered <- err
 		})
 	}})

@@ -49,23 +49,23 @@ type world struct {
 	endless    bool          // it has taken more steps than any cluster does
 	news       chan struct{} // something waits for the simulation
 
-	root     string // a directory for this world's files
-	book     book
-	years    *years // nil: machines don't change
-	storage  *storageStory
-	hasData  bool                    // machines have volumes
-	floats   bool                    // machines can have floating addresses and stand-ins
-	gapless  bool                    // no unit may be without an active copy
-	healthy  map[unit.Name]time.Time // when instances last were; nil: there are none
-	shop     *shop                   // nil: there are no releases
-	project  *project                // nil: there are no compose services
-	lans     *lans                   // nil: there are no overlay networks
-	ledgers  map[string]*ledger      // by kind; nil: no volume is replicated
-	keepers  *hostsim.Network        // between the machines' pools
-	texts    *status.Files           // a cache for operations
-	jobBegan func()                  // is called when a job begins; nil: nothing is
-	machines []*machine
-	dead     *machine // it doesn't come back; nil: all do
+	root        string // a directory for this world's files
+	book        book
+	years       *years // nil: machines don't change
+	storage     *storageStory
+	hasData     bool                    // machines have volumes
+	floats      bool                    // machines can have floating addresses and stand-ins
+	gapless     bool                    // no unit may be without an active copy
+	healthy     map[unit.Name]time.Time // when instances last were; nil: there are none
+	shop        *shop                   // nil: there are no releases
+	project     *project                // nil: there are no compose services
+	lans        *lans                   // nil: there are no overlay networks
+	ledgers     map[string]*ledger      // by kind; nil: no volume is replicated
+	replicators *hostsim.Network        // between the machines' pools
+	texts       *status.Files           // a cache for operations
+	jobBegan    func()                  // is called when a job begins; nil: nothing is
+	machines    []*machine
+	dead        *machine // it doesn't come back; nil: all do
 
 	hasConfirmedDeath bool // an operator has run confirm-dead
 

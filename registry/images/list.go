@@ -27,7 +27,7 @@ func (r *Record) Expires() time.Time {
 	return time.UnixMilli(r.UnusedUnixMs).Add(keep)
 }
 
-// Describe is a record with its keepers.
+// Describe is a record with its image hosts.
 func (r *Record) Describe(p *status.Snapshot) api.Image {
 	name := r.Ref
 	if name.Tag != "" {
@@ -71,7 +71,7 @@ func placeOf(p *status.Snapshot, m registry.MachineID) api.ImagePlace {
 }
 
 // Scarce returns the pushed images that need attention. One with fewer copies than it should have
-// counts only if a keeper fails: a small cluster may have no other machine.
+// counts only if a image host fails: a small cluster may have no other machine.
 func Scarce(p *status.Snapshot) []api.Image {
 	scarce := []api.Image{}
 	all, _ := WithMachines(p.View)
@@ -130,7 +130,7 @@ func List(p *status.Snapshot) []api.Image {
 	return tidy(list)
 }
 
-// tidy sorts the images and their lists. Of a machine's entries the first stays, which is its keeper's.
+// tidy sorts the images and their lists. Of a machine's entries the first stays, which is its image host's.
 func tidy(list []*api.Image) []api.Image {
 	all := []api.Image{}
 	for _, image := range list {

@@ -115,10 +115,10 @@ func IsDrained(p *status.Snapshot, m registry.MachineID) bool {
 	return registry.Lookup[registry.Settings](p.View, registry.SettingsKey(m)).GetDrain()
 }
 
-// Keepers returns the machines that can keep a pushed image, the best first: those with room on
+// ImageHosts returns the machines that can keep a pushed image, the best first: those with room on
 // their disks, then those that keep it under another name, then those that keep other images of its
 // repository and so have most of its layers, then those that keep the fewest images.
-func Keepers(p *status.Snapshot, all []*Record, ref run.Image, architecture string) (fit []registry.MachineID) {
+func ImageHosts(p *status.Snapshot, all []*Record, ref run.Image, architecture string) (fit []registry.MachineID) {
 	const fullDisk, otherImage, otherRepository = 1 << 40, 1 << 30, 1 << 20
 	same := map[registry.MachineID]bool{}
 	related, cost := map[registry.MachineID]bool{}, map[registry.MachineID]int64{}

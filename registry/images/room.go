@@ -224,7 +224,7 @@ func (r *Room) isForStandby(ref run.Image) bool {
 	return false
 }
 
-// lacksCopies says that a cached copy of a pushed image may be needed to make up its keepers.
+// lacksCopies says that a cached copy of a pushed image may be needed to make up its image hosts.
 func (r *Room) lacksCopies(record *Record) bool {
 	return record.IsPushed() && record.Describe(r.p).Reachable() < int(record.Copies)
 }

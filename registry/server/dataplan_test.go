@@ -113,7 +113,7 @@ func (r *rig) withFullPool() *atomic.Int32 {
 	ctx, cancel := context.WithCancel(r.ctx)
 	r.t.Cleanup(func() { cancel(); keeper.Close(); running.Wait() })
 	_, _, tcp := serve(r.t, ctx, &running, Config{Version: "test", Cluster: testCluster, Machine: machineB,
-		Credentials: r.credentials(pki.Machine, string(machineB)), Keeper: r.dial("unix://"+l.Addr().String(), nil)})
+		Credentials: r.credentials(pki.Machine, string(machineB)), Replicator: r.dial("unix://"+l.Addr().String(), nil)})
 	r.machine(machineB, "beta", tcp)
 	r.alive(machineB)
 	return &snapshots

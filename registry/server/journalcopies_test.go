@@ -141,7 +141,7 @@ func TestJournalCopyForADeployer(t *testing.T) {
 	}
 }
 
-func TestJournalKeepers(t *testing.T) {
+func TestJournalReplicators(t *testing.T) {
 	r := newRig(t)
 	id := func(letter rune) registry.MachineID { return registry.MachineID(strings.Repeat(string(letter), 32)) }
 	for _, m := range "bcdef" {
@@ -163,9 +163,9 @@ func TestJournalKeepers(t *testing.T) {
 			r.put(registry.MachineKey(id(m)), &registry.Machine{Gate: "set"})
 		}
 		r.list() // until the server's copy has these records
-		named, err := journals.KeepersCall.Do(r.ctx, r.as(pki.Machine, string(id(c.of))), api.None{})
+		named, err := journals.LogHostsCall.Do(r.ctx, r.as(pki.Machine, string(id(c.of))), api.None{})
 		got := ""
-		for _, k := range named.Keepers {
+		for _, k := range named.LogHosts {
 			got += string(k.Machine[:1])
 		}
 		if err != nil || got != c.want {

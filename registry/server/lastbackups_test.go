@@ -45,7 +45,7 @@ func withLastBackups(t *testing.T, base *rig) *lastBackupRig {
 	_, _, tcp := serve(t, t.Context(), &running, Config{
 		Version: "test", Cluster: testCluster, Machine: machineB,
 		Credentials: r.credentials(pki.Machine, string(machineB)),
-		Keeper:      api.Within("keeper", http.HandlerFunc(keeper)),
+		Replicator:  api.Within("keeper", http.HandlerFunc(keeper)),
 	})
 	r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "beta", Api: tcp})
 	r.alive(machineB)

@@ -60,7 +60,7 @@ func newRestoreRig(t *testing.T, state string) operationRig {
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	_, _, tcp := serve(t, t.Context(), &running, Config{Version: "test", Cluster: testCluster, Machine: machineB, Credentials: r.credentials(pki.Machine, string(machineB)),
-		Volumes: &reportedVolumes{r: r, id: machineB, busy: make(chan struct{}, 9)}, Keeper: api.Within("keeper", http.HandlerFunc(serveBackups))})
+		Volumes: &reportedVolumes{r: r, id: machineB, busy: make(chan struct{}, 9)}, Replicator: api.Within("keeper", http.HandlerFunc(serveBackups))})
 	r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "beta", Api: tcp, Facts: map[string]string{registry.FactPool: registry.PoolBtrfs}})
 	r.alive(machineB)
 	for _, u := range []struct{ name, set, secret, volumes string }{

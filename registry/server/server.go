@@ -69,8 +69,8 @@ type Config struct {
 	Newest calls.ImageAsker
 	// TryTrust checks this machine's units against rules for signatures; nil: it has no units.
 	TryTrust calls.TrustTrier
-	// Keeper is the service that keeps this machine's copies of volumes; nil: it has none.
-	Keeper *api.Client
+	// Replicator is the service that keeps this machine's copies of volumes; nil: it has none.
+	Replicator *api.Client
 	// Probe checks the tunnels of this machine's overlay networks; nil: it has none.
 	Probe networks.Prober
 	// Find looks for paths and devices on this machine; nil: it runs no units.

@@ -19,11 +19,11 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// setKeeper notes the marks that it is given, and the paths of calls with a take-over. For the dataset
+// setReplicator notes the marks that it is given, and the paths of calls with a take-over. For the dataset
 // "old", it makes no offer.
-type setKeeper struct{ marks, takeOvers sync.Map }
+type setReplicator struct{ marks, takeOvers sync.Map }
 
-func (k *setKeeper) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (k *setReplicator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var in struct {
 		setbackup.Take
 		backuplist.Repository
@@ -58,14 +58,14 @@ func (k *setKeeper) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // newSetRig has volumes on beta, each with a unit and a repository of its own.
-func newSetRig(t *testing.T) (*rig, *setKeeper) {
+func newSetRig(t *testing.T) (*rig, *setReplicator) {
 	r := newRig(t)
-	keeper := &setKeeper{}
+	keeper := &setReplicator{}
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	_, _, tcp := serve(t, t.Context(), &running, Config{
 		Version: "test", Cluster: testCluster, Machine: machineB,
-		Credentials: r.credentials(pki.Machine, string(machineB)), Keeper: api.Within("keeper", keeper),
+		Credentials: r.credentials(pki.Machine, string(machineB)), Replicator: api.Within("keeper", keeper),
 	})
 	r.put(registry.MachineKey(machineB), &registry.Machine{Hostname: "beta", Api: tcp})
 	r.alive(machineB)

@@ -67,7 +67,7 @@ func historyRig(t *testing.T, primary, standby *historyMachine) *rig {
 	t.Cleanup(func() { cancel(); running.Wait() })
 	primary.hostname, standby.hostname = "beta", "gamma"
 	for id, m := range map[registry.MachineID]*historyMachine{machineB: primary, machineC: standby} {
-		_, _, tcp := serve(t, ctx, &running, Config{Version: "test", Cluster: testCluster, Machine: id, Credentials: r.credentials(pki.Machine, string(id)), Volumes: m, Keeper: api.Within("keeper", m)})
+		_, _, tcp := serve(t, ctx, &running, Config{Version: "test", Cluster: testCluster, Machine: id, Credentials: r.credentials(pki.Machine, string(id)), Volumes: m, Replicator: api.Within("keeper", m)})
 		if r.machine(id, m.hostname, tcp); !m.away {
 			r.alive(id)
 		}

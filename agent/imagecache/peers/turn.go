@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/agent/image"
 )
 
-// A unit and the keeper often pull one image at once, and services that share a build pull it under several
+// A unit and the image host often pull one image at once, and services that share a build pull it under several
 // names. They take turns, so that the later pulls find the layers here. A turn begins only once a source has
 // offered the image, so its pull waits for no other. It lasts until that pull ends, asks again, or has received
 // nothing for stallMax, as when it is suspended in a shell.

@@ -285,7 +285,7 @@ func TestALineThatAPowerCutHasTornHidesNoOther(t *testing.T) {
 	})
 }
 
-func TestAKeeperHasAnEventOnceFromJournalAndArchive(t *testing.T) {
+func TestALogHostHasAnEventOnceFromJournalAndArchive(t *testing.T) {
 	withArchive(t, t.TempDir(), func(a *archivist) {
 		a.restart()
 		a.log("change", "admin", "once")

@@ -58,7 +58,7 @@ func streamsOf(entry []byte) (streams []journals.Stream) {
 const cutMark = " [cut]"
 
 // shortened returns an entry as a copy has it. An event gets its cursor in the [Archive], so that
-// a keeper which gets it from there and from the journal has it once.
+// a log host which gets it from there and from the journal has it once.
 func shortened(entry []byte) string {
 	if own := fieldIn(entry, cursorField); own != "" && fieldIn(entry, "_SYSTEMD_UNIT") == string(journals.Daemon) {
 		entry = bytes.Replace(entry, []byte(`"__CURSOR":"`+cursorOf(entry)), []byte(`"__CURSOR":"`+own), 1)

@@ -20,10 +20,10 @@ const (
 	period = 3 * time.Second
 	// answerMax is how long another machine may take for a call.
 	answerMax = 5 * time.Second
-	// reviewEach is how often the keeper is chosen again: readers look for it near the front of the
+	// reviewEach is how often the log host is chosen again: readers look for it near the front of the
 	// present order. Control machines are few, and their events should soon be on one of them.
 	reviewEach, reviewControlEach = 10 * time.Minute, 10 * time.Second
-	// retryMax is the longest pause between two searches for a keeper.
+	// retryMax is the longest pause between two searches for a log host.
 	retryMax = 30 * time.Second
 	// warnAfter is how long copying may fail before that is logged. Machines restart.
 	warnAfter = time.Minute
@@ -47,24 +47,24 @@ type Config struct {
 	// Neither may use the network.
 	Alone func() bool
 	Boot  func(registry.MachineID) string
-	// Keepers and Send make [journals.KeepersCall] and [journals.KeepCall].
-	Keepers func(context.Context) (journals.Keepers, error)
-	Send    func(context.Context, journals.Keeper, journals.Batch) (journals.Receipt, error)
-	Log     *slog.Logger
+	// LogHosts and Send make [journals.LogHostsCall] and [journals.KeepCall].
+	LogHosts func(context.Context) (journals.LogHosts, error)
+	Send     func(context.Context, journals.LogHost, journals.Batch) (journals.Receipt, error)
+	Log      *slog.Logger
 }
 
 // Sender keeps a copy of this machine's last lines on another machine.
 type Sender struct {
 	Config
-	candidates []journals.Keeper // the last ones named; they serve while no control machine answers
-	keeper     journals.Keeper   // zero: none
-	keeperBoot string            // Config.Boot of the keeper when it was chosen
-	review     time.Time         // when to choose again
-	pause      time.Duration     // before the last search; 0 after a round that succeeded
-	sent       progress
+	candidates  []journals.LogHost // the last ones named; they serve while no control machine answers
+	logHost     journals.LogHost   // zero: none
+	logHostBoot string             // Config.Boot of the log host when it was chosen
+	review      time.Time          // when to choose again
+	pause       time.Duration      // before the last search; 0 after a round that succeeded
+	sent        progress
 }
 
-// progress is what one keeper has got during one run of its clusterd.
+// progress is what one log host has got during one run of its clusterd.
 type progress struct {
 	machine registry.MachineID
 	receipt journals.Receipt
@@ -84,9 +84,9 @@ func (s *Sender) Run(ctx context.Context) {
 		case err != nil && !warned && time.Since(good) > warnAfter && ctx.Err() == nil:
 			s.Log.Warn("this machine's last lines and events have no copy on another machine", "error", err)
 			warned = true
-		case err == nil && s.keeper.Machine != "":
+		case err == nil && s.logHost.Machine != "":
 			if warned {
-				s.Log.Info("this machine's last lines and events have a copy again", "keeper", s.keeper.Machine)
+				s.Log.Info("this machine's last lines and events have a copy again", "keeper", s.logHost.Machine)
 			}
 			good, warned = time.Now(), false
 		}
@@ -96,17 +96,17 @@ func (s *Sender) Run(ctx context.Context) {
 func (s *Sender) round(ctx context.Context) (err error) {
 	due := !time.Now().Before(s.review)
 	switch {
-	case s.keeper.Machine == "" && (!due || s.Alone()):
+	case s.logHost.Machine == "" && (!due || s.Alone()):
 		return nil
-	case due || s.Boot(s.keeper.Machine) != s.keeperBoot:
-		err = s.chooseKeeper(ctx)
+	case due || s.Boot(s.logHost.Machine) != s.logHostBoot:
+		err = s.chooseLogHost(ctx)
 	}
-	if err == nil && s.keeper.Machine != "" {
+	if err == nil && s.logHost.Machine != "" {
 		err = s.update(ctx)
 	}
-	if err != nil || s.keeper.Machine == "" {
+	if err != nil || s.logHost.Machine == "" {
 		s.pause = backoff.Double(s.pause, time.Second, retryMax)
-		s.keeper, s.review = journals.Keeper{}, time.Now().Add(s.pause)
+		s.logHost, s.review = journals.LogHost{}, time.Now().Add(s.pause)
 		return err
 	}
 	s.pause = 0
@@ -116,16 +116,16 @@ func (s *Sender) round(ctx context.Context) (err error) {
 	return nil
 }
 
-// chooseKeeper takes the first candidate that accepts lines. It is no error if there is no candidate.
-func (s *Sender) chooseKeeper(ctx context.Context) error {
+// chooseLogHost takes the first candidate that accepts lines. It is no error if there is no candidate.
+func (s *Sender) chooseLogHost(ctx context.Context) error {
 	asking, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()
-	named, failed := s.Keepers(asking)
+	named, failed := s.LogHosts(asking)
 	if failed == nil {
-		s.candidates = named.Keepers
+		s.candidates = named.LogHosts
 	}
 	for _, k := range s.candidates {
-		s.keeper, s.keeperBoot = k, s.Boot(k.Machine)
+		s.logHost, s.logHostBoot = k, s.Boot(k.Machine)
 		receipt, err := s.call(ctx, nil)
 		if err != nil {
 			failed = errors.Join(failed, err)
@@ -137,11 +137,11 @@ func (s *Sender) chooseKeeper(ctx context.Context) error {
 		s.review = time.Now().Add(backoff.Jitter(reviewEach))
 		return nil
 	}
-	s.keeper = journals.Keeper{}
+	s.logHost = journals.LogHost{}
 	return failed
 }
 
-// update sends the new entries, and the earlier ones of some streams that the keeper lacks.
+// update sends the new entries, and the earlier ones of some streams that the log host lacks.
 func (s *Sender) update(ctx context.Context) (err error) {
 	stamp, streams := s.Stamp(), s.streams()
 	end := s.sent.end
@@ -219,7 +219,7 @@ func (s *Sender) send(ctx context.Context, found entries) error {
 			return err
 		}
 		if receipt != s.sent.receipt {
-			return fmt.Errorf("machine %s: its clusterd was restarted", s.keeper.Machine.Short())
+			return fmt.Errorf("machine %s: its clusterd was restarted", s.logHost.Machine.Short())
 		}
 	}
 	return nil
@@ -243,9 +243,9 @@ func batches(found entries) (all []entries) {
 func (s *Sender) call(ctx context.Context, batch entries) (journals.Receipt, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()
-	receipt, err := s.Send(ctx, s.keeper, journals.Batch{Hostname: s.Hostname, Entries: batch})
+	receipt, err := s.Send(ctx, s.logHost, journals.Batch{Hostname: s.Hostname, Entries: batch})
 	if err != nil {
-		err = fmt.Errorf("machine %s: %w", s.keeper.Machine.Short(), err)
+		err = fmt.Errorf("machine %s: %w", s.logHost.Machine.Short(), err)
 	}
 	return receipt, err
 }

@@ -51,12 +51,12 @@ func inWorld(t *testing.T, test func(w *world)) {
 			Control: func() bool { return false },
 			Alone:   func() bool { defer w.lock()(); return len(w.boots) == 0 },
 			Boot:    func(m registry.MachineID) string { defer w.lock()(); return w.boots[m] },
-			Keepers: func(context.Context) (journals.Keepers, error) {
+			LogHosts: func(context.Context) (journals.LogHosts, error) {
 				defer w.lock()()
 				if w.noControl != nil {
-					return journals.Keepers{}, w.noControl
+					return journals.LogHosts{}, w.noControl
 				}
-				return journals.Keepers{Keepers: []journals.Keeper{{Machine: "b"}, {Machine: "c"}}}, nil
+				return journals.LogHosts{LogHosts: []journals.LogHost{{Machine: "b"}, {Machine: "c"}}}, nil
 			},
 		}}
 		defer w.lock()()
@@ -76,7 +76,7 @@ func (w *world) wait(d time.Duration) {
 	w.mu.Lock()
 }
 
-func (w *world) send(_ context.Context, k journals.Keeper, b journals.Batch) (journals.Receipt, error) {
+func (w *world) send(_ context.Context, k journals.LogHost, b journals.Batch) (journals.Receipt, error) {
 	defer w.lock()()
 	if err := w.refuses[k.Machine]; err != nil {
 		return journals.Receipt{}, err
@@ -150,10 +150,10 @@ func summary(t *testing.T, s *Store, m registry.MachineID, stream journals.Strea
 	return strings.Join(ranges, " ")
 }
 
-func (w *world) has(keeper registry.MachineID, stream journals.Stream, want string) {
+func (w *world) has(logHost registry.MachineID, stream journals.Stream, want string) {
 	w.Helper()
-	if got := summary(w.T, w.stores[keeper], "a", stream); got != want {
-		w.Errorf("%s has of %s: %q, want %q", keeper, stream, got, want)
+	if got := summary(w.T, w.stores[logHost], "a", stream); got != want {
+		w.Errorf("%s has of %s: %q, want %q", logHost, stream, got, want)
 	}
 }
 
@@ -216,12 +216,12 @@ func TestUnitsComeAndGo(t *testing.T) {
 	})
 }
 
-func TestTheCopyOutlivesItsKeeper(t *testing.T) {
+func TestTheCopyOutlivesItsLogHost(t *testing.T) {
 	dies := func(w *world) { w.boots["b"], w.refuses["b"] = "", registry.ErrNoAnswer }
 	for name, c := range map[string]struct {
-		fault  func(w *world)
-		keeper registry.MachineID
-		want   string
+		fault   func(w *world)
+		logHost registry.MachineID
+		want    string
 	}{
 		"it dies while nothing is logged":   {dies, "c", "1-5"},
 		"it dies with the control machines": {func(w *world) { dies(w); w.noControl = registry.ErrNoAnswer }, "c", "1-5"},
@@ -235,13 +235,13 @@ func TestTheCopyOutlivesItsKeeper(t *testing.T) {
 				w.wait(promised)
 				c.fault(w)
 				w.wait(promised)
-				w.has(c.keeper, "db.service", c.want)
+				w.has(c.logHost, "db.service", c.want)
 			})
 		})
 	}
 }
 
-func TestWithoutAKeeperThereIsOneWarning(t *testing.T) {
+func TestWithoutALogHostThereIsOneWarning(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.refuses["b"], w.refuses["c"] = api.NotFound("no such path"), errors.New("refused")
 		w.writes("db.service", "", 1, 5)

@@ -4,6 +4,6 @@
 // rule leads these connections to [ingress.DivertedPort], where the proxy asks the kernel for the port
 // that was called. The machine's own addresses are never touched.
 //
-// The [Keeper], in clusterd, writes an [Order]. clusterd-ingress-divert.service has the privilege to
+// The [Controller], in clusterd, writes an [Order]. clusterd-ingress-divert.service has the privilege to
 // make the rules, and puts them back after a firewall has flushed them. It runs only while there is an order.
 package divert

@@ -11,7 +11,7 @@ import (
 )
 
 // serveExtra runs the extra checks that clusterd asks for, until ctx ends.
-func (k *Keeper) serveExtra(ctx context.Context) {
+func (k *Checker) serveExtra(ctx context.Context) {
 	pauses := backoff.Backoff{First: time.Second, Max: time.Minute, NoJitter: true}
 	for {
 		err := extra.Serve(ctx, k.Dir.HealthSocket(), k.checkExtra)
@@ -24,7 +24,7 @@ func (k *Keeper) serveExtra(ctx context.Context) {
 }
 
 // checkExtra runs a unit's HealthCheck= and the checks of its containers, up to the first that fails.
-func (k *Keeper) checkExtra(unit string) extra.Result {
+func (k *Checker) checkExtra(unit string) extra.Result {
 	r, hasProbe := k.TryProbe(unit)
 	if r.Failure != "" {
 		return r
@@ -46,7 +46,7 @@ func (k *Keeper) checkExtra(unit string) extra.Result {
 	return r
 }
 
-func (k *Keeper) ofUnit(unit string) (own []*watched) {
+func (k *Checker) ofUnit(unit string) (own []*watched) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, w := range k.watched {

@@ -13,7 +13,7 @@ import (
 // A named pipe that nobody empties stands for a disk that hangs: a program that writes to it
 // waits in the kernel.
 func TestReader_AFileThatHangsHoldsUpItsOwnProgramOnly(t *testing.T) {
-	k := newKeeper(t)
+	k := newDaemon(t)
 	name := filepath.Join(t.TempDir(), "disk")
 	must(t, unix.Mkfifo(name, 0o600))
 	disk, err := os.OpenFile(name, os.O_RDWR, 0)

@@ -36,9 +36,9 @@ func TestMain(m *testing.M) {
 	os.Exit(1)
 }
 
-// keeper does for a reader what systemd does: it holds the socket and the store,
+// daemon does for a reader what systemd does: it holds the socket and the store,
 // and starts the reader again when that has ended.
-type keeper struct {
+type daemon struct {
 	*testing.T
 	socket  string // where handoffs go
 	letters *os.File
@@ -54,10 +54,10 @@ type kept struct {
 	file *os.File
 }
 
-func newKeeper(t *testing.T) *keeper {
+func newDaemon(t *testing.T) *daemon {
 	needs.Root(t) // the reader names other processes as the writers of lines
 	dir := t.TempDir()
-	k := &keeper{T: t, socket: filepath.Join(dir, "letters"), address: filepath.Join(dir, "notify")}
+	k := &daemon{T: t, socket: filepath.Join(dir, "letters"), address: filepath.Join(dir, "notify")}
 	k.letters = os.NewFile(uintptr(k.listen(k.socket)), "letters")
 	k.notify = k.listen(k.address)
 	k.start()
@@ -72,7 +72,7 @@ func newKeeper(t *testing.T) *keeper {
 	return k
 }
 
-func (k *keeper) listen(path string) int {
+func (k *daemon) listen(path string) int {
 	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err == nil {
 		err = unix.Bind(fd, &unix.SockaddrUnix{Name: path})
@@ -81,7 +81,7 @@ func (k *keeper) listen(path string) int {
 	return fd
 }
 
-func (k *keeper) start() {
+func (k *daemon) start() {
 	k.Helper()
 	k.reader = exec.Command("/proc/self/exe")
 	k.reader.Stderr = os.Stderr
@@ -99,7 +99,7 @@ func (k *keeper) start() {
 
 // begun waits until the reader reads: one that is killed earlier,
 // again and again, makes no progress.
-func (k *keeper) begun() {
+func (k *daemon) begun() {
 	k.Helper()
 	for until := time.Now().Add(20 * time.Second); !k.ready; k.hear() {
 		if time.Now().After(until) {
@@ -110,13 +110,13 @@ func (k *keeper) begun() {
 }
 
 // kill ends the reader without warning, and reads what it had sent.
-func (k *keeper) kill() {
+func (k *daemon) kill() {
 	k.reader.Process.Kill()
 	k.reader.Wait()
 	k.hear()
 }
 
-func (k *keeper) hear() {
+func (k *daemon) hear() {
 	for {
 		text, rights := make([]byte, 4096), make([]byte, 1024)
 		n, rn, _, _, err := unix.Recvmsg(k.notify, text, rights, unix.MSG_DONTWAIT|unix.MSG_CMSG_CLOEXEC)
@@ -157,7 +157,7 @@ func sameFile(a, b int) bool {
 
 // program makes a pipe as nsrun does, and tells the reader that this process
 // writes to it. What is written comes out of the sink.
-func (k *keeper) program(name string, sink int) *os.File {
+func (k *daemon) program(name string, sink int) *os.File {
 	k.Helper()
 	var pipe [2]int
 	must(k, unix.Pipe2(pipe[:], unix.O_CLOEXEC))
@@ -179,7 +179,7 @@ func TestReader_KilledAtAnyMomentLosesAndDoublesNothing(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			seed := rand.Uint64()
 			random := rand.New(rand.NewPCG(seed, 0))
-			k := newKeeper(t)
+			k := newDaemon(t)
 			sink, finish := sinkOf(t, kind)
 			out := k.program("web-1", sink)
 			unix.Close(sink)
@@ -227,7 +227,7 @@ func TestReader_AsksJournaldToLookAgain(t *testing.T) {
 	}
 	must(t, err)
 	defer unix.Close(pair[1])
-	k := newKeeper(t)
+	k := newDaemon(t)
 	out := k.program("web-1", pair[0])
 	defer out.Close()
 	unix.Close(pair[0])

@@ -129,7 +129,7 @@ type machine struct {
 	t      *testing.T
 	number int
 	pid    int // of its first process, outside
-	keeper *exec.Cmd
+	daemon *exec.Cmd
 }
 
 func must(t *testing.T, err error) {
@@ -159,8 +159,8 @@ func boot(t *testing.T, number int) *machine {
 			t.Logf("log of %s:\n%s", name, log)
 		}
 		first.Process.Kill() // and with it all the others
-		if m.keeper != nil {
-			m.keeper.Wait()
+		if m.daemon != nil {
+			m.daemon.Wait()
 		}
 		first.Wait()
 	})
@@ -227,14 +227,14 @@ func (m *machine) as(role, script string) string {
 func (m *machine) sh(script string) string { m.t.Helper(); return m.as("", script) }
 
 func (m *machine) start() {
-	m.keeper = m.command("keeper", "echo $$ >/run/keeper.pid; exec $0 2>>/run/log")
-	must(m.t, m.keeper.Start())
+	m.daemon = m.command("keeper", "echo $$ >/run/keeper.pid; exec $0 2>>/run/log")
+	must(m.t, m.daemon.Start())
 }
 
 func (m *machine) awaitExit() {
 	m.t.Helper()
 	defer time.AfterFunc(patience, func() { syscall.Kill(m.pid, syscall.SIGKILL) }).Stop()
-	must(m.t, m.keeper.Wait())
+	must(m.t, m.daemon.Wait())
 }
 
 func shop(machines ...*machine) overlay.View {

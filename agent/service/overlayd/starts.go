@@ -42,7 +42,7 @@ func (s *starts) recent() (keys []string) {
 }
 
 // starting returns the recent peers that have never answered.
-func (k *keeper) starting() []string {
+func (k *daemon) starting() []string {
 	k.paths.mu.Lock()
 	defer k.paths.mu.Unlock()
 	answered := map[string]bool{}

@@ -24,7 +24,7 @@ const (
 
 // tunnelService declares clusterd-tunnel.service. It is not in the catalog, so neither an upgrade
 // nor the package's removal cuts containers off. It has no Restart=: a new process is of no use
-// until the keeper configures it, so the keeper starts it.
+// until the daemon configures it, so the daemon starts it.
 func tunnelService() service.Service {
 	return service.Service{Name: tunnelProgram, Unit: "[Unit]\nDescription=WireGuard in user space, for overlay networks\n" + outlast + `
 [Service]

@@ -56,7 +56,7 @@ func (d *dataset) tendAge() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.age.noteAwake()
-	standsBy := slices.Contains(d.order.GetStandbys(), d.keeper.machine) && !d.order.InElection()
+	standsBy := slices.Contains(d.order.GetStandbys(), d.replicator.machine) && !d.order.InElection()
 	if !standsBy || d.hasLive || len(d.snapshots) == 0 {
 		return
 	}
@@ -76,7 +76,7 @@ func (d *dataset) tendAge() {
 		next.CurrentUnixMs = d.takenAt.UnixMilli()
 	}
 	if err := d.save(next); err != nil {
-		d.keeper.log.Warn("age of the copy not stored", "dataset", d.name, "error", err)
+		d.replicator.log.Warn("age of the copy not stored", "dataset", d.name, "error", err)
 	}
 }
 

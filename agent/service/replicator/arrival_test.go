@@ -38,7 +38,7 @@ func TestRoundWaitsForTheStandbysDiskOnlyOnceAfterItsStream(t *testing.T) {
 	})
 }
 
-// killAt ends the keeper before its next such operation in a directory of that name.
+// killAt ends the replicator before its next such operation in a directory of that name.
 func (m *rigMachine) killAt(operation, dir string) (killed func() bool) {
 	done := make(chan struct{}, 1)
 	m.Inject(func(now, path string) error {

@@ -252,7 +252,7 @@ func (d *dataset) sendBackup(
 }
 
 func (d *dataset) backUpForCaller(ctx context.Context, in api.BackupRequest) (api.VolumeBackups, error) {
-	out, done, err := d.backingUp.await(ctx, d.keeper, in.Attempt, func(ctx context.Context) (api.VolumeBackups, error) { return d.backUpNow(ctx, in) })
+	out, done, err := d.backingUp.await(ctx, d.replicator, in.Attempt, func(ctx context.Context) (api.VolumeBackups, error) { return d.backUpNow(ctx, in) })
 	if !done {
 		return d.backupUnderWay(), nil
 	}

@@ -23,6 +23,6 @@ func (d *dataset) setReadBack(needed bool) {
 		})
 	}
 	if err != nil {
-		d.keeper.log.Warn("need to read backups back not saved", "dataset", d.name, "needed", needed, "error", err)
+		d.replicator.log.Warn("need to read backups back not saved", "dataset", d.name, "needed", needed, "error", err)
 	}
 }

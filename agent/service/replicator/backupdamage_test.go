@@ -36,7 +36,7 @@ func TestRepositoryThatIsDamagedFailsBackupsUntilItIsRepaired(t *testing.T) {
 	}
 	withRig(t, func(r *rig) {
 		beforeRestore(r)
-		d := r.a.keeper.find("data")
+		d := r.a.replicator.find("data")
 		o := order{Dataset: proto.CloneOf(d.next.Load().Dataset)}
 		o.Backup = &registry.BackupOrder{Secret: "backup"}
 		var good string

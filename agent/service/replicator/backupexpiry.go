@@ -70,7 +70,7 @@ func (d *dataset) tendExpiry(ctx context.Context) {
 	ctx, job := d.beginBackupJob(ctx)
 	job.givesWay = true
 	unfinished := b.expiry.unfinished
-	d.keeper.workers.Go(func() {
+	d.replicator.workers.Go(func() {
 		defer d.finishBackupJob(job)
 		err := d.withCurrentSecrets(ctx, job.order, func(ctx context.Context) error {
 			err := d.expireBackups(ctx, job.order, unfinished)
@@ -105,7 +105,7 @@ func (d *dataset) expireBackups(ctx context.Context, o order, unfinished bool) e
 			failed = errors.Join(failed, err)
 			continue
 		}
-		d.keeper.log.Info("old backups deleted", "dataset", d.name, "count", len(ids))
+		d.replicator.log.Info("old backups deleted", "dataset", d.name, "count", len(ids))
 	}
 	return failed
 }
@@ -138,7 +138,7 @@ func (d *dataset) expiredInSet(
 	if !slices.ContainsFunc(series, concernsOthers) {
 		return expired, nil
 	}
-	complete, err := d.keeper.completeBackups(ctx, series[0].Volume())
+	complete, err := d.replicator.completeBackups(ctx, series[0].Volume())
 	if err != nil {
 		return nil, err
 	}

@@ -67,7 +67,7 @@ func (b *backups) report(o order) *registry.BackupState {
 func (k *disk) backupPath(name string) string { return filepath.Join(k.dir, "backup", name) }
 
 func (d *dataset) isPrimary(o order) bool {
-	return o.GetPrimary() == d.keeper.machine && !o.InElection() && !o.Removed
+	return o.GetPrimary() == d.replicator.machine && !o.InElection() && !o.Removed
 }
 
 // checkWritable returns an error unless what is written now stays in the dataset. The lock is held.
@@ -79,7 +79,7 @@ func (d *dataset) checkWritable() error {
 }
 
 func (d *dataset) secretFile(o order) string {
-	return filepath.Join(d.keeper.secrets, o.Backup.GetUnit(), o.Backup.GetSecret())
+	return filepath.Join(d.replicator.secrets, o.Backup.GetUnit(), o.Backup.GetSecret())
 }
 
 // secretTime is zero if the secret is not here.
@@ -138,7 +138,7 @@ func (d *dataset) tendBackups(ctx context.Context) {
 	if !b.tidy {
 		err := errors.Join(d.removeBackupLeftovers(), d.removeSentParts(), pool.RemoveAbandonedExports(d.dir))
 		if err != nil {
-			d.keeper.log.Warn("rest of an interrupted backup or restore not removed", "dataset", d.name, "error", err)
+			d.replicator.log.Warn("rest of an interrupted backup or restore not removed", "dataset", d.name, "error", err)
 		}
 	}
 	if b.tidy = true; d.order.GetBackup() == nil || d.checkWritable() != nil {
@@ -196,7 +196,7 @@ func (d *dataset) beginDueBackup(ctx context.Context) {
 	set.actAlone = false
 	set.owed = set.owed || isRetry
 	ctx, job := d.beginBackupJob(ctx)
-	d.keeper.workers.Go(func() {
+	d.replicator.workers.Go(func() {
 		defer d.finishBackupJob(job)
 		_, _ = d.backUp(ctx, job.order, d.partAlone(api.BackupRequest{})) // the result is in the report
 	})
@@ -205,7 +205,7 @@ func (d *dataset) beginDueBackup(ctx context.Context) {
 // isLockedByOperation holds backups back: between the steps of a restore, the present data would become
 // the next volume's latest backup. The lock is held.
 func (d *dataset) isLockedByOperation() bool {
-	return slices.ContainsFunc(d.order.Volumes, func(v string) bool { return d.keeper.store.CheckUnlocked(v) != nil })
+	return slices.ContainsFunc(d.order.Volumes, func(v string) bool { return d.replicator.store.CheckUnlocked(v) != nil })
 }
 
 // mayBeDeposed says that the machine has fenced itself, and that no standby still takes it for the
@@ -216,7 +216,7 @@ func (d *dataset) mayBeDeposed() bool {
 			return false
 		}
 	}
-	return len(d.standbys) > 0 && (exists(d.keeper.fenceEnded) || d.order.PrimariesGrant().GetOpen() && !d.hasLease())
+	return len(d.standbys) > 0 && (exists(d.replicator.fenceEnded) || d.order.PrimariesGrant().GetOpen() && !d.hasLease())
 }
 
 // planBackup keeps the due time current. A machine that has made no backup makes one at once,
@@ -300,14 +300,14 @@ func (d *dataset) noteBackup(r backupResult) {
 		b.state.Next = refused.command
 	}
 	if err := r.err; err == nil {
-		d.keeper.log.Info("backup made", "dataset", d.name)
+		d.replicator.log.Info("backup made", "dataset", d.name)
 		b.state.Volumes, b.state.Warning, b.state.Identified = r.filled, r.warning, true
 		b.state.Partial = nil
 		b.expiry.noteBackup(time.Now(), r.requested)
 		b.state.LastUnixMs, b.state.Failure, b.state.FailedUnixMs = r.began.UnixMilli(), "", 0
 		b.state.DueUnixMs, b.planned, b.retryAt, b.retryAfter = time.Now().UnixMilli(), nil, time.Time{}, 0
 	} else {
-		d.keeper.log.Warn("backup failed", "dataset", d.name, "error", err)
+		d.replicator.log.Warn("backup failed", "dataset", d.name, "error", err)
 		b.state.Failure, b.state.FailedUnixMs = oneLine(err), time.Now().UnixMilli()
 		if b.state.Partial == nil {
 			b.state.Partial = map[string]int64{}
@@ -328,7 +328,7 @@ func (d *dataset) saveBackupState() {
 		err = d.host.WriteSync(d.backupPath(""), d.backupPath(stateFile), text)
 	}
 	if err != nil {
-		d.keeper.log.Warn("state of backups not saved", "dataset", d.name, "error", err)
+		d.replicator.log.Warn("state of backups not saved", "dataset", d.name, "error", err)
 	}
 }
 

@@ -48,7 +48,7 @@ func TestADueBackupWaitsForItsSecret(t *testing.T) {
 func TestACallWaitsForTheBackupSecret(t *testing.T) {
 	withRig(t, func(r *rig) {
 		defer time.AfterFunc(backupOrderWait/2, failOverBeforeSecrets(r)).Stop()
-		d := r.b.keeper.find("data")
+		d := r.b.replicator.find("data")
 		_, job, err := d.awaitBackupJob(r.b.ctx, "data")
 		must(r.T, err)
 		defer d.finishBackupJob(job)
@@ -89,7 +89,7 @@ func TestADrillOpensNoRepositoryToWrite(t *testing.T) {
 		if state := r.b.report("data").Backup; state.GetDueUnixMs() == 0 || state.Failure != "" {
 			r.Errorf("want a first backup that is due and not tried, got %v", state)
 		}
-		_, err := r.b.keeper.find("data").backUpNow(r.b.ctx, api.BackupRequest{Volume: "data", TakeOver: true})
+		_, err := r.b.replicator.find("data").backUpNow(r.b.ctx, api.BackupRequest{Volume: "data", TakeOver: true})
 		if err == nil || !strings.Contains(err.Error(), "is a drill") {
 			r.Errorf("a take-over: %v", err)
 		}

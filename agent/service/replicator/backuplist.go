@@ -14,7 +14,7 @@ import (
 
 // listBackups runs in this service, because clusterd's sandbox has another view of directories. It
 // needs no pool.
-func (k *keeper) listBackups(ctx context.Context, in backuplist.Repository) (list backuplist.List, err error) {
+func (k *replicator) listBackups(ctx context.Context, in backuplist.Repository) (list backuplist.List, err error) {
 	repo, err := restic.Parse(in.Secret)
 	if err != nil {
 		return list, api.Conflict("%v", err)
@@ -50,4 +50,4 @@ func tryRepository(r *http.Request, in backuplist.Repository) (credential.Result
 }
 
 // listCacheDir is restic's cache for lists of backups. It is outside the pool.
-func (k *keeper) listCacheDir() string { return k.store.Path("backup-list-cache") }
+func (k *replicator) listCacheDir() string { return k.store.Path("backup-list-cache") }

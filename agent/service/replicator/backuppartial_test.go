@@ -12,7 +12,7 @@ import (
 func TestFailedBackupReportsTheVolumesThatItSaved(t *testing.T) {
 	withRig(t, func(r *rig) {
 		beforeRestore(r)
-		d := r.a.keeper.find("data")
+		d := r.a.replicator.find("data")
 		state := &registry.BackupState{}
 		d.mu.Lock()
 		d.backups.state = state

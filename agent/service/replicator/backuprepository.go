@@ -29,9 +29,9 @@ func (d *dataset) openRepository(ctx context.Context, o order, volume string, re
 	hasUnrecordedBackups := d.backups.state.GetLastUnixMs() != 0 && !d.backups.state.Identified
 	d.mu.Unlock()
 	err = repo.Open(ctx, restic.Opening{
-		Machine: d.keeper.machine, Program: fmt.Sprintf("%x", sha256.Sum256([]byte(d.name))),
+		Machine: d.replicator.machine, Program: fmt.Sprintf("%x", sha256.Sum256([]byte(d.name))),
 		Replace: replace, Expected: hasUnrecordedBackups && exists(d.historyFile(volume)),
-		Ask: d.keeper.reportSighting,
+		Ask: d.replicator.reportSighting,
 	})
 	if errors.Is(err, repository.ErrUnknown) {
 		return nil, &refusedBackup{fmt.Sprintf("secret %s: %v; or go on without the earlier backups", o.Backup.For(volume).Secret, err),
@@ -42,7 +42,7 @@ func (d *dataset) openRepository(ctx context.Context, o order, volume string, re
 	return repo, nil
 }
 
-func (k *keeper) reportSighting(ctx context.Context, s repository.Sighting) (repository.Answer, error) {
+func (k *replicator) reportSighting(ctx context.Context, s repository.Sighting) (repository.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*answerMax)
 	defer cancel()
 	answer, err := repository.SightCall.Do(ctx, k.control, s)
@@ -51,7 +51,7 @@ func (k *keeper) reportSighting(ctx context.Context, s repository.Sighting) (rep
 
 // settleSighting remembers a repository that the cluster has accepted, so that backups to it go on
 // while the registry is down.
-func (k *keeper) settleSighting(s repository.Sighting, answer repository.Answer, unanswered error) (repository.Answer, error) {
+func (k *replicator) settleSighting(s repository.Sighting, answer repository.Answer, unanswered error) (repository.Answer, error) {
 	k.sighting.Lock()
 	defer k.sighting.Unlock()
 	file := filepath.Join(k.store.PoolDir(), ".repository."+s.Location)
@@ -113,10 +113,10 @@ func checkSeries(volume string, own restic.Labels, latest restic.Snapshot, in ap
 // backupLabels are those of a volume's next backup, without the instant.
 func (d *dataset) backupLabels(o order, volume string) (restic.Labels, error) {
 	history, err := d.backupHistory(volume)
-	d.keeper.mu.Lock()
-	defer d.keeper.mu.Unlock()
+	d.replicator.mu.Lock()
+	defer d.replicator.mu.Unlock()
 	term := restic.Term{Dataset: d.name, Epoch: o.GetTerm().GetEpoch(), Count: o.GetTerm().GetCount()}
-	return restic.Labels{History: history, Cluster: d.keeper.cluster, Term: term}, err
+	return restic.Labels{History: history, Cluster: d.replicator.cluster, Term: term}, err
 }
 
 // historyAfterRestore lets later backups follow the latest one, unless that is another cluster's.

@@ -22,7 +22,7 @@ func TestRepositoryTakesNothingFromAFormerPrimaryOrADrill(t *testing.T) {
 	must(t, repo.Init(t.Context()))
 	withRig(t, func(r *rig) {
 		beforeRestore(r)
-		d := r.a.keeper.find("data")
+		d := r.a.replicator.find("data")
 		for _, step := range []struct {
 			name, cluster, history string // the history is that of wal
 			term                   uint64
@@ -38,9 +38,9 @@ func TestRepositoryTakesNothingFromAFormerPrimaryOrADrill(t *testing.T) {
 		} {
 			o := order{Dataset: proto.CloneOf(d.next.Load().Dataset)}
 			o.Term.Count, o.Backup = step.term, &registry.BackupOrder{Secret: "backup"}
-			d.keeper.mu.Lock()
-			d.keeper.cluster = step.cluster
-			d.keeper.mu.Unlock()
+			d.replicator.mu.Lock()
+			d.replicator.cluster = step.cluster
+			d.replicator.mu.Unlock()
 			must(r.T, d.setHistory("wal", step.history))
 			repos := map[string]*restic.Repository{"backup": repo}
 			part := d.partAlone(api.BackupRequest{TakeOver: step.takeOver})

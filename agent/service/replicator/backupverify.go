@@ -17,7 +17,7 @@ const verifyMax = 12 * time.Hour
 
 // verifyForCaller runs in this service for the same reason as listBackups. It is no job of a dataset,
 // so it delays no backup.
-func (k *keeper) verifyForCaller(r *http.Request, in verification.Order) (verification.Result, error) {
+func (k *replicator) verifyForCaller(r *http.Request, in verification.Order) (verification.Result, error) {
 	work := func(ctx context.Context) (verification.Result, error) {
 		damage, err := k.verifyShare(ctx, in)
 		if err != nil {
@@ -30,7 +30,7 @@ func (k *keeper) verifyForCaller(r *http.Request, in verification.Order) (verifi
 	return result, err
 }
 
-func (k *keeper) verifyShare(ctx context.Context, in verification.Order) (damage string, err error) {
+func (k *replicator) verifyShare(ctx context.Context, in verification.Order) (damage string, err error) {
 	repo, err := restic.Parse(in.Secret)
 	if err != nil {
 		return "", err

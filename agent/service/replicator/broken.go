@@ -17,7 +17,7 @@ func (d *dataset) checkPool() error {
 	if !d.loaded && (!exists(d.dir) || d.checkUnused(d.order) == nil) {
 		return d.failed
 	}
-	if p, err := d.keeper.openPool(); err == nil {
+	if p, err := d.replicator.openPool(); err == nil {
 		return p.CheckWritable()
 	}
 	return nil

@@ -22,14 +22,14 @@ import (
 
 // serveCalls answers the calls that clusterd passes on, until ctx ends. clusterd has checked the
 // caller's role.
-func (k *keeper) serveCalls(ctx context.Context, l net.Listener) {
+func (k *replicator) serveCalls(ctx context.Context, l net.Listener) {
 	server := http.Server{Handler: k.callRoutes(), ReadHeaderTimeout: answerMax}
 	k.stopping = ctx.Done()
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	_ = server.Serve(l) // it ends with ctx
 }
 
-func (k *keeper) callRoutes() http.Handler {
+func (k *replicator) callRoutes() http.Handler {
 	routes := http.NewServeMux()
 	handle(k, routes, calls.LocalVolumeLagCall, (*dataset).lag)
 	handle(k, routes, calls.LocalSnapshotsCall, (*dataset).listHistory)
@@ -58,7 +58,7 @@ func (k *keeper) callRoutes() http.Handler {
 }
 
 // handle binds a call about a {dataset} to its handler, which is called without the dataset's lock.
-func handle[In, Out any](k *keeper, routes *http.ServeMux, call api.Call[In, Out], answer func(*dataset, context.Context, In) (Out, error)) {
+func handle[In, Out any](k *replicator, routes *http.ServeMux, call api.Call[In, Out], answer func(*dataset, context.Context, In) (Out, error)) {
 	bind(routes, call, func(r *http.Request, in In) (out Out, err error) {
 		d := k.find(r.PathValue("dataset"))
 		if d == nil {
@@ -89,7 +89,7 @@ func bind[In, Out any](routes *http.ServeMux, call api.Call[In, Out], answer fun
 }
 
 // find returns nil for a dataset that the machine knows nothing of.
-func (k *keeper) find(name string) *dataset {
+func (k *replicator) find(name string) *dataset {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.datasets[name]

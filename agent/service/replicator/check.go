@@ -39,7 +39,7 @@ type check struct {
 }
 
 func (d *dataset) checkForCaller(ctx context.Context, in api.BackupCheck) (api.BackupChecked, error) {
-	out, done, err := d.checking.await(ctx, d.keeper, in.Attempt, func(ctx context.Context) (api.BackupChecked, error) {
+	out, done, err := d.checking.await(ctx, d.replicator, in.Attempt, func(ctx context.Context) (api.BackupChecked, error) {
 		ctx, job, err := d.awaitBackupJob(ctx, in.Volume)
 		if err != nil {
 			return api.BackupChecked{}, err
@@ -61,15 +61,15 @@ func (d *dataset) checkForCaller(ctx context.Context, in api.BackupCheck) (api.B
 
 // checkBackup restores the latest backups of a unit's volumes, and starts the unit on them.
 func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) (out api.BackupChecked, err error) {
-	c, err := d.keeper.findCheck(ctx, in)
+	c, err := d.replicator.findCheck(ctx, in)
 	if err != nil {
 		return out, err
 	}
 	defer c.twin.Close()
 	out.Unit = c.unit
 	select { // two checks would count the same free space
-	case d.keeper.checking <- struct{}{}:
-		defer func() { <-d.keeper.checking }()
+	case d.replicator.checking <- struct{}{}:
+		defer func() { <-d.replicator.checking }()
 	case <-ctx.Done():
 		return out, context.Cause(ctx)
 	}
@@ -133,7 +133,7 @@ func (d *dataset) startTwin(
 	case errors.Is(err, systemd.ErrJobFailed):
 		return "the container ended before it was healthy", nil
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Sprintf("the container was not healthy in %v: %s", timeout, d.keeper.lastHealth(name)), nil
+		return fmt.Sprintf("the container was not healthy in %v: %s", timeout, d.replicator.lastHealth(name)), nil
 	default:
 		return "", err
 	}
@@ -163,7 +163,7 @@ func socketsBelow(ctx context.Context, source string) (sockets []string) {
 }
 
 // findCheck takes the first of the units that has the volume, and can be checked.
-func (k *keeper) findCheck(ctx context.Context, in api.BackupCheck) (*check, error) {
+func (k *replicator) findCheck(ctx context.Context, in api.BackupCheck) (*check, error) {
 	var refused error
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(in.Units))) {
 		twin, err := systemd.NewTwin(ctx, name)
@@ -183,7 +183,7 @@ func (k *keeper) findCheck(ctx context.Context, in api.BackupCheck) (*check, err
 }
 
 // readCheck completes a check, and says whether its unit has a volume.
-func (k *keeper) readCheck(ctx context.Context, c *check, volume string) (mounts bool, err error) {
+func (k *replicator) readCheck(ctx context.Context, c *check, volume string) (mounts bool, err error) {
 	if len(c.twin.Command) == 0 || unit.MakesVolume(c.unit) {
 		return false, nil
 	}
@@ -216,7 +216,7 @@ func (k *keeper) readCheck(ctx context.Context, c *check, volume string) (mounts
 	return true, err
 }
 
-func (k *keeper) lastHealth(container string) string {
+func (k *replicator) lastHealth(container string) string {
 	if c, err := k.store.Read(container); err == nil {
 		if h, err := k.store.Health(c); err == nil {
 			return cmp.Or(h.Why(), "its health check has not passed")

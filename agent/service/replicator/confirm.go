@@ -38,7 +38,7 @@ func (c *confirmations) notify() {
 	}
 }
 
-func (k *keeper) answerConfirm(w http.ResponseWriter, r *http.Request) {
+func (k *replicator) answerConfirm(w http.ResponseWriter, r *http.Request) {
 	call, err := confirm.Read(r)
 	var result confirm.Result
 	switch d := k.find(call.Dataset); {
@@ -56,7 +56,7 @@ func (k *keeper) answerConfirm(w http.ResponseWriter, r *http.Request) {
 
 // checkConfirms says why the ingress should forward no write with confirm=always now.
 func (d *dataset) checkConfirms(stretch uint64) error {
-	if d.keeper.diskWatch.hungFor() > 0 { // the lock may wait for the disk
+	if d.replicator.diskWatch.hungFor() > 0 { // the lock may wait for the disk
 		return errDiskHangs
 	}
 	d.mu.Lock()
@@ -159,7 +159,7 @@ func (d *dataset) checkOwnDisk() error {
 }
 
 func (d *dataset) flush() error {
-	if d.keeper.diskWatch.hungFor() > 0 { // a frozen file system has nothing to flush
+	if d.replicator.diskWatch.hungFor() > 0 { // a frozen file system has nothing to flush
 		return errDiskHangs
 	}
 	if err := d.host.SyncFS(d.dir); err != nil {
@@ -174,7 +174,7 @@ func (d *dataset) excuse(standbys []string) (excused bool) {
 		if !d.confirmations.Excuse(id) {
 			continue
 		}
-		d.keeper.log.Warn("answers are to go on without a standby, once the registry knows", "dataset", d.name, "machine", id)
+		d.replicator.log.Warn("answers are to go on without a standby, once the registry knows", "dataset", d.name, "machine", id)
 		hook.Signal(d.wake)
 		excused = true
 	}

@@ -20,7 +20,7 @@ func withConfirms(t *testing.T, test func(*rig)) {
 	withRig(t, func(r *rig) {
 		r.replicate("first")
 		r.tell(func(o *registry.Dataset) {
-			o.ConfirmsFor, o.Stretch, o.StretchBoot = []string{"web.service"}, stretch, r.a.keeper.host.BootID
+			o.ConfirmsFor, o.Stretch, o.StretchBoot = []string{"web.service"}, stretch, r.a.replicator.host.BootID
 			o.Confirming = &registry.Confirming{Standbys: []string{"b"}}
 		})
 		r.record()
@@ -35,7 +35,7 @@ func (r *rig) record() {
 
 // ask is the ingress on c. The result arrives within half a minute.
 func (r *rig) ask(stretch uint64) <-chan error {
-	result, client := make(chan error, 1), r.c.keeper.host.Peers.Connect(r.c.keeper.pki, "a", nil)
+	result, client := make(chan error, 1), r.c.replicator.host.Peers.Connect(r.c.replicator.pki, "a", nil)
 	go func() {
 		ctx, cancel := context.WithTimeout(r.Context(), 30*time.Second)
 		defer cancel()

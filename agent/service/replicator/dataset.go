@@ -47,10 +47,10 @@ func (o order) isRestored() bool {
 
 // dataset is this machine's copy of one dataset.
 type dataset struct {
-	keeper *keeper
-	name   string
-	next   atomic.Pointer[order]
-	wake   chan struct{}
+	replicator *replicator
+	name       string
+	next       atomic.Pointer[order]
+	wake       chan struct{}
 
 	history historyState
 	promise promise // on a standby
@@ -101,8 +101,8 @@ type streams struct {
 	ended  sync.WaitGroup
 }
 
-func newDataset(k *keeper, name string) *dataset {
-	d := &dataset{keeper: k, name: name, wake: make(chan struct{}, 1), disk: disk{host: k.host, dir: k.store.Path("pool", name)}}
+func newDataset(k *replicator, name string) *dataset {
+	d := &dataset{replicator: k, name: name, wake: make(chan struct{}, 1), disk: disk{host: k.host, dir: k.store.Path("pool", name)}}
 	d.next.Store(&order{})
 	d.promise.timer = time.AfterFunc(math.MaxInt64, func() { hook.Signal(d.wake) })
 	return d
@@ -134,7 +134,7 @@ func (d *dataset) run(ctx context.Context) {
 		d.tendBackups(ctx)
 		d.tendLimit(ctx)
 		d.tendShare()
-		if report, empty := d.report(); !d.keeper.publish(d, report, empty) {
+		if report, empty := d.report(); !d.replicator.publish(d, report, empty) {
 			return
 		}
 	}
@@ -150,7 +150,7 @@ func untilRound() time.Duration {
 // ownCopy describes the disk to package protocol. The lock is held.
 func (d *dataset) ownCopy() protocol.Copy {
 	return protocol.Copy{
-		Machine:  d.keeper.machine,
+		Machine:  d.replicator.machine,
 		Term:     d.state.GetTerm(),
 		HeldIn:   d.state.GetLive(),
 		Writable: d.hasLive,
@@ -177,7 +177,7 @@ func (d *dataset) follow(ctx context.Context, o order) {
 	d.order = o
 	d.failed = d.despiteLimit(func() error { return d.carryOut(o) })
 	if d.failed != nil && (was == nil || was.Error() != d.failed.Error()) {
-		d.keeper.log.Warn("order not carried out", "dataset", d.name, "error", d.failed)
+		d.replicator.log.Warn("order not carried out", "dataset", d.name, "error", d.failed)
 	}
 	d.regroup(o)
 	d.noteStoredTerm()
@@ -204,7 +204,7 @@ func (d *dataset) endStreams() {
 // carryOut is follow without the transfers. The lock is held.
 func (d *dataset) carryOut(o order) error {
 	d.serves = false
-	p, err := d.keeper.openPool()
+	p, err := d.replicator.openPool()
 	if err == nil {
 		err = d.load()
 	}
@@ -233,11 +233,11 @@ func (d *dataset) carryOut(o order) error {
 
 // remember stores the order's term, before anything is done under it.
 func (d *dataset) remember(o order) error {
-	next := protocol.NextState(d.state, o.Dataset, d.keeper.machine)
+	next := protocol.NextState(d.state, o.Dataset, d.replicator.machine)
 	if o.Term.Compare(d.state.Term) != 0 {
 		d.noteAge(o, next)
 	}
-	if o.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && o.Primary == d.keeper.machine {
+	if o.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && o.Primary == d.replicator.machine {
 		next.SeenBoot = d.host.BootID // it will be a listed standby before its first round
 	}
 	return d.save(next)
@@ -327,7 +327,7 @@ func (d *dataset) checkUnused(o order) error {
 	if o.inUse {
 		return errors.New("a unit here still uses it")
 	}
-	return d.keeper.checkNoContainer(o.Volumes...)
+	return d.replicator.checkNoContainer(o.Volumes...)
 }
 
 // drop deletes the copy. Unless the volume is removed, writes that only this machine has are kept.
@@ -367,7 +367,7 @@ func (d *dataset) report() (_ replica.Report, empty bool) {
 		r.Live = nil
 	}
 	r.OnlyHistory = !r.HasData() && d.hasHistory()
-	if err := cmp.Or(d.failed, d.keeper.problem(), d.history.problem()); err != nil {
+	if err := cmp.Or(d.failed, d.replicator.problem(), d.history.problem()); err != nil {
 		r.Problem = err.Error()
 	}
 	if d.order.InElection() {

@@ -35,7 +35,7 @@ func (w *diskWatch) hungFor() time.Duration {
 }
 
 // watchDisk runs once the pool is open.
-func (k *keeper) watchDisk(ctx context.Context) {
+func (k *replicator) watchDisk(ctx context.Context) {
 	probe := k.host.NewProbe(k.store.PoolDir())
 	var completed uint64
 	hasProgressed := func() bool {
@@ -56,7 +56,7 @@ func (k *keeper) watchDisk(ctx context.Context) {
 	}
 }
 
-func (k *keeper) replicates() bool {
+func (k *replicator) replicates() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, d := range k.datasets {
@@ -68,7 +68,7 @@ func (k *keeper) replicates() bool {
 }
 
 // timeProbe counts the ticks for which a probe blocks while the disk makes no progress.
-func (k *keeper) timeProbe(ctx context.Context, probe func(), hasProgressed func() bool) {
+func (k *replicator) timeProbe(ctx context.Context, probe func(), hasProgressed func() bool) {
 	returned := make(chan struct{})
 	k.workers.Go(func() {
 		probe()
@@ -92,7 +92,7 @@ func (k *keeper) timeProbe(ctx context.Context, probe func(), hasProgressed func
 	}
 }
 
-func (k *keeper) setStillTicks(ticks int64) {
+func (k *replicator) setStillTicks(ticks int64) {
 	hung := k.diskWatch.hungFor() > 0
 	k.diskWatch.stillTicks.Store(ticks)
 	if hangs := k.diskWatch.hungFor() > 0; hangs != hung {
@@ -101,7 +101,7 @@ func (k *keeper) setStillTicks(ticks int64) {
 }
 
 // hungReports returns each dataset's last report, if it has made one, with the stall. The lock is held.
-func (k *keeper) hungReports() replica.Reports {
+func (k *replicator) hungReports() replica.Reports {
 	reports := replica.Reports{}
 	for name := range k.datasets {
 		report := k.reports[name]

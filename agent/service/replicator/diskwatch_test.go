@@ -15,7 +15,7 @@ func TestHungStandbyIsSilentAndStillPromises(t *testing.T) {
 			o.Grant = &registry.StandbyGrant{Primary: "a", Term: o.Term, Number: 1, Grantors: []string{"b"}, Open: true}
 			r.replicate("one")
 			want := func(hangs bool) {
-				silence := r.a.keeper.find("data").granted.silence("b")
+				silence := r.a.replicator.find("data").granted.silence("b")
 				if isSilent := silence >= registry.StallReportAfter; isSilent != hangs {
 					t.Errorf("delay %d: the standby is silent for %v", delay, silence)
 				}

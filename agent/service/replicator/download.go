@@ -121,8 +121,8 @@ func (d *dataset) beginDownload(ctx context.Context, in volumeop.Download) *down
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	l := &download{Download: in, volumes: volumesOf(in), cancel: cancel, canceled: ctx.Done(), unpacked: make(chan struct{}), removed: make(chan struct{})}
 	d.download, l.Backups = l, slices.Clone(in.Backups)
-	d.keeper.workers.Go(func() { d.expireDownload(l) })
-	d.keeper.workers.Go(func() {
+	d.replicator.workers.Go(func() { d.expireDownload(l) })
+	d.replicator.workers.Go(func() {
 		defer close(l.removed)
 		if former != nil {
 			former.cancel()
@@ -139,7 +139,7 @@ func (d *dataset) beginDownload(ctx context.Context, in volumeop.Download) *down
 		l.using.Lock()
 		defer l.using.Unlock()
 		if err := d.removeDownload(); err != nil {
-			d.keeper.log.Warn("rest of a restore not removed", "dataset", d.name, "error", err)
+			d.replicator.log.Warn("rest of a restore not removed", "dataset", d.name, "error", err)
 		}
 	})
 	return l
@@ -148,12 +148,12 @@ func (d *dataset) beginDownload(ctx context.Context, in volumeop.Download) *down
 // expireDownload cancels a download once its operation has no lock here, however that has ended.
 func (d *dataset) expireDownload(l *download) {
 	defer l.cancel()
-	operation, locks := operationOf(l.Attempt), d.keeper.store
+	operation, locks := operationOf(l.Attempt), d.replicator.store
 	for operation == "" || locks.LockedBy(operation, operation) || locks.LockedBy(operation, l.volumes[0]) {
 		select {
 		case <-l.canceled:
 			return
-		case <-d.keeper.stopping:
+		case <-d.replicator.stopping:
 			return
 		case <-time.After(roundEvery):
 		}
@@ -214,8 +214,8 @@ func (d *dataset) unpackAll(ctx context.Context, l *download) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, backupJobMax, errBackupTooLong)
 	defer cancel()
 	select {
-	case d.keeper.downloading <- struct{}{}:
-		defer func() { <-d.keeper.downloading }()
+	case d.replicator.downloading <- struct{}{}:
+		defer func() { <-d.replicator.downloading }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -240,13 +240,13 @@ func (d *dataset) unpackAll(ctx context.Context, l *download) error {
 
 // unpackInto also counts the room that the machine's other downloads have yet to fill.
 func (d *dataset) unpackInto(ctx context.Context, l *download, repos []*restic.Repository, dir string) error {
-	size, promised := l.sizeBytes.Load(), &d.keeper.promisedBytes
+	size, promised := l.sizeBytes.Load(), &d.replicator.promisedBytes
 	if limit := d.next.Load().GetDataMaxBytes(); limit > 0 && size > 2*limit { // sizes count whole blocks, and no compression
 		return fmt.Errorf("the backups take %d MiB, far more than DataMax= allows; raise that first", size>>20)
 	}
 	advance := func(to int64) { promised.Add(l.bytes.Swap(to) - to) }
 	defer advance(size)
-	if err := d.keeper.makeRoom(promised.Add(size)); err != nil {
+	if err := d.replicator.makeRoom(promised.Add(size)); err != nil {
 		return err
 	}
 	for i, b := range l.Backups {

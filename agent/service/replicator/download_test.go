@@ -25,7 +25,7 @@ func downloadOf(volumes ...string) volumeop.Download {
 // hasDownloaded leaves the machine as restic would, with "saved" in each backup.
 func (m *rigMachine) hasDownloaded(in volumeop.Download) {
 	ctx, cancel := context.WithCancel(m.ctx)
-	d, done := m.keeper.find("data"), make(chan struct{})
+	d, done := m.replicator.find("data"), make(chan struct{})
 	l := &download{Download: in, volumes: volumesOf(in), cancel: cancel, canceled: ctx.Done(), unpacked: done, removed: make(chan struct{})}
 	close(done)
 	dir, err := d.placeDownload(l)
@@ -42,7 +42,7 @@ func (m *rigMachine) hasDownloaded(in volumeop.Download) {
 
 func (m *rigMachine) swap(in volumeop.Download) error {
 	defer m.enter()()
-	_, err := m.keeper.find("data").swapForCaller(m.ctx, in)
+	_, err := m.replicator.find("data").swapForCaller(m.ctx, in)
 	return err
 }
 
@@ -57,7 +57,7 @@ func TestInterruptedSwapIsWholeAndLeavesNoDownload(t *testing.T) {
 		r.pass(time.Second)
 		_, err := r.a.revert(undo)
 		must(r.T, err)
-		if r.a.bothHave("two"); exists(filepath.Join(r.a.keeper.find("data").live(), downloadName)) {
+		if r.a.bothHave("two"); exists(filepath.Join(r.a.replicator.find("data").live(), downloadName)) {
 			r.Error("the download still takes up room")
 		}
 	})
@@ -68,7 +68,7 @@ func TestDownloadDoesNotCountAgainstDataMax(t *testing.T) {
 		beforeRestore(r)
 		r.tell(func(o *registry.Dataset) { o.DataMaxBytes = 1 << 30 })
 		in := downloadOf("data", "wal")
-		if r.a.hasDownloaded(in); exists(filepath.Join(r.a.keeper.find("data").live(), downloadName)) {
+		if r.a.hasDownloaded(in); exists(filepath.Join(r.a.replicator.find("data").live(), downloadName)) {
 			r.Error("it takes the running unit's room")
 		}
 		must(r.T, r.a.swap(in))
@@ -112,13 +112,13 @@ func TestDownloadIsRefused(t *testing.T) {
 	} {
 		withRig(t, func(r *rig) {
 			r.replicate("one")
-			in, d := downloadOf("data"), r.a.keeper.find("data")
+			in, d := downloadOf("data"), r.a.replicator.find("data")
 			spoil(&in)
 			must(r.T, r.a.Store.LockVolumes("op-1", []string{"op-1"}))
 			if _, err := d.downloadForCaller(r.a.ctx, in); err == nil || !strings.Contains(err.Error(), words) {
 				r.Errorf("got %v, want %q", err, words)
 			}
-			if r.pass(time.Second); exists(filepath.Join(d.live(), downloadName)) || r.a.keeper.promisedBytes.Load() != 0 {
+			if r.pass(time.Second); exists(filepath.Join(d.live(), downloadName)) || r.a.replicator.promisedBytes.Load() != 0 {
 				r.Errorf("%s: it still takes up room", words)
 			}
 		})
@@ -129,10 +129,10 @@ func TestDownloadEndsWithItsOperation(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
 		for range downloadsMax { // so it waits for its turn
-			r.a.keeper.downloading <- struct{}{}
+			r.a.replicator.downloading <- struct{}{}
 		}
 		must(r.T, r.a.Store.LockVolumes("op-1", []string{"op-1"}))
-		l := r.a.keeper.find("data").beginDownload(r.a.ctx, downloadOf("data"))
+		l := r.a.replicator.find("data").beginDownload(r.a.ctx, downloadOf("data"))
 		if r.pass(time.Minute); isClosed(l.canceled) || r.a.Store.CheckUnlocked("data") != nil {
 			r.Fatal("it has ended early, or keeps the unit from restarting")
 		}

@@ -31,7 +31,7 @@ func (d *dataset) reportFlush(r *registry.DatasetCopy) {
 	if !d.serves {
 		return
 	}
-	if p, err := d.keeper.openPool(); err == nil {
+	if p, err := d.replicator.openPool(); err == nil {
 		d.flushing.ensure(p)
 	}
 	if d.flushing.failed != nil {

@@ -37,7 +37,7 @@ func resolveBackup(ctx context.Context, repo *restic.Repository, b volumeop.Back
 }
 
 // makeRoom refuses backups that would fill the pool, to which units are writing.
-func (k *keeper) makeRoom(bytes int64) error {
+func (k *replicator) makeRoom(bytes int64) error {
 	p, err := k.openPool()
 	if err == nil {
 		err = p.Reserve(bytes)
@@ -72,7 +72,7 @@ func (d *dataset) unpackLatest(ctx context.Context, o order, volume string, spar
 	if b, err = resolveBackup(ctx, repo, volumeop.Backup{Volume: volume, Of: volume}); err != nil {
 		return b, err
 	}
-	if err := errors.Join(d.keeper.makeRoom(b.Bytes+spareBytes), os.MkdirAll(d.restoreDir(), 0o700)); err != nil {
+	if err := errors.Join(d.replicator.makeRoom(b.Bytes+spareBytes), os.MkdirAll(d.restoreDir(), 0o700)); err != nil {
 		return b, err
 	}
 	return b, d.unpack(ctx, repo, b, d.restoreDir(), func(int64) {})
@@ -92,7 +92,7 @@ func (d *dataset) swapForCaller(ctx context.Context, in volumeop.Download) (volu
 	if err := checkDownload(in); err != nil {
 		return volumeop.Downloaded{}, err
 	}
-	out, done, err := d.restoring.await(ctx, d.keeper, in.Attempt, func(ctx context.Context) (volumeop.Downloaded, error) { return d.swapIn(ctx, in) })
+	out, done, err := d.restoring.await(ctx, d.replicator, in.Attempt, func(ctx context.Context) (volumeop.Downloaded, error) { return d.swapIn(ctx, in) })
 	out.UnderWay = !done
 	return out, err
 }

@@ -49,7 +49,7 @@ func advanceFor(r *http.Request) int {
 }
 
 // refusalOf says why a standby takes no stream from the sender of a request.
-func (k *keeper) refusalOf(r *http.Request) error {
+func (k *replicator) refusalOf(r *http.Request) error {
 	if err := k.problem(); !errors.Is(err, pool.ErrFull) || advanceFor(r) == 0 {
 		return err
 	}

@@ -41,11 +41,11 @@ type beat struct {
 // heartbeats asks the grantors of all datasets that this machine holds for their promises, with one
 // request for each machine, and publishes the resulting deadlines. It takes no dataset's lock.
 type heartbeats struct {
-	keeper    *keeper
-	links     map[string]*link // by machine
-	held      map[string]*held // by dataset
-	published []fence.Grant
-	failed    error
+	replicator *replicator
+	links      map[string]*link // by machine
+	held       map[string]*held // by dataset
+	published  []fence.Grant
+	failed     error
 }
 
 // link is the connection to a grantor.
@@ -70,8 +70,8 @@ type granted struct {
 	heardAt map[string]time.Time // by grantor
 }
 
-func (k *keeper) sendHeartbeats(ctx context.Context) {
-	h := heartbeats{keeper: k, links: map[string]*link{}, published: []fence.Grant{{}}}
+func (k *replicator) sendHeartbeats(ctx context.Context) {
+	h := heartbeats{replicator: k, links: map[string]*link{}, published: []fence.Grant{{}}}
 	defer h.closeLinks(nil)
 	for {
 		k.host.Yield(host.Heartbeats)
@@ -94,7 +94,7 @@ func (h *heartbeats) round(ctx context.Context) bool {
 	h.findHeld()
 	beats := h.beats()
 	h.closeLinks(beats)
-	sent, _ := h.keeper.leases.Clock() // without a clock, all promises have ended
+	sent, _ := h.replicator.leases.Clock() // without a clock, all promises have ended
 	machines := slices.Sorted(maps.Keys(beats))
 	answers := make([][]string, len(machines))
 	var asking sync.WaitGroup
@@ -116,7 +116,7 @@ func (h *heartbeats) round(ctx context.Context) bool {
 }
 
 func (h *heartbeats) findHeld() {
-	k, before := h.keeper, h.held
+	k, before := h.replicator, h.held
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	h.held = map[string]*held{}
@@ -136,8 +136,8 @@ func (h *heartbeats) beats() map[string][]beat {
 	beats := map[string][]beat{}
 	inUse := sync.OnceValue(h.volumesInUse)
 	// While the registry acknowledges the machine, the leader doesn't ask whether units run.
-	inTouch := len(h.held) == 0 || h.keeper.leases.Holds("")
-	hungFor := h.keeper.diskWatch.hungFor()
+	inTouch := len(h.held) == 0 || h.replicator.leases.Holds("")
+	hungFor := h.replicator.diskWatch.hungFor()
 	for _, name := range slices.Sorted(maps.Keys(h.held)) {
 		d := h.held[name]
 		if inTouch || hungFor > 0 || d.unitsRun(inUse()) { // the list of containers may be on the hung disk
@@ -157,13 +157,13 @@ func (h *heartbeats) beats() map[string][]beat {
 // heartbeats whose answers are lost or late, or the unit may lack the lease of another dataset.
 func (d *held) unitsRun(inUse map[string]bool) bool {
 	hasContainer := slices.ContainsFunc(d.order.Volumes, func(volume string) bool { return inUse[volume] })
-	isFrozen := func(u unit.Name) bool { return !d.keeper.leases.Holds(u) }
+	isFrozen := func(u unit.Name) bool { return !d.replicator.leases.Holds(u) }
 	return hasContainer && !slices.ContainsFunc(d.order.users, isFrozen)
 }
 
 func (h *heartbeats) volumesInUse() map[string]bool {
 	inUse := map[string]bool{}
-	containers, _ := h.keeper.host.Containers() // units that can't be seen count as not running
+	containers, _ := h.replicator.host.Containers() // units that can't be seen count as not running
 	for _, c := range containers {
 		for _, v := range c.Volumes {
 			inUse[v.Name] = inUse[v.Name] || c.Live != nil
@@ -176,7 +176,7 @@ func (h *heartbeats) connect(machine, address string) {
 	l := h.links[machine]
 	if l == nil {
 		l = &link{}
-		l.client = h.keeper.host.Peers.Connect(h.keeper.pki, machine, func() string { return *l.address.Load() })
+		l.client = h.replicator.host.Peers.Connect(h.replicator.pki, machine, func() string { return *l.address.Load() })
 		h.links[machine] = l
 	}
 	l.address.Store(&address)
@@ -237,10 +237,10 @@ func (h *heartbeats) publish() {
 	}
 	var err error
 	if !slices.Equal(grants, h.published) {
-		err = h.keeper.leases.Publish(grants)
+		err = h.replicator.leases.Publish(grants)
 	}
 	if err != nil && h.failed == nil {
-		h.keeper.log.Warn("promises of standbys not used", "error", err)
+		h.replicator.log.Warn("promises of standbys not used", "error", err)
 	}
 	if h.failed = err; err != nil {
 		return
@@ -279,7 +279,7 @@ func (g *granted) silence(grantor string) time.Duration {
 // hasLease says that no other machine can have become the primary yet.
 func (d *dataset) hasLease() bool {
 	if users := d.next.Load().users; len(users) > 0 {
-		return d.keeper.leases.Holds(users[0])
+		return d.replicator.leases.Holds(users[0])
 	}
-	return d.keeper.leases.Holds("")
+	return d.replicator.leases.Holds("")
 }

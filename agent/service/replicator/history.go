@@ -120,7 +120,7 @@ func (d *dataset) noteHistory(err error) {
 	d.history.mu.Lock()
 	defer d.history.mu.Unlock()
 	if err != nil && d.history.failed == nil {
-		d.keeper.log.Warn("snapshots not taken or not deleted", "dataset", d.name, "error", err)
+		d.replicator.log.Warn("snapshots not taken or not deleted", "dataset", d.name, "error", err)
 	}
 	if d.history.failed = err; err != nil {
 		d.history.failed = fmt.Errorf("hourly snapshots fail: %w", err)

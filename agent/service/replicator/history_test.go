@@ -20,7 +20,7 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
-func (m *rigMachine) data() *dataset { return m.keeper.find("data") }
+func (m *rigMachine) data() *dataset { return m.replicator.find("data") }
 
 // takeManual writes a text, and takes a snapshot of it.
 func (m *rigMachine) takeManual(text string) history.Snapshot {
@@ -79,7 +79,7 @@ func (m *rigMachine) failAt(operation, part string) {
 
 // slowHistory makes each stream of a manual snapshot from the primary take a while.
 func (r *rig) slowHistory(each time.Duration) {
-	r.a.keeper.host.Storage = slowSender{r.a.keeper.host.Storage, each}
+	r.a.replicator.host.Storage = slowSender{r.a.replicator.host.Storage, each}
 }
 
 type slowSender struct {
@@ -300,7 +300,7 @@ func TestOnlyThePrimaryDeletesSnapshots(t *testing.T) {
 			{"an earlier term", r.a, &registry.Term{Epoch: 1}, offer{Offer: history.Offer{Deleted: names}}},
 			{"a holder that takes it for dropped", r.a, term, offer{Offer: history.Offer{Has: names}, Dropped: true}},
 		} {
-			_, err := row.from.keeper.newPeer("b", "data", row.term, func() string { return r.orders["data"].Addresses["b"] }).offer(r.a.ctx, row.offer)
+			_, err := row.from.replicator.newPeer("b", "data", row.term, func() string { return r.orders["data"].Addresses["b"] }).offer(r.a.ctx, row.offer)
 			if !errors.Is(err, errOtherOrder) || r.b.manualTexts() != "one" {
 				r.Errorf("%s: %v; the standby has %q", row.name, err, r.b.manualTexts())
 			}

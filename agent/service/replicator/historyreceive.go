@@ -22,7 +22,7 @@ const offerBytesMax = 1 << 20
 func (k *disk) incomingDir() string { return filepath.Join(k.dir, "incoming") }
 
 // takeOffer reads the request before it takes the dataset's lock.
-func (k *keeper) takeOffer(w http.ResponseWriter, r *http.Request) {
+func (k *replicator) takeOffer(w http.ResponseWriter, r *http.Request) {
 	var o offer
 	if err := json.NewDecoder(io.LimitReader(r.Body, offerBytesMax)).Decode(&o); err != nil {
 		http.Error(w, "the list of snapshots: "+err.Error(), http.StatusBadRequest)
@@ -86,7 +86,7 @@ func (d *dataset) followOffer(o offer) (answer offerAnswer, err error) {
 func (d *dataset) receiveHistory(w http.ResponseWriter, r *http.Request) {
 	s, isName := history.Parse(r.URL.Query().Get("snapshot"))
 	base := d.path(registry.ParseSnapshotID(r.URL.Query().Get("base")))
-	refusal := d.keeper.problem()
+	refusal := d.replicator.problem()
 	switch {
 	case !isName:
 		refusal = errors.New("that is not the name of a snapshot")

@@ -86,7 +86,7 @@ func (d *dataset) tendFollowers() {
 		due := f.offered != d.occasion() || !time.Now().Before(f.nextAt)
 		if due && !f.busy && d.canOffer(id) {
 			f.busy, f.offered = true, d.occasion()
-			p := d.keeper.newPeer(id, d.name, d.order.Term, func() string { return d.next.Load().GetAddresses()[id] })
+			p := d.replicator.newPeer(id, d.name, d.order.Term, func() string { return d.next.Load().GetAddresses()[id] })
 			streams.ended.Go(func() { d.updateFollower(streams.ctx, p, f) })
 		}
 	}

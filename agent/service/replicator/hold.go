@@ -119,7 +119,7 @@ func (k *disk) writeHold(volume string, n holdNote) error {
 }
 
 func (d *dataset) isSeed(volume string) bool {
-	return d.keeper.store.IsSeed(volume) || d.readHold(volume).Seed
+	return d.replicator.store.IsSeed(volume) || d.readHold(volume).Seed
 }
 
 // isNew says that a volume has nothing that a unit has written, and was neither restored nor backed up.
@@ -168,7 +168,7 @@ func (d *dataset) tendHolds(ctx context.Context, o order) {
 	d.beginLookups(ctx, o)
 	if failed != nil && failed.Error() != h.lastErr {
 		h.lastErr = failed.Error()
-		d.keeper.log.Warn("hold of a new volume not saved", "dataset", d.name, "error", failed)
+		d.replicator.log.Warn("hold of a new volume not saved", "dataset", d.name, "error", failed)
 	}
 }
 

@@ -155,7 +155,7 @@ func TestOnlyAUnitThatWasRunningStartsDuringASlowLookup(t *testing.T) {
 			answer := make(chan struct{})
 			defer close(answer)
 			hangs := func(http.ResponseWriter, *http.Request) { <-answer }
-			r.a.keeper.control = api.Within("control", http.HandlerFunc(hangs))
+			r.a.replicator.control = api.Within("control", http.HandlerFunc(hangs))
 			must(r.T, os.MkdirAll(r.a.Store.VolumeEntry("data"), 0o700))
 			if c.hasContainer {
 				r.a.runContainer("data")

@@ -88,11 +88,11 @@ func (d *dataset) noteRunningVolumes(o order) {
 // its container before the order arrives. A new unit becomes a user only after the order is followed.
 func (d *dataset) isRunningWith(o order, volume string) bool {
 	writes := func(u unit.Name) bool { return !unit.MakesVolume(u) }
-	if o.inUse && slices.ContainsFunc(o.users, writes) && exists(d.keeper.store.VolumeEntry(volume)) {
+	if o.inUse && slices.ContainsFunc(o.users, writes) && exists(d.replicator.store.VolumeEntry(volume)) {
 		return true
 	}
 	var inUse *inUseError
-	return errors.As(d.keeper.checkNoContainer(volume), &inUse)
+	return errors.As(d.replicator.checkNoContainer(volume), &inUse)
 }
 
 // beginLookups asks each repository once for all the volumes whose lookups are due.
@@ -118,7 +118,7 @@ func (d *dataset) beginLookups(ctx context.Context, o order) {
 			l.began = time.Now()
 			l.running, l.triedWith, lookups[volume] = true, d.secretTime(o.backupOf(volume)), l
 		}
-		d.keeper.workers.Go(func() { d.lookUp(ctx, repository, lookups) })
+		d.replicator.workers.Go(func() { d.lookUp(ctx, repository, lookups) })
 	}
 }
 
@@ -151,7 +151,7 @@ func (d *dataset) lookUp(ctx context.Context, repository order, lookups map[stri
 	for volume, l := range lookups {
 		l.running, l.lookupResult = false, lookupResult{answered: err == nil, latestUnixMs: latest[volume]}
 		if err != nil {
-			d.keeper.log.Warn("new volume not checked for backups", "volume", volume, "error", err)
+			d.replicator.log.Warn("new volume not checked for backups", "volume", volume, "error", err)
 			l.failure, l.retryAfter = oneLine(err), backoff.Double(l.retryAfter, backupRetryMin, backupRetryMax)
 			l.retryAt, l.wrongPassword = time.Now().Add(l.retryAfter), restic.IsWrongPassword(err)
 		}
@@ -165,11 +165,11 @@ func (d *dataset) latestBackups(ctx context.Context, repository order) (map[stri
 	if err != nil {
 		return nil, err
 	}
-	repo.CacheDir = d.keeper.listCacheDir() // the dataset may be removed meanwhile
+	repo.CacheDir = d.replicator.listCacheDir() // the dataset may be removed meanwhile
 	repo.Urgent = true
 	ctx, cancel := context.WithTimeoutCause(ctx, lookupMax, errNoAnswerIn(lookupMax))
 	defer cancel()
-	all, err := repo.SnapshotsIfAny(ctx, restic.Opening{Machine: d.keeper.machine, Ask: d.keeper.reportSighting})
+	all, err := repo.SnapshotsIfAny(ctx, restic.Opening{Machine: d.replicator.machine, Ask: d.replicator.reportSighting})
 	latest := map[string]int64{}
 	for _, s := range all {
 		if !s.IsEmpty() || latest[s.Volume()] != 0 { // a volume that was always empty has nothing to restore

@@ -17,12 +17,12 @@ type holeSupport struct {
 	theirs atomic.Bool
 }
 
-func (k *keeper) newHoleSupport() *holeSupport {
+func (k *replicator) newHoleSupport() *holeSupport {
 	sends, _ := k.host.Holes()
 	return &holeSupport{ours: sends}
 }
 
-func (k *keeper) announceHoles(w http.ResponseWriter) {
+func (k *replicator) announceHoles(w http.ResponseWriter) {
 	if _, receives := k.host.Holes(); receives {
 		w.Header().Set(holesHeader, "yes")
 	}

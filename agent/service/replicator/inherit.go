@@ -17,12 +17,12 @@ import (
 // fetch gives a new primary a volume that had joined after its newest snapshot, from its copy of the
 // volume's former dataset. An operator has accepted that this is of another instant, or missing.
 func (d *dataset) fetch(volume string) error {
-	source := d.keeper.find(d.order.Sources[volume])
+	source := d.replicator.find(d.order.Sources[volume])
 	whole := exists(filepath.Join(d.live(), volume)) || d.linked(volume) && exists(d.coming(volume))
 	if source == nil || whole {
 		return nil
 	}
-	if err := d.keeper.checkNoContainer(volume); err != nil {
+	if err := d.replicator.checkNoContainer(volume); err != nil {
 		return err
 	}
 	if !source.mu.TryLock() { // it may be waiting for this dataset's lock
@@ -36,7 +36,7 @@ func (d *dataset) fetch(volume string) error {
 	if !exists(from) {
 		return nil
 	}
-	if err := errors.Join(d.keeper.relink(volume, source), os.RemoveAll(part), os.RemoveAll(d.coming(volume))); err != nil {
+	if err := errors.Join(d.replicator.relink(volume, source), os.RemoveAll(part), os.RemoveAll(d.coming(volume))); err != nil {
 		return err
 	}
 	if err := d.copyFromDataset(from, part); err != nil {
@@ -82,7 +82,7 @@ func (d *dataset) inheritSnapshots(o order) error {
 		if o.Removed || slices.Contains(j.inherited, volume) {
 			continue
 		}
-		source := &disk{host: d.host, dir: d.keeper.store.Path("pool", o.Sources[volume])}
+		source := &disk{host: d.host, dir: d.replicator.store.Path("pool", o.Sources[volume])}
 		if err := errors.Join(d.inheritHistory(source, volume), d.inheritKept(source, volume)); err != nil {
 			return fmt.Errorf("take over the snapshots of volume %s: %w", volume, err)
 		}
@@ -127,7 +127,7 @@ func (d *dataset) inheritKept(source *disk, volume string) error {
 // notYetKept returns the snapshot, if any, that a source would set aside at its primary's next
 // stream, which never comes after a merge. It needs no lock of the source.
 func (d *dataset) notYetKept(source *disk) ([]string, error) {
-	other, file := d.keeper.find(filepath.Base(source.dir)), filepath.Join(source.dir, stateFile)
+	other, file := d.replicator.find(filepath.Base(source.dir)), filepath.Join(source.dir, stateFile)
 	if other == nil || exists(source.live()) || !exists(file) {
 		return nil, nil
 	}

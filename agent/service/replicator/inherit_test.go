@@ -13,7 +13,7 @@ import (
 func TestMergeKeepsAFormerPrimariesWrites(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.apart()
-		wal, origin := r.orders["wal"], r.b.keeper.find("wal").newest().String()
+		wal, origin := r.orders["wal"], r.b.replicator.find("wal").newest().String()
 		r.a.cut.Store(true)
 		r.a.write("wal", "only on a")
 		wal.Term.Count, wal.Primary, wal.Standbys, wal.Origin = 3, "b", []string{"a"}, origin

@@ -44,7 +44,7 @@ func (k *disk) coming(volume string) string { return filepath.Join(k.live(), com
 
 // former is a volume's plain directory after the link has taken its place.
 func (d *dataset) former(volume string) string {
-	return d.keeper.store.VolumeEntry(".adopted." + volume)
+	return d.replicator.store.VolumeEntry(".adopted." + volume)
 }
 
 // regroup follows carryOut. Its failures leave the dataset's own volumes in service. The lock is held.
@@ -85,7 +85,7 @@ func (d *dataset) usersOf(volumes []string) map[string][]unit.Name {
 	users := map[string][]unit.Name{}
 	for _, volume := range volumes {
 		var inUse *inUseError
-		if !errors.As(d.keeper.checkNoContainer(volume), &inUse) {
+		if !errors.As(d.replicator.checkNoContainer(volume), &inUse) {
 			continue
 		}
 		for _, name := range inUse.units {
@@ -102,10 +102,10 @@ func (k *disk) hasCopyOf(volume string) bool {
 // stage copies a volume into the dataset, unless a container has it. Its link then leads nowhere, so
 // both copies stay equal until the next order chooses one.
 func (d *dataset) stage(volume string) error {
-	if d.linked(volume) || slices.Contains(d.next.Load().starting, volume) || d.keeper.checkNoContainer(volume) != nil {
+	if d.linked(volume) || slices.Contains(d.next.Load().starting, volume) || d.replicator.checkNoContainer(volume) != nil {
 		return nil
 	}
-	p, err := d.keeper.openPool()
+	p, err := d.replicator.openPool()
 	if err != nil {
 		return err
 	}
@@ -113,11 +113,11 @@ func (d *dataset) stage(volume string) error {
 	if err := d.bringInState(volume, p); err != nil || d.linked(volume) {
 		return err
 	}
-	entry, dir := d.keeper.store.VolumeEntry(volume), filepath.Join(d.live(), volume)
+	entry, dir := d.replicator.store.VolumeEntry(volume), filepath.Join(d.live(), volume)
 	_, err = os.Stat(entry)
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case missing && exists(dir): // it has joined before, and the registry was restored
-		return d.keeper.relink(volume, d)
+		return d.replicator.relink(volume, d)
 	case missing && d.order.Apart[volume] == "" && !exists(entry): // reported, but not made yet
 		if err := os.MkdirAll(entry, 0o755); err != nil {
 			return err
@@ -144,12 +144,12 @@ func (d *dataset) releaseLinks(o order, joining []string) error {
 		if !d.linked(volume) || slices.Contains(o.GetVolumes(), volume) {
 			continue
 		}
-		switch owner := d.keeper.ownerOf(volume); {
+		switch owner := d.replicator.ownerOf(volume); {
 		case (d.hasLive || o.isRestored()) && exists(filepath.Join(d.newestData(), volume)): // a restored record may lack it
 			d.joins.unlisted = append(d.joins.unlisted, volume)
 		case slices.Contains(joining, volume) && exists(d.coming(volume)):
 		case owner != nil:
-			err = errors.Join(err, d.keeper.relink(volume, owner))
+			err = errors.Join(err, d.replicator.relink(volume, owner))
 		case exists(d.former(volume)):
 			err = errors.Join(err, d.returnPlain(volume))
 		case o.Dataset != nil:
@@ -173,7 +173,7 @@ func (d *dataset) releaseLinks(o order, joining []string) error {
 }
 
 func (d *dataset) returnPlain(volume string) error {
-	entry := d.keeper.store.VolumeEntry(volume)
+	entry := d.replicator.store.VolumeEntry(volume)
 	if err := unix.Renameat2(unix.AT_FDCWD, d.former(volume), unix.AT_FDCWD, entry, unix.RENAME_EXCHANGE); err != nil {
 		return fmt.Errorf("give volume %s its directory back: %w", volume, err)
 	}
@@ -195,7 +195,7 @@ func (d *dataset) eraseVolumes(o order) error {
 }
 
 func (d *dataset) eraseVolume(volume, dir string) error {
-	if err := d.keeper.checkNoContainer(volume); err != nil && d.linked(volume) {
+	if err := d.replicator.checkNoContainer(volume); err != nil && d.linked(volume) {
 		return err
 	}
 	if err := errors.Join(os.RemoveAll(d.holdFile(volume)), os.RemoveAll(d.releaseFile(volume))); err != nil {
@@ -235,7 +235,7 @@ func (d *dataset) reportJoins(r *registry.DatasetCopy) {
 
 // hasLeft says that a volume's name leads to a writable copy in another dataset.
 func (d *dataset) hasLeft(volume string) bool {
-	target, pooled := d.keeper.store.Pooled(volume)
+	target, pooled := d.replicator.store.Pooled(volume)
 	return pooled && !d.linked(volume) && exists(target)
 }
 

@@ -179,7 +179,7 @@ func TestFailedStagingLeavesAllInService(t *testing.T) {
 func TestMergedVolumesKeepTheirSnapshotsAndBackups(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.apart()
-		data, wal := r.a.keeper.find("data"), r.a.keeper.find("wal")
+		data, wal := r.a.replicator.find("data"), r.a.replicator.find("wal")
 		for range 10 { // as many as are kept, and with equal names
 			for _, d := range []*dataset{data, wal} {
 				_, err := d.takeForCaller(r.Context(), api.SnapshotRequest{Release: "r"})
@@ -198,7 +198,7 @@ func TestMergedVolumesKeepTheirSnapshotsAndBackups(t *testing.T) {
 			r.Errorf("its backups were of the series %q, and are now of %q", series, now)
 		}
 		for _, m := range []*rigMachine{r.a, r.b} {
-			list, err := m.keeper.find("data").listHistory(r.Context(), api.None{})
+			list, err := m.replicator.find("data").listHistory(r.Context(), api.None{})
 			must(r.T, err)
 			for _, volume := range []string{"data", "wal"} {
 				if n := len(slices.DeleteFunc(list.ByVolume[volume], func(s history.Snapshot) bool { return s.Kind != history.Release })); n != 10 {
@@ -237,7 +237,7 @@ func TestErasedVolumeStartsEmptyWithNewBackups(t *testing.T) {
 		r.a.write("media", "media")
 		r.tell(both)
 		r.replicate("data")
-		d := r.a.keeper.find("data")
+		d := r.a.replicator.find("data")
 		series, _ := d.backupHistory("media")
 		r.tell(func(o *registry.Dataset) { o.Unused = []string{"media"} })
 		if d.needsBackups("media") || !d.needsBackups("data") {

@@ -38,7 +38,7 @@ func (d *dataset) backUpLastForCaller(ctx context.Context, in lastbackup.Order) 
 		}
 		return made, nil
 	}
-	made, done, err := d.lastBackups.call.await(ctx, d.keeper, in.Attempt, work)
+	made, done, err := d.lastBackups.call.await(ctx, d.replicator, in.Attempt, work)
 	if !done {
 		return d.backupUnderWay(), nil
 	}
@@ -74,7 +74,7 @@ func (d *dataset) backUpLast(ctx context.Context, in lastbackup.Order) (api.Volu
 		d.lastBackups.stamps = map[string]int64{}
 	}
 	maps.Copy(d.lastBackups.stamps, stamps)
-	d.keeper.log.Info("last backup made", "dataset", d.name, "volumes", strings.Join(volumes, " "))
+	d.replicator.log.Info("last backup made", "dataset", d.name, "volumes", strings.Join(volumes, " "))
 	return made, nil
 }
 

@@ -18,7 +18,7 @@ func (s *setRig) backUpLast(volume string, secret []byte, ifChanged bool) error 
 		Attempt: rand.Text(), IfChanged: ifChanged, Mark: setbackup.Mark{Instant: time.Now(), Volumes: []string{volume}},
 		Repositories: map[string]lastbackup.Repository{volume: {Secret: "far", Value: secret}},
 	}
-	primary := api.Within("holder", s.primary(volume).keeper.callRoutes())
+	primary := api.Within("holder", s.primary(volume).replicator.callRoutes())
 	_, err := lastbackup.LocalCall.At(volume).Do(s.Context(), primary, order)
 	return err
 }

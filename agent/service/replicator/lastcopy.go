@@ -27,7 +27,7 @@ func (d *dataset) verifyLastCopy(ctx context.Context) {
 	}
 	ctx, end := context.WithCancel(ctx)
 	s.endVerifying = end
-	d.keeper.workers.Go(func() {
+	d.replicator.workers.Go(func() {
 		defer end()
 		d.host.Yield(d.name + " last copy")
 		err := d.verifyData(ctx)

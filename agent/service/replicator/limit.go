@@ -18,7 +18,7 @@ const (
 	measuringShare = 20
 )
 
-// limitState is how DataMax= is enforced on the writable copy. Far from the limit the keeper only
+// limitState is how DataMax= is enforced on the writable copy. Far from the limit the replicator only
 // measures; near it the kernel counts, and refuses writes. Only run changes it.
 type limitState struct {
 	applied     bool
@@ -106,14 +106,14 @@ func (d *dataset) applyLimit(l *limitState) error {
 }
 
 func (d *dataset) setQuota(bytes int64) (usedBytes int64, err error) {
-	p, err := d.keeper.openPool()
+	p, err := d.replicator.openPool()
 	if err != nil {
 		return 0, err
 	}
 	return p.Limit(d.live(), bytes)
 }
 
-// despiteLimit repeats the keeper's own change to the writable copy if the limit has refused it.
+// despiteLimit repeats the replicator's own change to the writable copy if the limit has refused it.
 // A volume at its limit must still start, move and be restored. The lock is held.
 func (d *dataset) despiteLimit(change func() error) error {
 	err := change()

@@ -80,7 +80,7 @@ func (d *dataset) mark(o order) error {
 	next := d.line().Begin(o.Term, d.random(), time.Now())
 	switch err := d.despiteLimit(func() error { return d.writeLine(next) }); {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT): // its units must be able to delete data, or to move
-		d.keeper.log.Warn("line of descent not written; copies are compared by sequence numbers", "dataset", d.name, "error", err)
+		d.replicator.log.Warn("line of descent not written; copies are compared by sequence numbers", "dataset", d.name, "error", err)
 		return nil
 	case err != nil:
 		return fmt.Errorf("write its line of descent: %w", err)
@@ -99,7 +99,7 @@ func (d *dataset) look(ctx context.Context, o order) {
 		return
 	}
 	d.descent.looked = true
-	holds := o.Primary == d.keeper.machine && !o.InElection() && !o.Removed
+	holds := o.Primary == d.replicator.machine && !o.InElection() && !o.Removed
 	if !holds || o.inUse { // in use: only the service was restarted
 		return
 	}
@@ -117,7 +117,7 @@ func (d *dataset) look(ctx context.Context, o order) {
 }
 
 func (d *dataset) awaitAnswer(ctx context.Context, id string, term *registry.Term) theirCopy {
-	p := d.keeper.newPeer(id, d.name, term, func() string { return d.next.Load().GetAddresses()[id] })
+	p := d.replicator.newPeer(id, d.name, term, func() string { return d.next.Load().GetAddresses()[id] })
 	defer p.close()
 	for {
 		d.host.Yield(d.name + " looks at " + id)
@@ -126,7 +126,7 @@ func (d *dataset) awaitAnswer(ctx context.Context, id string, term *registry.Ter
 			return theirs
 		}
 		if !backoff.Sleep(ctx, roundEvery/10) {
-			d.keeper.log.Warn("standby's copy not compared before the start", "dataset", d.name, "machine", id, "error", err)
+			d.replicator.log.Warn("standby's copy not compared before the start", "dataset", d.name, "machine", id, "error", err)
 			return theirs
 		}
 	}

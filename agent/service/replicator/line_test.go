@@ -27,7 +27,7 @@ func (r *rig) refusesToServe(m *rigMachine) *registry.SetBack {
 	r.Helper()
 	m.start()
 	r.until("it decides", func() bool { return m.serves("data") || isSetBack(m.report("data")) })
-	if d := m.keeper.find("data"); m.serves("data") || d.descent.marked != nil {
+	if d := m.replicator.find("data"); m.serves("data") || d.descent.marked != nil {
 		r.Fatalf("%s has served %q", m.ID, m.read("data"))
 	}
 	return m.report("data").SetBack
@@ -221,9 +221,9 @@ func TestFormerStandbyIsNoNewerThanAPrimaryWithoutSnapshots(t *testing.T) {
 func TestStreamNeedsAFreshComparison(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
-		d := r.a.keeper.find("data")
+		d := r.a.replicator.find("data")
 		d.endStreams()
-		known, p := d.newest(), r.a.keeper.newPeer("b", "data", d.order.Term, func() string { return d.order.Addresses["b"] })
+		known, p := d.newest(), r.a.replicator.newPeer("b", "data", d.order.Term, func() string { return d.order.Addresses["b"] })
 		defer p.close()
 		send := func(text string) error {
 			r.a.write("data", text)

@@ -10,7 +10,7 @@ import (
 )
 
 // ownerOf returns the dataset whose latest order has a volume; nil: there is none.
-func (k *keeper) ownerOf(volume string) *dataset {
+func (k *replicator) ownerOf(volume string) *dataset {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(k.datasets)) {
@@ -22,7 +22,7 @@ func (k *keeper) ownerOf(volume string) *dataset {
 }
 
 // linkedDisk returns the directory of the dataset into which a volume's name leads; nil: none.
-func (k *keeper) linkedDisk(volume string) *disk {
+func (k *replicator) linkedDisk(volume string) *disk {
 	if target, pooled := k.store.Pooled(volume); pooled {
 		return &disk{host: k.host, dir: filepath.Dir(filepath.Dir(target))}
 	}
@@ -31,11 +31,11 @@ func (k *keeper) linkedDisk(volume string) *disk {
 
 // yields says that a volume's name leads into another dataset, which has staged it or has it by now.
 func (d *dataset) yields(volume string) bool {
-	to := d.keeper.linkedDisk(volume)
+	to := d.replicator.linkedDisk(volume)
 	if to == nil || to.dir == d.dir {
 		return false
 	}
-	other := d.keeper.find(filepath.Base(to.dir))
+	other := d.replicator.find(filepath.Base(to.dir))
 	if other == nil {
 		return false
 	}
@@ -47,7 +47,7 @@ func (d *dataset) yields(volume string) bool {
 }
 
 // relink makes a volume's link lead into a dataset, in one step.
-func (k *keeper) relink(volume string, to *dataset) error {
+func (k *replicator) relink(volume string, to *dataset) error {
 	entry, next := k.store.VolumeEntry(volume), k.store.VolumeEntry(".link")
 	k.linking.Lock()
 	err := os.RemoveAll(next)

@@ -12,7 +12,7 @@ import (
 
 type spoiler func(m *rigMachine, name string)
 
-// withSpoiled runs a test for each kind of damage to one of the keeper's own files.
+// withSpoiled runs a test for each kind of damage to one of the replicator's own files.
 func withSpoiled(t *testing.T, test func(*rig, spoiler)) {
 	for kind, change := range map[string]func([]byte) []byte{
 		"missing":  func([]byte) []byte { return nil },

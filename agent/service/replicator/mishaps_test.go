@@ -18,7 +18,7 @@ import (
 func (m *rigMachine) loseSnapshots() {
 	m.rig.pass(time.Minute)
 	paths, _ := filepath.Glob(m.data().snapshotDir() + "/*")
-	must(m.rig.T, m.keeper.host.Delete(paths...))
+	must(m.rig.T, m.replicator.host.Delete(paths...))
 }
 
 func beginNextElection(o *registry.Dataset) {
@@ -87,7 +87,7 @@ func TestMergeKeepsASnapshotWithTheNameOfADeletedOne(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.apart()
 		s := r.a.takeManual("data")
-		_, err := r.a.keeper.find("wal").takeForCaller(r.Context(), api.SnapshotRequest{})
+		_, err := r.a.replicator.find("wal").takeForCaller(r.Context(), api.SnapshotRequest{})
 		must(t, err)
 		r.a.deleteSnapshot(s)
 		r.pass(time.Minute)
@@ -174,7 +174,7 @@ func TestHealthyPrimaryRenewsItsWordSeldomAndInTime(t *testing.T) {
 		seen := map[time.Time]bool{}
 		for range 300 {
 			r.pass(time.Second)
-			reports, _ := r.a.keeper.allReports()
+			reports, _ := r.a.replicator.allReports()
 			until := reports["data"].InSyncUntil
 			if seen[until] = true; time.Until(until) < fenceMargin || time.Until(until) > time.Minute || len(seen) > 15 {
 				r.Fatalf("its report %d holds for %v", len(seen), time.Until(until))

@@ -52,7 +52,7 @@ type peer struct {
 	holes       *holeSupport
 }
 
-func (k *keeper) newPeer(machine, dataset string, term *registry.Term, address func() string) *peer {
+func (k *replicator) newPeer(machine, dataset string, term *registry.Term, address func() string) *peer {
 	return &peer{machine: machine, dataset: dataset, term: term, made: time.Now(), holes: k.newHoleSupport(), client: k.host.Peers.Connect(k.pki, machine, address)}
 }
 

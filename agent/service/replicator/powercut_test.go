@@ -11,7 +11,7 @@ import (
 
 // atEachStep runs a test once for each operation on a machine's storage, with a power cut before
 // that operation, and once more with a crash. The test calls interrupt around the work in question,
-// after which the keeper is not running.
+// after which the replicator is not running.
 func atEachStep(t *testing.T, test func(r *rig, interrupt func(m *rigMachine, work func()))) {
 	for name, end := range map[string]func(*rigMachine){"power cut": (*rigMachine).PowerCut, "crash": (*rigMachine).Crash} {
 		for step, reached := int64(1), true; reached && !t.Failed(); step++ {

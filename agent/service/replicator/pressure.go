@@ -41,7 +41,7 @@ type pressure struct {
 
 // tendRoom deletes snapshots while room is short, and gives back what the pool no longer needs.
 // It runs beside maintain, since the pool must be able to grow meanwhile.
-func (k *keeper) tendRoom(ctx context.Context) {
+func (k *replicator) tendRoom(ctx context.Context) {
 	var state pressure
 	var nextAt time.Time
 	var failed error
@@ -81,7 +81,7 @@ func (k *keeper) tendRoom(ctx context.Context) {
 }
 
 // giveBack shrinks the pool if it has more than its share.
-func (k *keeper) giveBack(ctx context.Context, p host.Pool) error {
+func (k *replicator) giveBack(ctx context.Context, p host.Pool) error {
 	_, err := p.Shrink(ctx)
 	if err != nil {
 		k.log.Warn("room in the pool not freed", "error", err)
@@ -99,7 +99,7 @@ func reclaim(ctx context.Context, p host.Pool) (roomBytes int64, err error) {
 }
 
 // relieve brings the state up to date, and deletes snapshots if the pool is short of room.
-func (k *keeper) relieve(ctx context.Context, p host.Pool, state *pressure, roomBytes int64) (err error) {
+func (k *replicator) relieve(ctx context.Context, p host.Pool, state *pressure, roomBytes int64) (err error) {
 	if state.short = roomBytes < space.LowBytes; state.short {
 		if roomBytes, err = reclaim(ctx, p); err != nil { // what is deleted already may be enough
 			return err
@@ -178,7 +178,7 @@ func (d *dataset) thin(state *pressure, u usage, count int) error {
 		return err
 	}
 	for i, s := range u.expendable[:count] {
-		d.keeper.log.Warn("snapshot deleted for lack of room", "dataset", d.name, "snapshot", s.String())
+		d.replicator.log.Warn("snapshot deleted for lack of room", "dataset", d.name, "snapshot", s.String())
 		state.thinned, state.thinnedAt = append(state.thinned, d.historyPath(s)), time.Now()
 		state.thinnedBytes += u.frees[i]
 	}
@@ -211,13 +211,13 @@ func (d *dataset) giveUpParents() error {
 		s.has, s.sending = registry.SnapshotID{}, registry.SnapshotID{}
 	}
 	d.inherited = nil
-	d.keeper.log.Warn("parents of increments deleted for lack of room", "dataset", d.name)
+	d.replicator.log.Warn("parents of increments deleted for lack of room", "dataset", d.name)
 	return d.pruneSent()
 }
 
 // lacksRoomFor says that a standby would delete one of the sorted snapshots again if it got it.
 func (d *dataset) lacksRoomFor(s history.Snapshot, all []history.Snapshot) bool {
-	p := d.keeper.pressure.Load()
+	p := d.replicator.pressure.Load()
 	return p != nil && (slices.Contains(p.thinned, d.historyPath(s)) || p.short && slices.Contains(space.Expendable(all), s))
 }
 
@@ -226,7 +226,7 @@ func (d *dataset) reportSpace(r *registry.DatasetCopy) {
 	if r.AtLimit = d.limit.reached; d.limit.failed != nil && d.limit.bytes > 0 {
 		r.LimitProblem = oneLine(d.limit.failed)
 	}
-	if p := d.keeper.pressure.Load(); p != nil && p.largest == d.name {
+	if p := d.replicator.pressure.Load(); p != nil && p.largest == d.name {
 		if r.Pressure = p.largestTakes; len(p.thinned) > 0 {
 			r.Pressure += fmt.Sprintf("; automatic snapshots deleted there: %d", len(p.thinned))
 		} else if p.isSmall {

@@ -18,7 +18,7 @@ import (
 func (m *rigMachine) snapshotNow(dataset, release string) string {
 	m.rig.Helper()
 	m.rig.pass(time.Second)
-	s, err := m.keeper.find(dataset).takeForCaller(m.rig.Context(), api.SnapshotRequest{Release: release})
+	s, err := m.replicator.find(dataset).takeForCaller(m.rig.Context(), api.SnapshotRequest{Release: release})
 	must(m.rig.T, err)
 	return s.String()
 }
@@ -45,7 +45,7 @@ func TestTheLargestUsersSnapshotsGoFirst(t *testing.T) {
 		manual := r.a.snapshotNow("logs", "")
 		ofData, older, newer := r.a.bury("data", 100), r.a.bury("logs", 900), r.a.bury("logs", 50)
 		r.pass(10 * time.Second)
-		sizes, err := r.a.keeper.find("logs").sizesForCaller(r.Context(), api.None{})
+		sizes, err := r.a.replicator.find("logs").sizesForCaller(r.Context(), api.None{})
 		if must(t, err); sizes.OwnBytes[older] != 900<<20 || sizes.SnapshotBytes>>20 != 1150 || sizes.DataBytes>>20 != 0 {
 			t.Errorf("sizes: %+v", sizes)
 		}

@@ -18,7 +18,7 @@ func reportRelease(r *registry.DatasetCopy) { r.Release = uint32(version.Current
 // restoreBackupForCaller is swapForCaller for a control machine of 0.5, which makes this call without
 // an operation. The secret is the unit's.
 func (d *dataset) restoreBackupForCaller(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
-	out, done, err := d.restoring.await(ctx, d.keeper, in.Attempt, func(
+	out, done, err := d.restoring.await(ctx, d.replicator, in.Attempt, func(
 		ctx context.Context,
 	) (out volumeop.Downloaded, err error) {
 		_, job, err := d.awaitBackupJob(ctx, in.Volume) // it waits for the secret
@@ -29,7 +29,7 @@ func (d *dataset) restoreBackupForCaller(ctx context.Context, in api.BackupResto
 		o := job.backupOf(in.Volume)
 		secret, _ := os.ReadFile(d.secretFile(o)) // repository explains an error
 		_, err = d.repository(o)
-		if err := errors.Join(d.keeper.checkNoContainer(in.Volume), err); err != nil {
+		if err := errors.Join(d.replicator.checkNoContainer(in.Volume), err); err != nil {
 			return out, api.Conflict("%s", oneLine(err))
 		}
 		return d.swapIn(ctx, volumeop.Download{Attempt: in.Attempt, Replace: in.Replace,

@@ -32,7 +32,7 @@ type promise struct {
 }
 
 // answerHeartbeat returns the datasets for which this machine promises not to be promoted.
-func (k *keeper) answerHeartbeat(w http.ResponseWriter, r *http.Request) {
+func (k *replicator) answerHeartbeat(w http.ResponseWriter, r *http.Request) {
 	var beats []beat
 	if err := json.NewDecoder(io.LimitReader(r.Body, heartbeatMax)).Decode(&beats); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -57,7 +57,7 @@ func (d *dataset) makePromise(caller string, b beat) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	heartbeat := protocol.Heartbeat{Sender: protocol.Sender{Machine: caller, Term: b.Term}, Idle: b.Idle}
-	promised := p.state.Renew(d.next.Load().Dataset, d.keeper.machine, heartbeat, time.Now())
+	promised := p.state.Renew(d.next.Load().Dataset, d.replicator.machine, heartbeat, time.Now())
 	if promised {
 		p.primaryHungMs = b.HungMs
 		p.hungIn = b.Term
@@ -73,7 +73,7 @@ func (d *dataset) lastPromise(o order) protocol.Promise {
 	p := &d.promise
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.state.Inherit(o.Dataset, d.ownCopy(), d.keeper.started)
+	p.state.Inherit(o.Dataset, d.ownCopy(), d.replicator.started)
 	return p.state
 }
 

@@ -53,7 +53,7 @@ func TestPrimaryNeedsAllItsGrantors(t *testing.T) {
 // askForReports does what clusterd does after a restore, before it has read its orders.
 func (m *rigMachine) askForReports() {
 	defer m.enter()()
-	m.keeper.take(m.ctx, replica.Orders{Machine: m.ID, Unread: true})
+	m.replicator.take(m.ctx, replica.Orders{Machine: m.ID, Unread: true})
 }
 
 func TestUnreadOrdersEndNoGrant(t *testing.T) {
@@ -89,7 +89,7 @@ func TestUnreadOrdersEndNoGrant(t *testing.T) {
 func TestUnreadOrdersKeepTheLabelOfBackups(t *testing.T) {
 	withGrant(t, func(r *rig) {
 		defer r.a.enter()()
-		k := r.a.keeper
+		k := r.a.replicator
 		k.take(r.a.ctx, replica.Orders{Machine: r.a.ID, Cluster: "c1", Epoch: 2})
 		k.take(r.a.ctx, replica.Orders{Machine: r.a.ID, Cluster: "c1", Unread: true})
 		if k.cluster != "c1.2" {

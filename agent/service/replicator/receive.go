@@ -25,8 +25,8 @@ import (
 // known to the other standbys, too.
 const standbyKeeps = 3
 
-// peerServer answers other keepers.
-func (k *keeper) peerServer() *http.Server {
+// peerServer answers other replicators.
+func (k *replicator) peerServer() *http.Server {
 	routes := http.NewServeMux()
 	routes.HandleFunc("POST /datasets/{name}", k.fromPrimary((*dataset).answer))
 	routes.HandleFunc("PUT /datasets/{name}", k.fromPrimary((*dataset).receive))
@@ -40,12 +40,12 @@ func (k *keeper) peerServer() *http.Server {
 
 // fromPrimary admits only the primary of the term that this machine stands by in. The handler is
 // called with the dataset's lock.
-func (k *keeper) fromPrimary(handle func(*dataset, http.ResponseWriter, *http.Request)) http.HandlerFunc {
+func (k *replicator) fromPrimary(handle func(*dataset, http.ResponseWriter, *http.Request)) http.HandlerFunc {
 	return k.fromPrimaryTo((*registry.Dataset).GetStandbys, handle)
 }
 
 // fromPrimaryTo is fromPrimary for the machines that have a role in the order.
-func (k *keeper) fromPrimaryTo(role func(*registry.Dataset) []string, handle func(*dataset, http.ResponseWriter, *http.Request)) http.HandlerFunc {
+func (k *replicator) fromPrimaryTo(role func(*registry.Dataset) []string, handle func(*dataset, http.ResponseWriter, *http.Request)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		d := k.find(r.PathValue("name"))
 		if d == nil {
@@ -81,7 +81,7 @@ func (d *dataset) answer(w http.ResponseWriter, r *http.Request) {
 	if current := r.URL.Query().Get("current"); current != "" && current == d.newest().String() {
 		d.takenAt = d.age.sentAfter()
 		d.noteSeen()
-	} else if err := d.keeper.refusalOf(r); err != nil {
+	} else if err := d.replicator.refusalOf(r); err != nil {
 		http.Error(w, err.Error(), http.StatusInsufficientStorage)
 		return
 	}
@@ -96,18 +96,18 @@ func (d *dataset) noteSeen() {
 	next := proto.CloneOf(d.state)
 	next.SeenBoot = d.host.BootID
 	if err := d.save(next); err != nil {
-		d.keeper.log.Warn("proof of a current copy not stored", "dataset", d.name, "error", err)
+		d.replicator.log.Warn("proof of a current copy not stored", "dataset", d.name, "error", err)
 	}
 }
 
 // pruneIfFull deletes the older snapshots, which may hold on to deleted data. Otherwise only a later
 // stream would, and a full pool takes none. After a change of primary, they may be needed as parents.
 func (d *dataset) pruneIfFull() {
-	if d.keeper.problem() == nil || d.abortReceiving != nil || d.newest().Term().Compare(d.order.Term) != 0 {
+	if d.replicator.problem() == nil || d.abortReceiving != nil || d.newest().Term().Compare(d.order.Term) != 0 {
 		return
 	}
 	if err := d.prune(nil); err != nil {
-		d.keeper.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
+		d.replicator.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
 	}
 }
 
@@ -151,7 +151,7 @@ func (d *dataset) receive(w http.ResponseWriter, r *http.Request) {
 		d.noteRenewed()
 	}
 	if err := d.prune(d.snapshots[max(len(d.snapshots)-standbyKeeps, 0):]); err != nil {
-		d.keeper.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
+		d.replicator.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
 	}
 }
 
@@ -167,7 +167,7 @@ func (d *dataset) readStream(path string, abort *func(), w http.ResponseWriter, 
 	defer context.AfterFunc(ctx, func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })() // fails only if the connection has ended
 	*abort = cancel
 	d.mu.Unlock()
-	err := d.host.Receive(ctx, filepath.Dir(path), &roomReader{from: r.Body, pool: d.keeper.pool, full: stop, unchecked: -advanceFor(r)})
+	err := d.host.Receive(ctx, filepath.Dir(path), &roomReader{from: r.Body, pool: d.replicator.pool, full: stop, unchecked: -advanceFor(r)})
 	d.mu.Lock()
 	if *abort = nil; err != nil {
 		return cmp.Or(context.Cause(ctx), err)

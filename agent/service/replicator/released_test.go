@@ -16,10 +16,10 @@ import (
 
 // unpack fills a machine from lines of a kind, a path below /var/lib/nsrun, and the quoted content.
 func (m *rigMachine) unpack(file string) {
-	t, h := m.rig.T, m.keeper.host
+	t, h := m.rig.T, m.replicator.host
 	text, err := os.ReadFile(file)
 	must(t, err)
-	_, err = m.keeper.openPool()
+	_, err = m.replicator.openPool()
 	must(t, err)
 	var readOnly []string
 	for line := range strings.Lines(string(text)) {
@@ -77,7 +77,7 @@ func TestReleasedPoolIsMerged(t *testing.T) {
 				r.Errorf("%s has %q, %v", volume, got, err)
 			}
 		}
-		d := r.a.keeper.find("rows")
+		d := r.a.replicator.find("rows")
 		if now, _ := d.backupHistory("wal"); now != string(series) {
 			r.Errorf("its backups were of the series %q, and are now of %q", series, now)
 		}

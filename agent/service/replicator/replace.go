@@ -44,7 +44,7 @@ func (d *dataset) checkReplaceable(volumes []string) error {
 			return api.NotFound("dataset %s has no volume %s", d.name, volume)
 		}
 	}
-	return d.keeper.checkNoContainer(volumes...)
+	return d.replicator.checkNoContainer(volumes...)
 }
 
 // replace returns the name of the snapshot of the state before. The lock is held, so neither a
@@ -73,7 +73,7 @@ func (d *dataset) replace(r replacement) (kept string, err error) {
 	if d.moves(r) { // the units need not wait until the former content is deleted
 		_ = os.Rename(d.replacementDir(), filepath.Join(r.source, ".former")) // else it is deleted now
 	}
-	d.keeper.log.Info("volumes restored", "dataset", d.name, "volumes", r.volumes, "from", r.source, "kept", kept)
+	d.replicator.log.Info("volumes restored", "dataset", d.name, "volumes", r.volumes, "from", r.source, "kept", kept)
 	d.expireAfterCall() // not earlier: the source may be the oldest of its kind
 	return kept, nil
 }
@@ -92,12 +92,12 @@ func (k *disk) moves(r replacement) bool { return r.consumes && filepath.Dir(r.s
 // commitReplacement holds the store's lock, which keeps containers from starting after the check.
 // So the snapshot has every write to the former directories.
 func (d *dataset) commitReplacement(r replacement) (kept string, err error) {
-	unlock, err := d.keeper.store.Lock()
+	unlock, err := d.replicator.store.Lock()
 	if err != nil {
 		return "", err
 	}
 	defer unlock()
-	if err := d.keeper.checkNoContainer(r.volumes...); err != nil {
+	if err := d.replicator.checkNoContainer(r.volumes...); err != nil {
 		return "", err
 	}
 	before, err := d.addToHistory(history.BeforeRestore, "")
@@ -166,5 +166,5 @@ func (d *dataset) removeUnfinished() error {
 	if !d.serves {
 		return d.removeAbandonedDownload()
 	}
-	return errors.Join(d.finishReplacement(), d.removeAbandonedDownload(), os.RemoveAll(d.replacementDir()), volume.RemoveAbandoned(d.keeper.store, d.live()))
+	return errors.Join(d.finishReplacement(), d.removeAbandonedDownload(), os.RemoveAll(d.replacementDir()), volume.RemoveAbandoned(d.replicator.store, d.live()))
 }

@@ -45,7 +45,7 @@ func (d *dataset) receiptOf(operation, volume string) (*receipt, error) {
 	}
 	r, err := d.readReceipt(volume)
 	if err != nil { // a restore repairs damage, and to repeat one loses nothing
-		d.keeper.log.Warn("record of the last restore not read", "dataset", d.name, "error", err)
+		d.replicator.log.Warn("record of the last restore not read", "dataset", d.name, "error", err)
 	}
 	if err != nil || r.Operation != operation {
 		return nil, nil
@@ -70,7 +70,7 @@ func (d *dataset) restoreForCaller(ctx context.Context, in api.VolumeRestore) (a
 	if !ok || len(in.Volumes) == 0 {
 		return api.VolumeRestored{}, api.BadRequest("a restore needs volumes, and the name of a snapshot")
 	}
-	kept, done, err := d.history.restore.await(ctx, d.keeper, in.ID, func(context.Context) (string, error) {
+	kept, done, err := d.history.restore.await(ctx, d.replicator, in.ID, func(context.Context) (string, error) {
 		return d.restore(replacement{source: d.historyPath(from), volumes: in.Volumes, receipt: receipt{Operation: operationOf(in.ID)}})
 	})
 	return api.VolumeRestored{Done: done && err == nil, Kept: kept}, err
@@ -91,7 +91,7 @@ func (d *dataset) replaceOnce(r replacement) (kept string, err error) {
 	case made != nil && !made.Reverted:
 		return made.Kept, nil
 	case r.Operation == "":
-	case made != nil, d.history.reverted == r.Operation, !d.keeper.store.LockedBy(r.Operation, r.volumes[0]):
+	case made != nil, d.history.reverted == r.Operation, !d.replicator.store.LockedBy(r.Operation, r.volumes[0]):
 		return "", api.Conflict("operation %s has ended, or has not locked the volumes", r.Operation)
 	}
 	return d.replace(r)
@@ -104,7 +104,7 @@ func (d *dataset) revertForCaller(ctx context.Context, in api.VolumeRestore) (ap
 	if operation == "" || len(in.Volumes) == 0 {
 		return api.VolumeRestored{}, api.BadRequest("name an operation and its volumes")
 	}
-	kept, done, err := d.history.revert.await(ctx, d.keeper, in.ID, func(context.Context) (string, error) {
+	kept, done, err := d.history.revert.await(ctx, d.replicator, in.ID, func(context.Context) (string, error) {
 		d.restoring.cancel(operation) // a download may take hours
 		return d.revert(operation, in.Volumes)
 	})

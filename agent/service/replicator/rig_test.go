@@ -23,7 +23,7 @@ import (
 // rigUnit has the one container of a machine.
 const rigUnit = "db.service"
 
-// rig is three keepers on simulated machines, in simulated time. The test plays the leader.
+// rig is three replicators on simulated machines, in simulated time. The test plays the leader.
 type rig struct {
 	*testing.T
 	network *hostsim.Network
@@ -36,13 +36,13 @@ type rig struct {
 
 type rigMachine struct {
 	*hostsim.Machine
-	rig    *rig
-	keeper *keeper
-	ctx    context.Context
-	inUse  bool        // what the next orders say
-	deaf   bool        // it gets no orders
-	cut    atomic.Bool // from the other keepers
-	used   atomic.Pointer[[]*store.Container]
+	rig        *rig
+	replicator *replicator
+	ctx        context.Context
+	inUse      bool        // what the next orders say
+	deaf       bool        // it gets no orders
+	cut        atomic.Bool // from the other replicators
+	used       atomic.Pointer[[]*store.Container]
 }
 
 func withRig(t *testing.T, test func(*rig)) {
@@ -71,21 +71,21 @@ func withRig(t *testing.T, test func(*rig)) {
 
 func (m *rigMachine) launch() {
 	m.Start(func(ctx context.Context, h *host.Host) func() {
-		k := newKeeper(h, slog.New(slog.NewTextHandler(m.rig.Output(), nil)).With("on", m.ID))
-		m.keeper, m.ctx, k.stopping = k, ctx, ctx.Done()
+		k := newReplicator(h, slog.New(slog.NewTextHandler(m.rig.Output(), nil)).With("on", m.ID))
+		m.replicator, m.ctx, k.stopping = k, ctx, ctx.Done()
 		k.workers.Go(func() { <-ctx.Done() })
 		return k.workers.Wait
 	})
 }
 
-// enter counts the test's goroutine among the keeper's, so that a keeper that is killed during a
+// enter counts the test's goroutine among the replicator's, so that a replicator that is killed during a
 // call does not end before the workers that the call starts.
 func (m *rigMachine) enter() (leave func()) {
-	m.keeper.workers.Add(1)
-	return m.keeper.workers.Done
+	m.replicator.workers.Add(1)
+	return m.replicator.workers.Done
 }
 
-// start runs a new keeper with the present orders, as after PowerCut, SetBack, Crash or Stop.
+// start runs a new replicator with the present orders, as after PowerCut, SetBack, Crash or Stop.
 func (m *rigMachine) start() {
 	m.launch()
 	m.tell()
@@ -103,7 +103,7 @@ func (m *rigMachine) tell() {
 		}
 	}
 	defer m.enter()()
-	m.keeper.take(m.ctx, orders)
+	m.replicator.take(m.ctx, orders)
 }
 
 // tell changes the order of "data", and gives all machines their orders.
@@ -176,7 +176,7 @@ func (r *rig) elect(m *rigMachine) {
 
 // report is empty if there is none.
 func (m *rigMachine) report(dataset string) *registry.DatasetCopy {
-	reports, _ := m.keeper.allReports()
+	reports, _ := m.replicator.allReports()
 	if report, err := registry.Decode[registry.DatasetCopy](registry.Record{Value: reports[dataset].Record}); err == nil {
 		return report
 	}
@@ -184,7 +184,7 @@ func (m *rigMachine) report(dataset string) *registry.DatasetCopy {
 }
 
 func (m *rigMachine) serves(dataset string) bool {
-	reports, _ := m.keeper.allReports()
+	reports, _ := m.replicator.allReports()
 	return reports[dataset].Serves
 }
 
@@ -207,7 +207,7 @@ func (m *rigMachine) read(volume string) string {
 
 // newest returns a volume's text in the newest snapshot; empty: none.
 func (m *rigMachine) newest(dataset, volume string) string {
-	d := m.keeper.find(dataset)
+	d := m.replicator.find(dataset)
 	if d == nil {
 		return ""
 	}

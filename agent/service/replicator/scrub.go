@@ -59,7 +59,7 @@ func (d *dataset) tendScrub(ctx context.Context) {
 	}
 	d.verifyLastCopy(ctx)
 	s, now := &d.history.scrub, time.Now()
-	week := scrubWeek(d.keeper.machine, now)
+	week := scrubWeek(d.replicator.machine, now)
 	switch {
 	case !d.hasLive && len(d.snapshots) == 0:
 		s.failed = nil
@@ -69,7 +69,7 @@ func (d *dataset) tendScrub(ctx context.Context) {
 	case s.busy, now.Sub(s.failedAt) < scrubRetry:
 	case d.ledger.ScrubbedAt.Before(week), s.failed != nil:
 		s.busy = true
-		d.keeper.workers.Go(func() {
+		d.replicator.workers.Go(func() {
 			d.host.Yield(d.name + " scrub")
 			_, _ = d.scrub(ctx, now.Add(-scrubRetry/2)) // the report has the result
 			d.mu.Lock()
@@ -80,7 +80,7 @@ func (d *dataset) tendScrub(ctx context.Context) {
 }
 
 func (d *dataset) scrubForCaller(ctx context.Context, in api.ScrubRequest) (api.CopyScrub, error) {
-	found, ended, err := d.history.scrub.asked.await(ctx, d.keeper, in.ID, func(ctx context.Context) (api.CopyScrub, error) {
+	found, ended, err := d.history.scrub.asked.await(ctx, d.replicator, in.ID, func(ctx context.Context) (api.CopyScrub, error) {
 		return d.scrub(ctx, time.Now())
 	})
 	found.UnderWay = !ended
@@ -89,7 +89,7 @@ func (d *dataset) scrubForCaller(ctx context.Context, in api.ScrubRequest) (api.
 
 // scrub checks the pool, unless that was begun after a time, and records what is damaged in this copy.
 func (d *dataset) scrub(ctx context.Context, after time.Time) (found api.CopyScrub, err error) {
-	k := d.keeper
+	k := d.replicator
 	select {
 	case k.scrubbing <- struct{}{}:
 		defer func() { <-k.scrubbing }()
@@ -145,7 +145,7 @@ func (d *dataset) verifyData(ctx context.Context) error {
 	}
 	if d.ledger.Damage = ""; file != "" {
 		d.ledger.Damage = fmt.Sprintf("%.200q", file)
-		d.keeper.log.Warn("copy is damaged", "dataset", d.name, "file", file)
+		d.replicator.log.Warn("copy is damaged", "dataset", d.name, "file", file)
 	}
 	d.saveLedger()
 	hook.Signal(d.wake)
@@ -182,10 +182,10 @@ func (d *dataset) checkAsSuccessor(isSuccessor bool) {
 	}
 	ctx, end := context.WithCancel(d.streams.ctx)
 	s.checkedUnder, s.endCheck = d.streams, end
-	d.keeper.workers.Go(func() { // not among the streams, whose end a hand-over waits for
+	d.replicator.workers.Go(func() { // not among the streams, whose end a hand-over waits for
 		defer end()
 		if err := d.verifyData(ctx); err != nil && ctx.Err() == nil {
-			d.keeper.log.Warn("copy not checked before the move", "dataset", d.name, "error", err)
+			d.replicator.log.Warn("copy not checked before the move", "dataset", d.name, "error", err)
 		}
 	})
 	d.mu.Unlock()
@@ -201,10 +201,10 @@ func (d *dataset) checkAsSuccessor(isSuccessor bool) {
 func (d *dataset) noteRenewed() {
 	all, err := d.readHistory()
 	if err = errors.Join(err, d.prune(nil)); err != nil {
-		d.keeper.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
+		d.replicator.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
 	}
 	if d.ledger.Damage != "" {
-		d.keeper.log.Info("damaged copy replaced", "dataset", d.name)
+		d.replicator.log.Info("damaged copy replaced", "dataset", d.name)
 	}
 	d.history.scrub.renewals++
 	d.checkAsSuccessor(false)

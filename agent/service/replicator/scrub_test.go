@@ -32,7 +32,7 @@ func (m *rigMachine) scrubNow() api.CopyScrub {
 
 func (m *rigMachine) mustBeIntact() {
 	m.rig.Helper()
-	if intact, err := m.keeper.host.Scrub(m.ctx, m.Store.PoolDir()); !intact || err != nil {
+	if intact, err := m.replicator.host.Scrub(m.ctx, m.Store.PoolDir()); !intact || err != nil {
 		m.rig.Fatalf("the pool of %s is still damaged (%v): %v", m.ID, err, m.report("data"))
 	}
 }
@@ -134,7 +134,7 @@ func (endlessVerify) Verify(ctx context.Context, _ string) (string, error) {
 
 func TestMoveDoesNotWaitForTheCheckOfALargeCopy(t *testing.T) {
 	withRig(t, func(r *rig) {
-		r.b.keeper.host.Storage = endlessVerify{r.b.keeper.host.Storage}
+		r.b.replicator.host.Storage = endlessVerify{r.b.replicator.host.Storage}
 		r.replicate("one")
 		r.tell(func(o *registry.Dataset) { o.Successor = "b" })
 		if r.pass(2 * successorCheckMax); r.a.report("data").CaughtUp != "b" {

@@ -66,7 +66,7 @@ func (d *dataset) startSenders() {
 	}
 	if len(d.order.Standbys) == 0 && d.order.Copies < 2 {
 		if err := d.deleteSnapshots(); err != nil {
-			d.keeper.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
+			d.replicator.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
 		}
 	}
 	d.inherited = slices.Clone(d.snapshots)
@@ -80,7 +80,7 @@ func (d *dataset) startSenders() {
 			s.faults = old.faults
 			s.isSilent = old.isSilent
 		}
-		s.peer, d.standbys[id] = d.keeper.newPeer(id, d.name, d.order.Term, func() string { return d.next.Load().GetAddresses()[id] }), s
+		s.peer, d.standbys[id] = d.replicator.newPeer(id, d.name, d.order.Term, func() string { return d.next.Load().GetAddresses()[id] }), s
 		streams.ended.Go(func() { d.sendRounds(streams.ctx, s) })
 	}
 }
@@ -118,7 +118,7 @@ func (d *dataset) sendRounds(ctx context.Context, s *standby) {
 		s.faults.note(err)
 		news := (err == nil) != (s.problem == nil) || d.order.Successor == s.peer.machine || d.barriers.IsPending()
 		if err != nil && s.problem == nil {
-			d.keeper.log.Warn("snapshot not sent", "dataset", d.name, "machine", s.peer.machine, "error", err)
+			d.replicator.log.Warn("snapshot not sent", "dataset", d.name, "machine", s.peer.machine, "error", err)
 		}
 		isSameKind := err != nil && s.problem != nil && isOwnFault(err) == isOwnFault(s.problem)
 		if !isSameKind || time.Since(s.problemAt) > time.Minute { // each new text is a write to the registry
@@ -212,14 +212,14 @@ func (d *dataset) flushIfUnchanged(owed bool) error {
 	d.mu.Lock()
 	changed := d.changed()
 	d.mu.Unlock()
-	if changed || !owed && !d.keeper.claimFlush() {
+	if changed || !owed && !d.replicator.claimFlush() {
 		return nil
 	}
 	return d.host.SyncFS(d.dir)
 }
 
 // claimFlush returns false if a dataset has flushed the pool in this round.
-func (k *keeper) claimFlush() bool {
+func (k *replicator) claimFlush() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if time.Since(k.flushedAt) < roundEvery*9/10 { // rounds are not exactly on time
@@ -327,7 +327,7 @@ func (d *dataset) sendLast(ctx context.Context) {
 		return
 	}
 	if err := d.host.SyncFS(d.dir); err != nil {
-		d.keeper.log.Warn("last snapshot not sent", "dataset", d.name, "error", err)
+		d.replicator.log.Warn("last snapshot not sent", "dataset", d.name, "error", err)
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastRoundMax)
@@ -337,7 +337,7 @@ func (d *dataset) sendLast(ctx context.Context) {
 		last.ended.Go(func() {
 			d.host.Yield(d.name + " last to " + s.peer.machine)
 			if err := d.round(ctx, s); err != nil {
-				d.keeper.log.Warn("last snapshot not sent", "dataset", d.name, "machine", s.peer.machine, "error", err)
+				d.replicator.log.Warn("last snapshot not sent", "dataset", d.name, "machine", s.peer.machine, "error", err)
 			}
 		})
 	}
@@ -371,7 +371,7 @@ func (d *dataset) reportStandbys(r *registry.DatasetCopy) {
 			continue
 		}
 		// A container that is no unit's would not leave with the units.
-		if err := d.keeper.checkContainers(d.order.Volumes, func(c *store.Container) bool { return c.Unit == "" }); err != nil {
+		if err := d.replicator.checkContainers(d.order.Volumes, func(c *store.Container) bool { return c.Unit == "" }); err != nil {
 			r.Problem = "it can't move: " + err.Error()
 		} else if s.hasCaughtUp() {
 			r.CaughtUp = id

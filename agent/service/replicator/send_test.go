@@ -55,7 +55,7 @@ func TestFullStandbyKeepsOnlyItsNewestSnapshot(t *testing.T) {
 			t.Fatalf("the full standby has %d snapshots", left)
 		}
 		standby.mu.Lock()
-		standby.trouble = errors.New("the pool is full") // until the keeper's next check
+		standby.trouble = errors.New("the pool is full") // until the replicator's next check
 		standby.mu.Unlock()
 		d.mu.Lock()
 		d.answer(httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil))

@@ -83,7 +83,7 @@ func Run(ctx context.Context, log io.Writer) error {
 		return err
 	}
 	h.Storage = host.Btrfs{Disks: diskspace.Client{Socket: diskspace.Socket}}
-	k := newKeeper(h, slog.New(slog.NewTextHandler(log, nil)))
+	k := newReplicator(h, slog.New(slog.NewTextHandler(log, nil)))
 	k.control, err = api.Dial("unix://"+replica.RelaySocket, nil)
 	if err != nil {
 		return err
@@ -96,10 +96,10 @@ func Run(ctx context.Context, log io.Writer) error {
 
 // Serve takes clusterd's orders and calls until ctx ends. Unlike [Run], it reaches no control machine.
 func Serve(ctx context.Context, h *host.Host, orders, calls net.Listener, log *slog.Logger) {
-	newKeeper(h, log).serveClusterd(ctx, orders, calls)
+	newReplicator(h, log).serveClusterd(ctx, orders, calls)
 }
 
-func (k *keeper) serveClusterd(ctx context.Context, orders, calls net.Listener) {
+func (k *replicator) serveClusterd(ctx context.Context, orders, calls net.Listener) {
 	defer context.AfterFunc(ctx, func() { orders.Close() })()
 	defer k.workers.Wait()
 	k.workers.Go(func() { k.serveCalls(ctx, calls) })
@@ -114,8 +114,8 @@ func (k *keeper) serveClusterd(ctx context.Context, orders, calls net.Listener) 
 	}
 }
 
-// keeper is the datasets of one machine.
-type keeper struct {
+// replicator is the datasets of one machine.
+type replicator struct {
 	store    *store.Dir
 	host     *host.Host
 	log      *slog.Logger
@@ -165,15 +165,15 @@ type keeper struct {
 	trouble   error // of the pool or the port; it concerns all datasets
 }
 
-func newKeeper(h *host.Host, log *slog.Logger) *keeper {
-	return &keeper{store: h.Store, host: h, log: log, changed: make(chan struct{}, 1), datasets: map[string]*dataset{}, reports: replica.Reports{},
+func newReplicator(h *host.Host, log *slog.Logger) *replicator {
+	return &replicator{store: h.Store, host: h, log: log, changed: make(chan struct{}, 1), datasets: map[string]*dataset{}, reports: replica.Reports{},
 		checking: make(chan struct{}, 1), measuring: make(chan struct{}, 1), scrubbing: make(chan struct{}, 1),
 		downloading: make(chan struct{}, downloadsMax), ordered: make(chan struct{}, 1), started: time.Now(),
 		control: api.Within("no control machine", http.NotFoundHandler())}
 }
 
 // talk serves one connection of clusterd.
-func (k *keeper) talk(ctx context.Context, conn net.Conn) {
+func (k *replicator) talk(ctx context.Context, conn net.Conn) {
 	talking, end := context.WithCancel(ctx)
 	var writer sync.WaitGroup
 	defer writer.Wait()
@@ -201,7 +201,7 @@ func (k *keeper) talk(ctx context.Context, conn net.Conn) {
 }
 
 // allReports returns false until each dataset has one: clusterd withdraws those that are missing.
-func (k *keeper) allReports() (replica.Reports, bool) {
+func (k *replicator) allReports() (replica.Reports, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.diskWatch.hungFor() > 0 {
@@ -211,7 +211,7 @@ func (k *keeper) allReports() (replica.Reports, bool) {
 }
 
 // take hands each dataset its order. Those in the pool that have none are only reported.
-func (k *keeper) take(ctx context.Context, orders replica.Orders) {
+func (k *replicator) take(ctx context.Context, orders replica.Orders) {
 	k.opening.Lock()
 	k.disk = orders.Pool
 	k.opening.Unlock()
@@ -263,7 +263,7 @@ func (k *keeper) take(ctx context.Context, orders replica.Orders) {
 }
 
 // ensure starts a dataset's worker. The lock is held.
-func (k *keeper) ensure(ctx context.Context, name string) {
+func (k *replicator) ensure(ctx context.Context, name string) {
 	if k.datasets[name] == nil && run.IsName(name) {
 		d := newDataset(k, name)
 		k.datasets[name] = d
@@ -273,7 +273,7 @@ func (k *keeper) ensure(ctx context.Context, name string) {
 
 // publish takes a dataset's report. It returns false if the dataset has ended: it has no order,
 // and nothing is left of it.
-func (k *keeper) publish(d *dataset, r replica.Report, empty bool) bool {
+func (k *replicator) publish(d *dataset, r replica.Report, empty bool) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if empty && d.next.Load().Dataset == nil {
@@ -289,7 +289,7 @@ func (k *keeper) publish(d *dataset, r replica.Report, empty bool) bool {
 	return true
 }
 
-func (k *keeper) openPool() (host.Pool, error) {
+func (k *replicator) openPool() (host.Pool, error) {
 	k.opening.Lock()
 	defer k.opening.Unlock()
 	var err error
@@ -300,7 +300,7 @@ func (k *keeper) openPool() (host.Pool, error) {
 }
 
 // maintain keeps room in the pool, and the port open.
-func (k *keeper) maintain(ctx context.Context) {
+func (k *replicator) maintain(ctx context.Context) {
 	listening := false
 	startWatch := sync.OnceFunc(func() { k.workers.Go(func() { k.watchDisk(ctx) }) })
 	for more := true; more; more = backoff.Sleep(ctx, time.Second) {
@@ -326,7 +326,7 @@ func (k *keeper) maintain(ctx context.Context) {
 	}
 }
 
-func (k *keeper) problem() error {
+func (k *replicator) problem() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.trouble

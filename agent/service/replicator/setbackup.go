@@ -90,10 +90,10 @@ func (d *dataset) askForRound(ctx context.Context, due bool) {
 	s.asking = true
 	s.served = false
 	question := setbackup.Question{Volume: d.order.Volumes[0]}
-	d.keeper.workers.Go(func() {
+	d.replicator.workers.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, setbackup.RoundMax)
 		defer cancel()
-		answer, err := setbackup.BeginCall.Do(ctx, d.keeper.control, question)
+		answer, err := setbackup.BeginCall.Do(ctx, d.replicator.control, question)
 		defer hook.Signal(d.wake)
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -106,7 +106,7 @@ func (d *dataset) askForRound(ctx context.Context, due bool) {
 			s.owed = false
 		case err != nil:
 			if due {
-				d.keeper.log.Warn("backup begins without the rest of its set", "dataset", d.name, "error", err)
+				d.replicator.log.Warn("backup begins without the rest of its set", "dataset", d.name, "error", err)
 			}
 			s.actAlone = due
 			s.owed = true
@@ -194,7 +194,7 @@ func (d *dataset) takeForSet(ctx context.Context, in setbackup.Take) (setbackup.
 	part.cancel = interrupt
 	earlier := d.setBackups.unsent()
 	d.setBackups.add(part)
-	d.keeper.workers.Go(func() {
+	d.replicator.workers.Go(func() {
 		made, err := d.sendPart(sending, part, earlier)
 		d.endPart(part, made, err)
 	})
@@ -207,7 +207,7 @@ func (d *dataset) sendPart(ctx context.Context, part *backupPart, earlier []*bac
 	case <-part.released:
 	case <-time.After(setbackup.RoundMax):
 	case <-ctx.Done():
-	case <-d.keeper.stopping:
+	case <-d.replicator.stopping:
 		part.cancel(errBackupInterrupted)
 	}
 	for _, other := range earlier {
@@ -287,7 +287,7 @@ func (d *dataset) removeSentParts() (failed error) {
 }
 
 // completeBackups returns the IDs of a volume's backups that the rest of its set has, too.
-func (k *keeper) completeBackups(ctx context.Context, volume string) ([]string, error) {
+func (k *replicator) completeBackups(ctx context.Context, volume string) ([]string, error) {
 	complete, err := setbackup.CompleteCall.Do(ctx, k.control, setbackup.Question{Volume: volume})
 	if err != nil {
 		return nil, fmt.Errorf("find the complete backups of the set of %s: %w", volume, err)

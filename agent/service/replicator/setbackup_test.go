@@ -68,7 +68,7 @@ func withSet(t *testing.T, test func(*setRig)) {
 			r.orders[name] = o
 		}
 		for _, m := range []*rigMachine{r.a, r.b, r.c} {
-			m.keeper.control = s.control()
+			m.replicator.control = s.control()
 		}
 		r.replicate("0")
 		s.writeAll("0")
@@ -129,7 +129,7 @@ func (s *setRig) round(in api.BackupRequest) *setbackup.Round {
 				w.WriteHeader(http.StatusGatewayTimeout)
 				return
 			}
-			m.keeper.callRoutes().ServeHTTP(w, r)
+			m.replicator.callRoutes().ServeHTTP(w, r)
 		}))
 		member := &setbackup.Member{Dataset: name, Volumes: []string{name}, Machine: m.ID, Primary: client}
 		round.Members = append(round.Members, member)
@@ -208,7 +208,7 @@ func TestAllSnapshotsOfASetAreTakenBeforeAnyIsSent(t *testing.T) {
 			}
 		}
 		// The primary of logs is busy, as with a check, and the program writes on.
-		d := s.a.keeper.find("logs")
+		d := s.a.replicator.find("logs")
 		_, job, err := d.awaitBackupJob(s.a.ctx, "logs")
 		must(s.T, err)
 		time.AfterFunc(time.Minute, func() {
@@ -232,7 +232,7 @@ func TestAnUnreachableVolumeBlocksNoBackup(t *testing.T) {
 		s.wantAfter(0, "[data=0 logs=0] of 3")
 		s.wantAfter(10*time.Minute, "[data=0 logs=0] of 3")
 		s.c.launch()
-		s.c.keeper.control = s.control()
+		s.c.replicator.control = s.control()
 		s.c.tell()
 		s.wantAfter(time.Minute, "[data=0 html=0 logs=0] of 3")
 	})
@@ -312,7 +312,7 @@ func TestExpiryKeepsTheCompleteBackupsOfASet(t *testing.T) {
 			at := time.Now().AddDate(0, 0, day-6)
 			series = append(series, restic.Snapshot{ID: fmt.Sprint(day), Time: at, Tags: tags})
 		}
-		d := s.a.keeper.find("data")
+		d := s.a.replicator.find("data")
 		want := func(name, want string) {
 			ids, err := d.expiredInSet(s.a.ctx, *d.next.Load(), series, unit.BackupKeep{Daily: 2})
 			if got := fmt.Sprint(ids, err); !strings.HasPrefix(got, want) {
@@ -331,7 +331,7 @@ func TestExpiryKeepsTheCompleteBackupsOfASet(t *testing.T) {
 func TestABackupOfTheSetFollowsATakeOver(t *testing.T) {
 	withSet(t, func(s *setRig) {
 		s.begin()
-		_, err := s.c.keeper.find("html").backUpNow(s.c.ctx, api.BackupRequest{Volume: "html", TakeOver: true})
+		_, err := s.c.replicator.find("html").backUpNow(s.c.ctx, api.BackupRequest{Volume: "html", TakeOver: true})
 		must(s.T, err)
 		s.wantAfter(10*time.Second, "[data=0 html=0 logs=0] of 3", "[html=0] of 0")
 	})

@@ -11,7 +11,7 @@ import (
 
 // demand is the free room that the orders ask of the pool. A standby has the same demand as a
 // primary, so that a failover finds the room there.
-func (k *keeper) demand() (all space.Demand) {
+func (k *replicator) demand() (all space.Demand) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !k.hasOrders {
@@ -27,12 +27,12 @@ func (k *keeper) demand() (all space.Demand) {
 }
 
 // isToHave says that an order, which may be nil, wants a copy on this machine.
-func (k *keeper) isToHave(o *registry.Dataset) bool {
+func (k *replicator) isToHave(o *registry.Dataset) bool {
 	return o != nil && !o.Removed && !slices.Contains(o.Dropped, k.machine)
 }
 
 // keepRoom grows the pool for the present demand, and notes the free room that results.
-func (k *keeper) keepRoom(p host.Pool) error {
+func (k *replicator) keepRoom(p host.Pool) error {
 	p.Keep(k.demand())
 	err := p.Reserve(0)
 	free, unknown := p.Free()
@@ -52,18 +52,18 @@ type shareState struct {
 func (d *dataset) tendShare() {
 	d.mu.Lock()
 	next := shareState{attempt: d.order.attempt, serves: d.serves}
-	if d.keeper.isToHave(d.order.Dataset) {
+	if d.replicator.isToHave(d.order.Dataset) {
 		next.freeBytes = d.order.DataFreeBytes
 	}
 	d.mu.Unlock()
 	if next == d.share {
 		return
 	}
-	p, err := d.keeper.openPool()
+	p, err := d.replicator.openPool()
 	if err != nil {
 		return // follow has reported that
 	}
-	_ = d.keeper.keepRoom(p) // maintain reports the error, and a unit with little room is better than none
+	_ = d.replicator.keepRoom(p) // maintain reports the error, and a unit with little room is better than none
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.share = next
@@ -72,5 +72,5 @@ func (d *dataset) tendShare() {
 // reportShare needs the lock.
 func (d *dataset) reportShare(r *registry.DatasetCopy) {
 	r.DataFreeBytes = d.share.freeBytes
-	r.LacksFree = d.keeper.freeBytes.Load() < d.share.freeBytes
+	r.LacksFree = d.replicator.freeBytes.Load() < d.share.freeBytes
 }

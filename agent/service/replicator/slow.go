@@ -29,7 +29,7 @@ type attempt[Out any] struct {
 
 // await begins the work unless it has begun, and waits a while for its end. The work goes on when
 // the caller leaves, until the service stops.
-func (s *slowCall[Out]) await(ctx context.Context, k *keeper, id string, work func(context.Context) (Out, error)) (out Out, ended bool, err error) {
+func (s *slowCall[Out]) await(ctx context.Context, k *replicator, id string, work func(context.Context) (Out, error)) (out Out, ended bool, err error) {
 	a, err := s.begin(id, func(a *attempt[Out]) {
 		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		a.cancel = cancel

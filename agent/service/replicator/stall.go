@@ -47,5 +47,5 @@ func (d *dataset) reportStall(r *registry.DatasetCopy) {
 // lacksRoom says that an error may come from a full pool or volume. The same data would fill the next primary.
 func (d *dataset) lacksRoom(err error) bool {
 	isFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-	return isFull || d.limit.reached || errors.Is(d.keeper.problem(), pool.ErrFull)
+	return isFull || d.limit.reached || errors.Is(d.replicator.problem(), pool.ErrFull)
 }

@@ -17,13 +17,13 @@ import (
 
 // stateStampFile has the changeStamp of a directory that was copied into the pool.
 func (d *dataset) stateStampFile(volume string) string {
-	return d.keeper.store.VolumeEntry(".copied." + volume)
+	return d.replicator.store.VolumeEntry(".copied." + volume)
 }
 
 // bringInState copies a volume's directory, if it has one, and makes the name lead into the dataset.
 // It does nothing for a volume that exists on this machine.
 func (d *dataset) bringInState(volume string, p host.Pool) error {
-	entry := d.keeper.store.VolumeEntry(volume)
+	entry := d.replicator.store.VolumeEntry(volume)
 	coming := d.coming(volume)
 	if _, err := os.Lstat(entry); err == nil || exists(filepath.Join(d.live(), volume)) {
 		return nil
@@ -32,14 +32,14 @@ func (d *dataset) bringInState(volume string, p host.Pool) error {
 	if from == "" && err == nil {
 		return nil
 	}
-	if err := d.keeper.store.MakeVolumesDir(); err != nil {
+	if err := d.replicator.store.MakeVolumesDir(); err != nil {
 		return err
 	}
 	if d.next.Load().GetUnwanted() {
 		return errStaysPlain
 	}
 	err = cmp.Or(err, d.host.StateDirs.CheckOnlySharers(volume))
-	if err := cmp.Or(err, d.keeper.checkNoContainer(volume), os.RemoveAll(coming)); err != nil {
+	if err := cmp.Or(err, d.replicator.checkNoContainer(volume), os.RemoveAll(coming)); err != nil {
 		return err
 	}
 	stamp, err := changeStamp(from)
@@ -81,6 +81,6 @@ func (d *dataset) removeCopiedState(volume string) {
 		}
 	}
 	if err := errors.Join(err, os.Remove(d.stateStampFile(volume))); err != nil {
-		d.keeper.log.Warn("a directory was not deleted after its copy into the pool", "volume", volume, "error", err)
+		d.replicator.log.Warn("a directory was not deleted after its copy into the pool", "volume", volume, "error", err)
 	}
 }

@@ -70,8 +70,8 @@ func (d *dataset) measure(ctx context.Context) (u usage, err error) {
 // sizesForCaller measures for one caller at a time, since each takes a processor and memory.
 func (d *dataset) sizesForCaller(ctx context.Context, _ api.None) (api.CopySizes, error) {
 	select {
-	case d.keeper.measuring <- struct{}{}:
-		defer func() { <-d.keeper.measuring }()
+	case d.replicator.measuring <- struct{}{}:
+		defer func() { <-d.replicator.measuring }()
 	case <-ctx.Done():
 		return api.CopySizes{}, ctx.Err()
 	}

@@ -17,7 +17,7 @@ import (
 
 // linked says whether a volume's name leads into this dataset.
 func (d *dataset) linked(volume string) bool {
-	target, _ := d.keeper.store.Pooled(volume)
+	target, _ := d.replicator.store.Pooled(volume)
 	return target == filepath.Join(d.live(), volume)
 }
 
@@ -27,10 +27,10 @@ func (d *dataset) link(volume string) error {
 	if d.linked(volume) || d.yields(volume) {
 		return nil
 	}
-	if d.keeper.linkedDisk(volume) != nil {
-		return d.keeper.relink(volume, d)
+	if d.replicator.linkedDisk(volume) != nil {
+		return d.replicator.relink(volume, d)
 	}
-	entry := d.keeper.store.VolumeEntry(volume)
+	entry := d.replicator.store.VolumeEntry(volume)
 	if err := os.MkdirAll(filepath.Dir(entry), 0o700); err != nil {
 		return err
 	}
@@ -44,13 +44,13 @@ func (d *dataset) link(volume string) error {
 }
 
 func (d *dataset) unlink(volume string) (err error) {
-	entry := d.keeper.store.VolumeEntry(volume)
-	d.keeper.linking.Lock()
+	entry := d.replicator.store.VolumeEntry(volume)
+	d.replicator.linking.Lock()
 	linked := d.linked(volume)
 	if linked {
 		err = os.Remove(entry)
 	}
-	d.keeper.linking.Unlock()
+	d.replicator.linking.Unlock()
 	if !linked || err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (d *dataset) unlink(volume string) (err error) {
 // the pool. The exchange of the plain directory for the link is the step that counts: before it
 // the copy is begun again, and after it the copy is whole.
 func (d *dataset) adopt(volume string, p host.Pool) error {
-	entry, dir := d.keeper.store.VolumeEntry(volume), filepath.Join(d.live(), volume)
+	entry, dir := d.replicator.store.VolumeEntry(volume), filepath.Join(d.live(), volume)
 	coming, former := d.coming(volume), d.former(volume)
 	if d.yields(volume) {
 		return nil
@@ -98,7 +98,7 @@ func (d *dataset) adopt(volume string, p host.Pool) error {
 
 // bringIn copies a volume from where its name leads, and then makes the name lead into the dataset.
 func (d *dataset) bringIn(volume string, p host.Pool) error {
-	entry, coming := d.keeper.store.VolumeEntry(volume), d.coming(volume)
+	entry, coming := d.replicator.store.VolumeEntry(volume), d.coming(volume)
 	if err := errors.Join(os.RemoveAll(coming), os.RemoveAll(d.former(volume)), d.checkAdoptable(volume)); err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (d *dataset) bringIn(volume string, p host.Pool) error {
 	if err != nil {
 		return err
 	}
-	if from, pooled := d.keeper.store.Pooled(volume); pooled {
+	if from, pooled := d.replicator.store.Pooled(volume); pooled {
 		err = d.copyFromDataset(from, coming)
 	} else {
 		err = d.copyIn(p, entry, coming)
@@ -124,19 +124,19 @@ var errStaysPlain = errors.New("it could not be put into the pool, and stays a p
 
 // checkAdoptable says why a plain directory must stay one for now.
 func (d *dataset) checkAdoptable(volume string) error {
-	if d.next.Load().GetUnwanted() && d.keeper.linkedDisk(volume) == nil {
+	if d.next.Load().GetUnwanted() && d.replicator.linkedDisk(volume) == nil {
 		return errStaysPlain
 	}
-	if info, err := d.keeper.store.VolumeInfo(volume); err != nil || len(info.Options) > 0 {
+	if info, err := d.replicator.store.VolumeInfo(volume); err != nil || len(info.Options) > 0 {
 		return cmp.Or(err, errors.New("it mounts another file system, which can't be put into the pool; take Copies= and Backup= out"))
 	}
-	return d.keeper.checkNoContainer(volume)
+	return d.replicator.checkNoContainer(volume)
 }
 
 // exchangeForLink leaves a plain directory at d.former. The store's lock keeps containers from
 // starting meanwhile.
 func (d *dataset) exchangeForLink(volume string, stamp int64) error {
-	unlock, err := d.keeper.store.Lock()
+	unlock, err := d.replicator.store.Lock()
 	if err != nil {
 		return err
 	}
@@ -144,17 +144,17 @@ func (d *dataset) exchangeForLink(volume string, stamp int64) error {
 	if err := d.checkAdoptable(volume); err != nil {
 		return err
 	}
-	if now, err := changeStamp(d.keeper.store.VolumeEntry(volume)); err != nil || now != stamp { // as by a timer's job
+	if now, err := changeStamp(d.replicator.store.VolumeEntry(volume)); err != nil || now != stamp { // as by a timer's job
 		return cmp.Or(err, errors.New("it was written to while it was copied"))
 	}
-	if d.keeper.linkedDisk(volume) != nil {
-		return d.keeper.relink(volume, d)
+	if d.replicator.linkedDisk(volume) != nil {
+		return d.replicator.relink(volume, d)
 	}
 	former := d.former(volume)
 	if err := os.Symlink(filepath.Join(d.live(), volume), former); err != nil {
 		return err
 	}
-	return os.NewSyscallError("replace it with a link", unix.Renameat2(unix.AT_FDCWD, former, unix.AT_FDCWD, d.keeper.store.VolumeEntry(volume), unix.RENAME_EXCHANGE))
+	return os.NewSyscallError("replace it with a link", unix.Renameat2(unix.AT_FDCWD, former, unix.AT_FDCWD, d.replicator.store.VolumeEntry(volume), unix.RENAME_EXCHANGE))
 }
 
 func (d *dataset) copyIn(p host.Pool, from, to string) error {
@@ -173,11 +173,11 @@ func (d *dataset) copyIn(p host.Pool, from, to string) error {
 
 // checkNoContainer returns an error if a running container has one of the volumes, also one that
 // the cluster doesn't know.
-func (k *keeper) checkNoContainer(volumes ...string) error {
+func (k *replicator) checkNoContainer(volumes ...string) error {
 	return k.checkContainers(volumes, func(*store.Container) bool { return true })
 }
 
-func (k *keeper) checkContainers(volumes []string, counts func(*store.Container) bool) error {
+func (k *replicator) checkContainers(volumes []string, counts func(*store.Container) bool) error {
 	all, err := k.host.Containers()
 	var inUse inUseError
 	for _, c := range all {

@@ -15,7 +15,7 @@ const feedEvery = 2 * roundEvery
 
 // feedWatchdog shows systemd that the process runs, and that the lock which all requests need is free.
 // It does not depend on the disk: a restart cures no hung disk, and would end the reports about it.
-func (k *keeper) feedWatchdog(ctx context.Context) {
+func (k *replicator) feedWatchdog(ctx context.Context) {
 	for backoff.Sleep(ctx, time.Until(time.Now().Truncate(feedEvery).Add(feedEvery))) {
 		_ = k.problem()                                        // it takes the lock
 		_, _ = daemon.SdNotify(false, daemon.SdNotifyWatchdog) // systemd acts if the messages stay away

@@ -5,5 +5,5 @@
 // grows and [Pool.Shrink] shrinks. The other functions work on subvolumes, with the program btrfs
 // or, where they are called often, with its system calls.
 //
-// What is kept in a pool is the business of package replica/keeper.
+// What is kept in a pool is the business of package replica/replicator.
 package pool

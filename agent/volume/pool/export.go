@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An export reads a snapshot of its own, in another process than the dataset's keeper. Each export holds
+// An export reads a snapshot of its own, in another process than the dataset's replicator. Each export holds
 // a shared lock on the directory of these snapshots, so the kernel knows which of them a crash has left.
 
 func exportsDir(dataset string) string { return filepath.Join(dataset, "exports") }
@@ -18,7 +18,7 @@ func exportsDir(dataset string) string { return filepath.Join(dataset, "exports"
 // WithSnapshot takes a snapshot of a dataset's subvolume, calls read with its path, and deletes it.
 func WithSnapshot(subvolume string, read func(snapshot string) error) error {
 	dataset := filepath.Dir(subvolume)
-	_ = RemoveAbandonedExports(dataset) // the keeper tries again, and logs
+	_ = RemoveAbandonedExports(dataset) // the replicator tries again, and logs
 	if err := os.Mkdir(exportsDir(dataset), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}

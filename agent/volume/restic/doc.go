@@ -6,7 +6,7 @@
 // A writer first calls [Repository.Open]. [Labels] say whose series a snapshot is in, and [Expired]
 // which ones BackupKeep= deletes. Each run ends at an error that restic would retry in vain.
 //
-// What is backed up, and when, is left to package keeper.
+// What is backed up, and when, is left to package replicator.
 //
 // The package is tested with restic 0.14 and 0.20. Plain restic takes a snapshot that is dated in the
 // future for the latest; this package puts each snapshot after its parent instead. A repository whose

@@ -5,6 +5,6 @@
 // unit's process stays its direct child. [Dirs.Users] shows such units to the code that must know
 // whether a volume is in use.
 //
-// Package agent/hook/volumes/statemount decides which units get the mounter. The keeper copies a
+// Package agent/hook/volumes/statemount decides which units get the mounter. The replicator copies a
 // directory's data into the pool.
 package statedir

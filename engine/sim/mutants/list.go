@@ -610,8 +610,8 @@ var mutants = []mutant{
 	{
 		what: "a round that confirms leaves buffered writes out",
 		file: "agent/service/replicator/send.go",
-		old:  "changed || !owed && !d.keeper.claimFlush()",
-		new:  "changed || !d.keeper.claimFlush()",
+		old:  "changed || !owed && !d.replicator.claimFlush()",
+		new:  "changed || !d.replicator.claimFlush()",
 		seed: 2, tale: confirms,
 	},
 	{
@@ -887,7 +887,7 @@ var mutants = []mutant{
 		what: "a confirmation needs the registry",
 		file: "agent/service/replicator/confirm.go",
 		old:  "\t\tswitch c.Judge(request) {",
-		new:  "if !d.keeper.leases.Holds(\"\") { return false, errNotServing }; switch c.Judge(request) {",
+		new:  "if !d.replicator.leases.Holds(\"\") { return false, errNotServing }; switch c.Judge(request) {",
 		seed: 1, tale: grants,
 	},
 	{
@@ -901,7 +901,7 @@ var mutants = []mutant{
 		what: "a promise counts from its arrival",
 		file: "agent/service/replicator/heartbeat.go",
 		old:  "asking.Wait()",
-		new:  "asking.Wait(); sent, _ = h.keeper.leases.Clock()",
+		new:  "asking.Wait(); sent, _ = h.replicator.leases.Clock()",
 		test: "TestPromiseCountsFromBeforeTheHeartbeat",
 	},
 	{
@@ -914,7 +914,7 @@ var mutants = []mutant{
 	{
 		what: "a frozen unit counts as running",
 		file: "agent/service/replicator/heartbeat.go",
-		old:  "return !d.keeper.leases.Holds(u)",
+		old:  "return !d.replicator.leases.Holds(u)",
 		new:  "return false",
 		seed: 1, tale: grants,
 	},

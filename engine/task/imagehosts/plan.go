@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// ReplaceAfter is how long a keeper may be out of reach before another machine gets a copy.
+	// ReplaceAfter is how long a image host may be out of reach before another machine gets a copy.
 	ReplaceAfter = 30 * time.Second
-	// failingMax is how many more machines are tried while keepers fail to get an image.
+	// failingMax is how many more machines are tried while image hosts fail to get an image.
 	failingMax = 2
 )
 
@@ -51,7 +51,7 @@ func Plan(s State) (changes []Change) {
 			changes = append(changes, c)
 			continue
 		}
-		wanted := s.keepers(all, r)
+		wanted := s.imageHosts(all, r)
 		for _, m := range wanted {
 			if !proto.Equal(r.Orders[m], r.Order()) {
 				c.Ops = append(c.Ops, registry.Op{Key: registry.ImageOrdersOf(m) + r.ID, Value: registry.Encode(r.Order())})
@@ -100,8 +100,8 @@ func (s State) age(r *images.Record) (ops []registry.Op, note string) {
 	return []registry.Op{{Key: registry.ImageKey(r.ID), Value: registry.Encode(next)}}, ""
 }
 
-// keepers returns the machines that are to have an order, sorted.
-func (s State) keepers(all []*images.Record, r *images.Record) (wanted []registry.MachineID) {
+// imageHosts returns the machines that are to have an order, sorted.
+func (s State) imageHosts(all []*images.Record, r *images.Record) (wanted []registry.MachineID) {
 	if !r.IsPushed() {
 		for _, m := range r.AheadOn {
 			wanted = append(wanted, registry.MachineID(m))
@@ -128,6 +128,6 @@ func (s State) keepers(all []*images.Record, r *images.Record) (wanted []registr
 	if missing <= 0 {
 		return wanted
 	}
-	others := slices.DeleteFunc(images.Keepers(s.Snapshot, all, r.Ref, r.Architecture), func(m registry.MachineID) bool { return slices.Contains(wanted, m) })
+	others := slices.DeleteFunc(images.ImageHosts(s.Snapshot, all, r.Ref, r.Architecture), func(m registry.MachineID) bool { return slices.Contains(wanted, m) })
 	return slices.Sorted(slices.Values(append(wanted, others[:min(missing, len(others))]...)))
 }

@@ -7,13 +7,13 @@ import (
 )
 
 var (
-	// KeepersCall names the machines that may keep the caller's copy, the preferred one first.
-	KeepersCall = api.Call[api.None, Keepers]{Method: "GET", Path: "/journal/keepers", Allow: api.ForMachines, Scope: api.ControlOnly,
+	// LogHostsCall names the machines that may keep the caller's copy, the preferred one first.
+	LogHostsCall = api.Call[api.None, LogHosts]{Method: "GET", Path: "/journal/keepers", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Machines that may keep a copy of the caller's last lines"}
 	// KeepCall adds to the caller's own copy. An empty batch only asks whether that is possible.
 	KeepCall = api.Call[Batch, Receipt]{Method: "POST", Path: "/local/journal-copies", Allow: api.ForMachines, Scope: api.EachMachine,
 		Summary: "Add to this machine's copy of the caller's last lines"}
-	// ListCall lists a keeper's copies.
+	// ListCall lists a log host's copies.
 	ListCall = api.Call[api.None, Copies]{Method: "GET", Path: "/local/journal-copies", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Machines whose last lines this machine keeps"}
 	// ReadCall reads a copy as if it was the machine's journal. It does not follow.
@@ -54,13 +54,13 @@ func (s Stream) Valid() bool {
 	return s.OfEvents() || err == nil && Stream(name) == s
 }
 
-// Keepers is the answer of [KeepersCall].
-type Keepers struct {
-	Keepers []Keeper `json:"keepers"`
+// LogHosts is the answer of [LogHostsCall].
+type LogHosts struct {
+	LogHosts []LogHost `json:"keepers"`
 }
 
-// Keeper is a machine that may keep a copy.
-type Keeper struct {
+// LogHost is a machine that may keep a copy.
+type LogHost struct {
 	Machine registry.MachineID `json:"machine"`
 	API     string             `json:"api"` // host:port
 }
@@ -73,7 +73,7 @@ type Batch struct {
 
 // Receipt is the answer of [KeepCall].
 type Receipt struct {
-	// Run differs for each run of the keeper's clusterd. Copies are not synced, and may be
+	// Run differs for each run of the log host's clusterd. Copies are not synced, and may be
 	// incomplete after a restart: they are then sent again.
 	Run string `json:"run"`
 }
@@ -83,7 +83,7 @@ type Copies struct {
 	Copies []Copy `json:"copies"`
 }
 
-// Copy says whose lines a keeper has.
+// Copy says whose lines a log host has.
 type Copy struct {
 	Machine  registry.MachineID `json:"machine"`
 	Hostname string             `json:"hostname"`

@@ -28,10 +28,10 @@ type Logins interface {
 // Handlers try credentials.
 type Handlers struct {
 	*handler.Env
-	Remote    *handler.Remote
-	Authority *pki.Authority // opens the secrets
-	Keeper    *api.Client    // this machine's service for volumes; nil: it has none
-	Logins    Logins         // nil: this machine runs no units
+	Remote     *handler.Remote
+	Authority  *pki.Authority // opens the secrets
+	Replicator *api.Client    // this machine's service for volumes; nil: it has none
+	Logins     Logins         // nil: this machine runs no units
 }
 
 // Routes binds the calls.
@@ -44,10 +44,10 @@ func (h Handlers) Routes() []handler.Route {
 }
 
 func (h Handlers) tryRepositoryHere(r *handler.Request, in backuplist.Repository) (*credential.Result, error) {
-	if h.Keeper == nil {
+	if h.Replicator == nil {
 		return nil, handler.RunsNothing()
 	}
-	result, err := credential.LocalRepositoryCall.Do(r.Context(), h.Keeper, in)
+	result, err := credential.LocalRepositoryCall.Do(r.Context(), h.Replicator, in)
 	return &result, err
 }
 

@@ -77,7 +77,7 @@ func readPush(caller handler.Caller, in api.ImagePush) (*registry.Image, run.Ima
 	return record, ref, err
 }
 
-// planPush chooses, of the best keepers, the one that lacks the fewest layers.
+// planPush chooses, of the best image hosts, the one that lacks the fewest layers.
 func (h handlers) planPush(r *handler.Request, in api.ImagePush) (*api.ImagePushPlan, error) {
 	record, ref, err := readPush(r.Caller, in)
 	if err != nil {
@@ -91,7 +91,7 @@ func (h handlers) planPush(r *handler.Request, in api.ImagePush) (*api.ImagePush
 		return nil, err
 	}
 	all, _ := images.WithMachines(p.View)
-	fit := images.Keepers(p, all, ref, in.Architecture)
+	fit := images.ImageHosts(p, all, ref, in.Architecture)
 	if len(fit) == 0 {
 		return nil, api.Conflict("it is made for %s, and no machine with such processors is alive and undrained; build it for the machines' architecture, or see clusterctl list-machines", in.Architecture)
 	}

@@ -17,13 +17,13 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
-// listTimeout is how long a keeper may take to list its copies.
+// listTimeout is how long a log host may take to list its copies.
 const listTimeout = 3 * time.Second
 
 // foundCopy is the copy of a machine's journal, with the machines that have some of it.
 type foundCopy struct {
 	journals.Copy
-	keepers []registry.MachineID
+	logHosts []registry.MachineID
 }
 
 // openAll opens the journals of places. For a machine that is dead, removed or does not answer,
@@ -126,16 +126,16 @@ func (q *journalQuery) sourceOf(p *status.Snapshot, m registry.MachineID) source
 	return q.journalOf(p, m)
 }
 
-// findCopies returns the copies that the query needs. A keeper that fails counts as having none.
+// findCopies returns the copies that the query needs. A log host that fails counts as having none.
 func (q *journalQuery) findCopies(ctx context.Context, p *status.Snapshot, answers map[registry.MachineID]bool) map[registry.MachineID]*foundCopy {
-	keepers := q.keepersToAsk(p, answers)
-	lists := make([]journals.Copies, len(keepers))
+	logHosts := q.logHostsToAsk(p, answers)
+	lists := make([]journals.Copies, len(logHosts))
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
-	for i, k := range keepers {
+	for i, k := range logHosts {
 		if k == q.Machine {
-			lists[i], _ = q.keeper.list()
+			lists[i], _ = q.logHost.list()
 		} else if client, err := q.Peer(p, k); err == nil {
 			asking.Go(func() { lists[i], _ = journals.ListCall.Do(ctx, client, api.None{}) })
 		}
@@ -150,7 +150,7 @@ func (q *journalQuery) findCopies(ctx context.Context, p *status.Snapshot, answe
 			if found[c.Machine] == nil {
 				found[c.Machine] = &foundCopy{Copy: c}
 			}
-			found[c.Machine].keepers = append(found[c.Machine].keepers, keepers[i])
+			found[c.Machine].logHosts = append(found[c.Machine].logHosts, logHosts[i])
 		}
 	}
 	return found
@@ -173,15 +173,15 @@ func (q *journalQuery) wasRemoved(m registry.MachineID) bool {
 	return removed
 }
 
-// keepersToAsk returns the machines that may have a copy which the query needs; see keepersOf.
-func (q *journalQuery) keepersToAsk(p *status.Snapshot, answers map[registry.MachineID]bool) []registry.MachineID {
+// logHostsToAsk returns the machines that may have a copy which the query needs; see logHostsOf.
+func (q *journalQuery) logHostsToAsk(p *status.Snapshot, answers map[registry.MachineID]bool) []registry.MachineID {
 	view := q.Copy.View()
-	var keepers, lost []registry.MachineID
+	var logHosts, lost []registry.MachineID
 	for m, answered := range answers {
 		if !answered {
 			lost = append(lost, m)
 		} else if len(q.everywhere) > 0 {
-			keepers = append(keepers, m)
+			logHosts = append(logHosts, m)
 		}
 	}
 	if len(lost) == 0 && (len(q.everywhere) == 0 || !hasLostMachines(p)) {
@@ -195,16 +195,16 @@ func (q *journalQuery) keepersToAsk(p *status.Snapshot, answers map[registry.Mac
 	switch {
 	case q.Control && len(members) > 1: // only control machines are trusted with events
 	case len(machines) <= machinesSearchedMax:
-		keepers = append(keepers, machines...)
+		logHosts = append(logHosts, machines...)
 	default:
 		for _, m := range lost {
 			next := slices.DeleteFunc(following(view, registry.MachinesPrefix, m), useless)
-			keepers = append(keepers, next[:min(len(next), keepersAsked)]...)
+			logHosts = append(logHosts, next[:min(len(next), logHostsAsked)]...)
 		}
 	}
-	keepers = slices.DeleteFunc(append(keepers, members...), useless)
-	slices.Sort(keepers)
-	return slices.Compact(keepers)
+	logHosts = slices.DeleteFunc(append(logHosts, members...), useless)
+	slices.Sort(logHosts)
+	return slices.Compact(logHosts)
 }
 
 // hasLostMachines reports whether any machine is unreachable or was removed.
@@ -220,13 +220,13 @@ func hasLostMachines(p *status.Snapshot) bool {
 	return false
 }
 
-// copyOf reads a copy from all its keepers: a new one may not have got all earlier lines yet.
+// copyOf reads a copy from all its log hosts: a new one may not have got all earlier lines yet.
 func (q *journalQuery) copyOf(p *status.Snapshot, c *foundCopy) source {
 	return func(ctx context.Context, r api.JournalRequest, w io.Writer) error {
 		var all collection
 		forwards := r
 		forwards.Reverse = false
-		for _, k := range c.keepers {
+		for _, k := range c.logHosts {
 			for e, err := range journals.Read(ctx, q.copyOn(p, k, c), forwards) {
 				if err == nil {
 					err = all.add(e)
@@ -240,12 +240,12 @@ func (q *journalQuery) copyOf(p *status.Snapshot, c *foundCopy) source {
 	}
 }
 
-func (q *journalQuery) copyOn(p *status.Snapshot, keeper registry.MachineID, c *foundCopy) source {
+func (q *journalQuery) copyOn(p *status.Snapshot, logHost registry.MachineID, c *foundCopy) source {
 	return func(ctx context.Context, r api.JournalRequest, w io.Writer) error {
-		if keeper == q.Machine {
-			return q.keeper.read(c.Machine, r, w)
+		if logHost == q.Machine {
+			return q.logHost.read(c.Machine, r, w)
 		}
-		client, err := q.Peer(p, keeper)
+		client, err := q.Peer(p, logHost)
 		if err == nil {
 			_, err = journals.ReadCall.At(string(c.Machine)).Copy(ctx, client, r, w)
 		}

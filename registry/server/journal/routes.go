@@ -24,14 +24,14 @@ type handlers struct {
 	*handler.Env
 	*handler.Remote
 	reader      Reader
-	keeper      keeper
+	logHost     logHost
 	memoryBytes int
 }
 
 // Routes are the calls for journals. The reader is nil if this machine's can't be read.
 // memoryBytes limits the memory of one call for the last lines; 0 means lastBytesMax.
 func Routes(e *handler.Env, remote *handler.Remote, reader Reader, copies Copies, memoryBytes int) []handler.Route {
-	h := handlers{e, remote, reader, keeper{copies}, cmp.Or(memoryBytes, lastBytesMax)}
+	h := handlers{e, remote, reader, logHost{copies}, cmp.Or(memoryBytes, lastBytesMax)}
 	return []handler.Route{
 		handler.Stream(api.ReadJournalCall, h.readJournals),
 		handler.Stream(calls.LocalEntriesCall, h.localEntries),

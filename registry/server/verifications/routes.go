@@ -11,8 +11,8 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-// Routes are the calls about verification. keeper is this machine's service for volumes; nil: it has none.
-func Routes(e *handler.Env, w *handler.Writer, keeper *api.Client) []handler.Route {
+// Routes are the calls about verification. replicator is this machine's service for volumes; nil: it has none.
+func Routes(e *handler.Env, w *handler.Writer, replicator *api.Client) []handler.Route {
 	list := func(r *handler.Request, _ api.None) (*verification.List, error) {
 		if r.Caller.IsDeployer() { // a repository has the volumes of all sets
 			return &verification.List{Repositories: []verification.Repository{}}, nil
@@ -28,10 +28,10 @@ func Routes(e *handler.Env, w *handler.Writer, keeper *api.Client) []handler.Rou
 		return err
 	}
 	readHere := func(r *handler.Request, in verification.Order) (*verification.Result, error) {
-		if keeper == nil {
+		if replicator == nil {
 			return nil, handler.RunsNothing()
 		}
-		result, err := verification.LocalCall.Do(r.Context(), keeper, in)
+		result, err := verification.LocalCall.Do(r.Context(), replicator, in)
 		return &result, err
 	}
 	return []handler.Route{

@@ -126,7 +126,7 @@ func TestStore_Outside(t *testing.T) {
 	if _, err := etcd.NewStore(conn, "/others/").Range(t.Context(), registry.Single("a")); !errors.Is(err, registry.ErrRefused) {
 		t.Errorf("another's keys: got %v, want ErrRefused", err)
 	}
-	keeper := &etcd.Keeper{Connection: conn, Every: 10 * time.Millisecond, Log: logger(t)}
+	keeper := &etcd.SpaceMonitor{Connection: conn, Every: 10 * time.Millisecond, Log: logger(t)}
 	ctx, cancel := context.WithCancel(t.Context())
 	kept := make(chan struct{})
 	go func() { keeper.Run(ctx); close(kept) }()
@@ -156,7 +156,7 @@ func TestFullOutside(t *testing.T) {
 			&etcdserverpb.AlarmRequest{Action: do, Alarm: etcdserverpb.AlarmType_NOSPACE})
 		must(t, err)
 	}
-	keeper := &etcd.Keeper{Connection: conn, Log: logger(t)}
+	keeper := &etcd.SpaceMonitor{Connection: conn, Log: logger(t)}
 	alarm(etcdserverpb.AlarmRequest_ACTIVATE)
 	err := put()
 	if !errors.Is(err, registry.ErrFull) || !strings.Contains(err.Error(), "etcdctl alarm disarm") || strings.Contains(err.Error(), "EtcdQuotaMiB=") {

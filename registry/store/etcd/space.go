@@ -103,9 +103,9 @@ const (
 	choreTimeout = time.Minute
 )
 
-// Keeper watches how much room there is. On a control machine with an embedded
+// SpaceMonitor watches how much room there is. On a control machine with an embedded
 // member it makes some, too; an outside etcd is run by others.
-type Keeper struct {
+type SpaceMonitor struct {
 	Connection *Connection
 	Member     *Member       // nil with an outside etcd
 	Every      time.Duration // 0: 15 s; it asks the member in this process only
@@ -118,7 +118,7 @@ type Keeper struct {
 
 // Space is how it is now. Only how much an outside etcd holds was seen a while ago:
 // that takes a connection to each member.
-func (k *Keeper) Space() Space {
+func (k *SpaceMonitor) Space() Space {
 	if k.Member != nil {
 		return k.Member.space()
 	}
@@ -133,7 +133,7 @@ func (k *Keeper) Space() Space {
 }
 
 // Run does the Keeper's work until ctx ends.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *SpaceMonitor) Run(ctx context.Context) {
 	tick := time.NewTicker(cmp.Or(k.Every, spaceEvery))
 	defer tick.Stop()
 	failed := ""
@@ -152,7 +152,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-func (k *Keeper) pass(ctx context.Context) error {
+func (k *SpaceMonitor) pass(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, choreTimeout)
 	defer cancel()
 	if k.Member == nil {
@@ -184,7 +184,7 @@ func (k *Keeper) pass(ctx context.Context) error {
 	return nil
 }
 
-func (k *Keeper) note(now Space) {
+func (k *SpaceMonitor) note(now Space) {
 	k.mu.Lock()
 	before := k.space
 	k.space = now
@@ -199,7 +199,7 @@ func (k *Keeper) note(now Space) {
 
 // turn says whether this member may defragment now. It goes by the clock: when
 // etcd is full, nothing else can be agreed on.
-func (k *Keeper) turn(now time.Time) bool {
+func (k *SpaceMonitor) turn(now time.Time) bool {
 	ids := k.Member.voters()
 	slices.Sort(ids)
 	slot := int(now.Unix()/int64(defragTurn.Seconds())) % max(len(ids), 1)
@@ -207,7 +207,7 @@ func (k *Keeper) turn(now time.Time) bool {
 	return len(ids) == 1 || slot < len(ids) && ids[slot] == k.Member.ID() && begun < int64(defragTurn.Seconds())/2
 }
 
-func (k *Keeper) compact(ctx context.Context) error {
+func (k *SpaceMonitor) compact(ctx context.Context) error {
 	_, err := k.Connection.Client.Compact(ctx, k.Member.etcd.Server.KV().Rev(), clientv3.WithCompactPhysical())
 	if err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
 		return fmt.Errorf("compact etcd: %w", err)
@@ -217,7 +217,7 @@ func (k *Keeper) compact(ctx context.Context) error {
 
 // reopen clears the alarm that this member is full, and the alarms of former
 // members.
-func (k *Keeper) reopen(ctx context.Context) error {
+func (k *SpaceMonitor) reopen(ctx context.Context) error {
 	members := map[uint64]bool{}
 	for _, m := range k.Member.etcd.Server.Cluster().Members() {
 		members[uint64(m.ID)] = true

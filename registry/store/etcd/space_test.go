@@ -65,7 +65,7 @@ func TestFullRegistry(t *testing.T) {
 		t.Errorf("deletion: %v", err)
 	}
 
-	keeper := &etcd.Keeper{Connection: member.Connection(), Member: member, Every: 50 * time.Millisecond, Log: logger(t)}
+	keeper := &etcd.SpaceMonitor{Connection: member.Connection(), Member: member, Every: 50 * time.Millisecond, Log: logger(t)}
 	ctx, cancel := context.WithCancel(t.Context())
 	var keeping sync.WaitGroup
 	keeping.Go(func() { keeper.Run(ctx) })
@@ -111,7 +111,7 @@ func TestKeeperOutlivesItsMember(t *testing.T) {
 	member, err := etcd.StartMember(t.Context(), newAuthority(t).member(t, "m1", 0))
 	must(t, err)
 	awaitReady(t, member)
-	keeper := &etcd.Keeper{Connection: member.Connection(), Member: member, Every: time.Millisecond, Log: logger(t)}
+	keeper := &etcd.SpaceMonitor{Connection: member.Connection(), Member: member, Every: time.Millisecond, Log: logger(t)}
 	must(t, member.Stop(t.Context()))
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()

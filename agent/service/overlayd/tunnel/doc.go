@@ -9,5 +9,5 @@
 //
 // The link's MTU follows from the interfaces that lead to the peers. A route has a lower one if
 // the caller's probes find that the path carries less. When to apply and to probe is package
-// keeper's business.
+// daemon's business.
 package tunnel

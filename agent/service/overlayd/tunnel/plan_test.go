@@ -17,7 +17,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Package keeper tests the tunnel with real devices.
+// Package daemon tests the tunnel with real devices.
 
 // state is network 10.block.0.0/21 on machine 1. Machine n has the key n and the slice n.
 func state(block int, machines ...byte) local.State {

@@ -10,23 +10,23 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-// recordKeeper is a provider as certmagic wants it. It has the cluster remember each record for as
+// recordTracker is a provider as certmagic wants it. It has the cluster remember each record for as
 // long as that may exist. It passes on whole names: certmagic's zone is the one that resolvers know,
 // which with split-horizon DNS is not the provider's.
-type recordKeeper struct {
+type recordTracker struct {
 	provider provider
 	order    Order
 	existing []ingress.TXTRecord
 }
 
-// providerError tells the errors of a recordKeeper from certmagic's own.
+// providerError tells the errors of a recordTracker from certmagic's own.
 type providerError struct{ error }
 
 func recordOf(zone string, record libdns.Record) ingress.TXTRecord {
 	return ingress.TXTRecord{Name: libdns.AbsoluteName(record.RR().Name, zone), Value: record.RR().Data}
 }
 
-func (k *recordKeeper) AppendRecords(ctx context.Context, zone string, all []libdns.Record) ([]libdns.Record, error) {
+func (k *recordTracker) AppendRecords(ctx context.Context, zone string, all []libdns.Record) ([]libdns.Record, error) {
 	for _, record := range all {
 		if err := k.add(ctx, recordOf(zone, record)); err != nil {
 			return nil, providerError{err}
@@ -35,14 +35,14 @@ func (k *recordKeeper) AppendRecords(ctx context.Context, zone string, all []lib
 	return all, nil
 }
 
-func (k *recordKeeper) DeleteRecords(ctx context.Context, zone string, all []libdns.Record) ([]libdns.Record, error) {
+func (k *recordTracker) DeleteRecords(ctx context.Context, zone string, all []libdns.Record) ([]libdns.Record, error) {
 	for _, record := range all {
 		k.remove(ctx, recordOf(zone, record))
 	}
 	return all, nil
 }
 
-func (k *recordKeeper) add(ctx context.Context, record ingress.TXTRecord) error {
+func (k *recordTracker) add(ctx context.Context, record ingress.TXTRecord) error {
 	if !record.IsPlain() {
 		return fmt.Errorf("the name %q has special characters; correct the CNAME record that leads there", record.Name)
 	}
@@ -61,7 +61,7 @@ func (k *recordKeeper) add(ctx context.Context, record ingress.TXTRecord) error 
 }
 
 // remove fails no order. A record that stays is tried again by the host's next order.
-func (k *recordKeeper) remove(ctx context.Context, record ingress.TXTRecord) {
+func (k *recordTracker) remove(ctx context.Context, record ingress.TXTRecord) {
 	limited, cancel := context.WithTimeout(ctx, CallMax)
 	defer cancel()
 	err := k.provider.remove(limited, record)

@@ -43,7 +43,7 @@ type Order struct {
 type Solver struct {
 	config    Config
 	order     Order
-	records   *recordKeeper
+	records   *recordTracker
 	certmagic *certmagic.DNS01Solver
 	failure   error
 	// ownRecord was made without certmagic, which therefore can't see it: Wait takes all its time.
@@ -57,7 +57,7 @@ func Begin(ctx context.Context, config Config, order Order) (*Solver, error) {
 	if err != nil {
 		return nil, s.fail(err)
 	}
-	s.records = &recordKeeper{provider: p, order: order, existing: slices.Clone(order.Left)}
+	s.records = &recordTracker{provider: p, order: order, existing: slices.Clone(order.Left)}
 	name, err := s.locate(ctx, p)
 	if err != nil {
 		return nil, s.fail(err)

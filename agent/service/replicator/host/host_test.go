@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/store"
 )
 
-// A machine in a container reboots under one kernel. With the kernel's ID alone, its keeper would
+// A machine in a container reboots under one kernel. With the kernel's ID alone, its replicator would
 // confirm writes that the reboot has lost.
 func TestBootIsTheMachines(t *testing.T) {
 	h, err := System(store.New(t.TempDir(), t.TempDir()), "", 0)

@@ -14,7 +14,7 @@ import (
 
 const dialMax = 5 * time.Second
 
-// Peers carries requests between keepers, and vouches for the machine at each end.
+// Peers carries requests between replicators, and vouches for the machine at each end.
 type Peers interface {
 	// Connect returns a client whose requests reach only that machine.
 	Connect(own pki.Dir, machine string, address func() string) Client

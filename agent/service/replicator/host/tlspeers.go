@@ -1,4 +1,4 @@
 package host
 
-// TLSPeers returns the machines whose keepers listen at port, for a caller that is no keeper.
+// TLSPeers returns the machines whose replicators listen at port, for a caller that is no replicator.
 func TLSPeers(port int) Peers { return tlsPeers{port: port} }

@@ -24,7 +24,7 @@ type Disk struct {
 	root, pool string
 	// Counting says that the kernel has not counted the data for its quotas yet.
 	Counting atomic.Bool
-	// Demand is the free room that the keeper has last asked for.
+	// Demand is the free room that the replicator has last asked for.
 	Demand atomic.Pointer[space.Demand]
 	// ImageBytes is the room that the machine merely keeps, and that the pool can take.
 	ImageBytes atomic.Int64
@@ -274,7 +274,7 @@ func (d *Disk) Resize(sizeBytes int64) {
 }
 
 func (d *Disk) freeBytes() int64 {
-	if d.sizeBytes == SizeBytes { // a keeper asks every second
+	if d.sizeBytes == SizeBytes { // a replicator asks every second
 		return SizeBytes
 	}
 	return max(d.sizeBytes-usedBytes(d.durable.at(below(d.root, d.pool))), 0)

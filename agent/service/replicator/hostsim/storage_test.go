@@ -99,7 +99,7 @@ func TestBtrfsKeepsTheContract(t *testing.T) {
 	checkContract(t, open(), open())
 }
 
-// checkContract has what the keeper relies on.
+// checkContract has what the replicator relies on.
 func checkContract(t *testing.T, a, b subject) {
 	expect := func(holds bool, what string) {
 		t.Helper()

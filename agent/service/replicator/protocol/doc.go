@@ -8,6 +8,6 @@
 //   - [Barriers] decides the same for the requests that come through the registry.
 //
 // A result depends only on the receiver and the arguments. The package has no lock, goroutine or
-// I/O, and reads no clock. Package keeper has all of these, and carries the decisions out. The
+// I/O, and reads no clock. Package replicator has all of these, and carries the decisions out. The
 // leader's decisions are in package engine/controller/volume/replica.
 package protocol

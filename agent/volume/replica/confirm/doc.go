@@ -2,5 +2,5 @@
 // now durable on the standbys.
 //
 // The caller notes the dataset's stretch before it forwards a request, and passes it to [Ask] once
-// the program answers. Package keeper serves the call. When to ask is left to the proxy.
+// the program answers. Package replicator serves the call. When to ask is left to the proxy.
 package confirm

@@ -15,12 +15,12 @@ import (
 
 // secondMachine is the keeper of m2.
 type secondMachine struct {
-	Keeper
+	Controller
 	t *testing.T
 }
 
 func newSecondMachine(t *testing.T) *secondMachine {
-	m := &secondMachine{Keeper{Log: slog.New(slog.DiscardHandler), Report: func(Report) {}}, t}
+	m := &secondMachine{Controller{Log: slog.New(slog.DiscardHandler), Report: func(Report) {}}, t}
 	m.Etcd.Machine, m.Etcd.Dir = "m2", filepath.Join(t.TempDir(), "etcd.copy")
 	return m
 }

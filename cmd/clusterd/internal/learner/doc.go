@@ -1,7 +1,7 @@
 // Package learner keeps a copy of the registry on an ordinary machine, as an etcd learner, while the
 // cluster has only one control machine.
 //
-// [Keeper] runs the learner when the leader has chosen this machine, and notes in a [Stamp] when
+// [Controller] runs the learner when the leader has chosen this machine, and notes in a [Stamp] when
 // the copy was last complete. Nothing reads the copy but clusterd recover: the machine's agent
 // and API work through the control machine, so no fault of the copy affects them.
 //

@@ -46,7 +46,7 @@ func TestNext(t *testing.T) {
 
 // A client on another computer comes to this machine by itself, and prints its advice.
 func TestAdviceNamesTheMachine(t *testing.T) {
-	k := Keeper{Hostname: "m2"}
+	k := Controller{Hostname: "m2"}
 	k.Etcd.Dir = t.TempDir()
 	if err := (Stamp{EtcdID: 7, Complete: time.Now()}).Write(k.Etcd.Dir); err != nil {
 		t.Fatal(err)
@@ -59,7 +59,7 @@ func TestAdviceNamesTheMachine(t *testing.T) {
 }
 
 func TestOnlyACompleteCopyIsAdvised(t *testing.T) {
-	var k Keeper
+	var k Controller
 	k.Etcd.Dir = t.TempDir()
 	for _, stamp := range []Stamp{{EtcdID: 7}, {EtcdID: 7, Complete: time.Now()}} {
 		if err := stamp.Write(k.Etcd.Dir); err != nil {

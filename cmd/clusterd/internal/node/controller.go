@@ -37,14 +37,14 @@ type controller struct {
 	store      *etcd.Store
 	member     *etcd.Member // nil with an outside etcd
 	stop       context.CancelCauseFunc
-	keeper     *etcd.Keeper
+	keeper     *etcd.SpaceMonitor
 	removed    atomic.Bool    // this machine was removed from the cluster, but its etcd member not yet
 	held       admission.Keys // as they were when the role began
 	outsideErr error          // why an outside etcd doesn't serve this machine
 }
 
 func (d *daemon) newController(conn *etcd.Connection, m *etcd.Member, stop context.CancelCauseFunc) *controller {
-	keeper := &etcd.Keeper{Connection: conn, Member: m, Log: d.log}
+	keeper := &etcd.SpaceMonitor{Connection: conn, Member: m, Log: d.log}
 	return &controller{daemon: d, conn: conn, store: etcd.NewStore(conn, d.id.KeyPrefix), member: m, keeper: keeper, stop: stop}
 }
 

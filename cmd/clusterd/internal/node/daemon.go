@@ -75,7 +75,7 @@ type daemon struct {
 	keys         roleKeys
 	peers        *member.Peers
 	supervisor   *member.Supervisor
-	learner      *learner.Keeper
+	learner      *learner.Controller
 	copyReport   learner.Report // only the present role uses it
 	bootID       string
 	justBooted   bool // this is the first clusterd of this boot, and has not read the registry yet
@@ -90,7 +90,7 @@ type daemon struct {
 	server       *server.Server
 	proxy        *installer.Installer
 	processors   *idle.Processors
-	tcpRoutes    divert.Keeper
+	tcpRoutes    divert.Controller
 
 	firewall        atomic.Int32  // a registry.Firewall
 	machinesChanged chan struct{} // by gossip
@@ -307,8 +307,8 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		OnCall:   d.processors.Wake,
 		Log:      log,
 
-		Find:   probe.NewFinder(probe.HostView, nil, log).Find,
-		Keeper: keeper, Images: d.images, Probe: probeNetwork, Ingress: ingress.Local(), MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
+		Find:       probe.NewFinder(probe.HostView, nil, log).Find,
+		Replicator: keeper, Images: d.images, Probe: probeNetwork, Ingress: ingress.Local(), MachineAt: d.gossip.At, MemberFault: func() string { return d.supervisor.Fault().Reason },
 	})
 	return d, err
 }

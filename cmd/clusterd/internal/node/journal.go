@@ -29,10 +29,10 @@ func (d *daemon) copyJournal(ctx context.Context) {
 			}
 			return d.gossip.Boot(m)
 		},
-		Keepers: func(ctx context.Context) (journals.Keepers, error) {
-			return identity.CallControl(ctx, d.certificates, journals.KeepersCall, api.None{})
+		LogHosts: func(ctx context.Context) (journals.LogHosts, error) {
+			return identity.CallControl(ctx, d.certificates, journals.LogHostsCall, api.None{})
 		},
-		Send: func(ctx context.Context, k journals.Keeper, batch journals.Batch) (journals.Receipt, error) {
+		Send: func(ctx context.Context, k journals.LogHost, batch journals.Batch) (journals.Receipt, error) {
 			client, err := d.server.Peers.Client(k.Machine, k.API)
 			if err != nil {
 				return journals.Receipt{}, err

@@ -14,7 +14,7 @@ import (
 func (d *daemon) connectLearner() {
 	config := d.supervisor.Etcd
 	config.Dir, config.Dying = d.CopyDir(), d.supervisor.RecordCrash
-	d.learner = &learner.Keeper{
+	d.learner = &learner.Controller{
 		Hostname: identity.Hostname(), Etcd: config, FetchKeys: d.certificates.FetchKeys, Settle: 2 * time.Second, Log: d.log,
 		Report: func(r learner.Report) {
 			d.copyReport = r

@@ -73,7 +73,7 @@ func survivor(t *testing.T, writes int) (config.Config, *identity.Identity) {
 	running.Go(func() { _ = leader.Run(ctx) })
 	running.Go(func() { _ = records.Run(ctx) })
 	var report learner.Report
-	keeper := learner.Keeper{Etcd: member.EtcdConfig(c, id), Log: log, FetchKeys: func(context.Context) error { return nil }, Report: func(r learner.Report) { report = r }}
+	keeper := learner.Controller{Etcd: member.EtcdConfig(c, id), Log: log, FetchKeys: func(context.Context) error { return nil }, Report: func(r learner.Report) { report = r }}
 	keeper.Etcd.Dir, keeper.Etcd.QuotaBytes = c.CopyDir(), 1
 	defer keeper.Stop()
 	for report.Synced == 0 {

@@ -42,8 +42,8 @@ type ListQuery struct {
 	Machine registry.MachineID // the only one to ask; may be empty
 }
 
-// Routes are the calls that list backups. keeper is this machine's service; nil: it has none.
-func (l Lister) Routes(e *handler.Env, keeper *api.Client) []handler.Route {
+// Routes are the calls that list backups. replicator is this machine's service; nil: it has none.
+func (l Lister) Routes(e *handler.Env, replicator *api.Client) []handler.Route {
 	complete := func(r *handler.Request, in setbackup.Question) (*setbackup.CompleteBackups, error) {
 		p, d, err := findHeld(r, e, in.Volume)
 		if err != nil {
@@ -61,10 +61,10 @@ func (l Lister) Routes(e *handler.Env, keeper *api.Client) []handler.Route {
 			return l.answer(r, p)
 		}),
 		handler.JSON(backuplist.LocalCall, func(r *handler.Request, in backuplist.Repository) (*backuplist.List, error) {
-			if keeper == nil {
+			if replicator == nil {
 				return nil, handler.RunsNothing()
 			}
-			list, err := backuplist.LocalCall.Do(r.Context(), keeper, in)
+			list, err := backuplist.LocalCall.Do(r.Context(), replicator, in)
 			return &list, err
 		}),
 	}

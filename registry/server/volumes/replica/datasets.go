@@ -20,33 +20,33 @@ type handlers struct {
 	*handler.Remote
 }
 
-// Routes are the calls about replicated volumes. keeper is this machine's service; nil: it has none.
-func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, keeper *api.Client) []handler.Route {
+// Routes are the calls about replicated volumes. replicator is this machine's service; nil: it has none.
+func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, replicator *api.Client) []handler.Route {
 	h := handlers{e, w, remote}
 	return []handler.Route{
 		handler.Action(api.PromoteVolumeCall, h.promote),
 		handler.Action(api.HandOverVolumeCall, h.handOver),
 		handler.JSON(api.VolumeLagCall, h.lag),
-		Relay(keeper, calls.LocalVolumeLagCall),
+		Relay(replicator, calls.LocalVolumeLagCall),
 		handler.JSON(api.BackUpVolumeCall, h.backUp),
 		handler.JSON(api.CheckBackupCall, h.checkBackup),
-		Relay(keeper, calls.LocalCheckBackupCall),
-		Relay(keeper, calls.LocalBackUpCall),
-		restoreBackupRoute(keeper),
+		Relay(replicator, calls.LocalCheckBackupCall),
+		Relay(replicator, calls.LocalBackUpCall),
+		restoreBackupRoute(replicator),
 		handler.JSON(setbackup.BeginCall, h.beginSetBackup),
-		Relay(keeper, setbackup.LocalOfferCall),
-		Relay(keeper, setbackup.LocalTakeCall),
-		Relay(keeper, setbackup.LocalSendCall),
+		Relay(replicator, setbackup.LocalOfferCall),
+		Relay(replicator, setbackup.LocalTakeCall),
+		Relay(replicator, setbackup.LocalSendCall),
 	}
 }
 
 // Relay passes a call about a {dataset} to this machine's service.
-func Relay[In, Out any](keeper *api.Client, call api.Call[In, Out]) handler.Route {
+func Relay[In, Out any](replicator *api.Client, call api.Call[In, Out]) handler.Route {
 	return handler.JSON(call, func(r *handler.Request, in In) (*Out, error) {
-		if keeper == nil {
+		if replicator == nil {
 			return nil, handler.RunsNothing()
 		}
-		out, err := call.At(r.PathValue("dataset")).Do(r.Context(), keeper, in)
+		out, err := call.At(r.PathValue("dataset")).Do(r.Context(), replicator, in)
 		return &out, err
 	})
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
 )
 
-// HistoryRoutes are the calls about snapshots. keeper is as in Routes.
-func HistoryRoutes(e *handler.Env, remote *handler.Remote, keeper *api.Client) []handler.Route {
+// HistoryRoutes are the calls about snapshots. replicator is as in Routes.
+func HistoryRoutes(e *handler.Env, remote *handler.Remote, replicator *api.Client) []handler.Route {
 	h := handlers{Env: e, Remote: remote}
 	return []handler.Route{
 		handler.JSON(api.VolumeSnapshotsCall, ofVolume(h, h.listSnapshots)),
@@ -27,17 +27,17 @@ func HistoryRoutes(e *handler.Env, remote *handler.Remote, keeper *api.Client) [
 		handler.JSON(api.PlanVolumeRestoreCall, ofVolume(h, h.planRestore)),
 		handler.Stream(api.ExportVolumeSnapshotCall, h.exportSnapshot),
 		handler.JSON(api.ScrubVolumeCall, ofVolume(h, h.scrub)),
-		Relay(keeper, calls.LocalScrubCall),
-		Relay(keeper, calls.LocalDeleteKeptCall),
+		Relay(replicator, calls.LocalScrubCall),
+		Relay(replicator, calls.LocalDeleteKeptCall),
 		handler.JSON(api.VolumeSizesCall, ofVolume(h, h.sizes)),
-		Relay(keeper, calls.LocalSizesCall),
-		Relay(keeper, calls.LocalSnapshotsCall),
-		Relay(keeper, calls.LocalTakeSnapshotCall),
-		Relay(keeper, calls.LocalDeleteSnapshotCall),
-		Relay(keeper, calls.LocalRestoreCall),
-		Relay(keeper, volumeop.LocalRevertCall),
-		Relay(keeper, volumeop.LocalDownloadCall),
-		Relay(keeper, volumeop.LocalSwapCall),
+		Relay(replicator, calls.LocalSizesCall),
+		Relay(replicator, calls.LocalSnapshotsCall),
+		Relay(replicator, calls.LocalTakeSnapshotCall),
+		Relay(replicator, calls.LocalDeleteSnapshotCall),
+		Relay(replicator, calls.LocalRestoreCall),
+		Relay(replicator, volumeop.LocalRevertCall),
+		Relay(replicator, volumeop.LocalDownloadCall),
+		Relay(replicator, volumeop.LocalSwapCall),
 	}
 }
 

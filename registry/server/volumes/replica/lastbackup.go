@@ -23,8 +23,8 @@ type LastBackups struct {
 	Authority *pki.Authority // opens the secrets
 }
 
-// Routes are the calls of package lastbackup. keeper is this machine's service; nil: it has none.
-func (l LastBackups) Routes(e *handler.Env, keeper *api.Client) []handler.Route {
+// Routes are the calls of package lastbackup. replicator is this machine's service; nil: it has none.
+func (l LastBackups) Routes(e *handler.Env, replicator *api.Client) []handler.Route {
 	take := func(r *handler.Request, in lastbackup.Request) (*api.VolumeBackups, error) {
 		p, err := e.Fresh(r.Context())
 		if err != nil {
@@ -37,7 +37,7 @@ func (l LastBackups) Routes(e *handler.Env, keeper *api.Client) []handler.Route 
 		}
 		return &made, err
 	}
-	return []handler.Route{handler.JSON(lastbackup.Call, take), Relay(keeper, lastbackup.LocalCall)}
+	return []handler.Route{handler.JSON(lastbackup.Call, take), Relay(replicator, lastbackup.LocalCall)}
 }
 
 // WaivesLastBackup reports whether a request allows a deletion without a last backup.

@@ -8,6 +8,6 @@ import (
 
 // restoreBackupRoute serves a control machine of 0.5, which passes [api.RestoreBackupCall] on to the
 // volume's primary, without an operation.
-func restoreBackupRoute(keeper *api.Client) handler.Route {
-	return Relay(keeper, calls.LocalRestoreBackupCall)
+func restoreBackupRoute(replicator *api.Client) handler.Route {
+	return Relay(replicator, calls.LocalRestoreBackupCall)
 }

@@ -16,16 +16,16 @@ import (
 
 // AwaitCopies waits until wanted.Copies machines keep an image, and names them.
 func AwaitCopies(ctx context.Context, p *cli.Program, client *api.Client, wanted api.Image, timeout time.Duration) error {
-	keepers, err := AwaitKeepers(ctx, p, client, wanted, timeout)
+	imageHosts, err := AwaitImageHosts(ctx, p, client, wanted, timeout)
 	if err == nil {
-		reportImage(p, "keep", wanted, keepers)
-		fmt.Fprintf(p.Stdout, "Image %s is kept on %s\n", wanted.Name, few(keepers))
+		reportImage(p, "keep", wanted, imageHosts)
+		fmt.Fprintf(p.Stdout, "Image %s is kept on %s\n", wanted.Name, few(imageHosts))
 	}
 	return err
 }
 
-// AwaitKeepers returns once wanted.Copies machines keep an image, or too many have failed for that.
-func AwaitKeepers(
+// AwaitImageHosts returns once wanted.Copies machines keep an image, or too many have failed for that.
+func AwaitImageHosts(
 	ctx context.Context, p *cli.Program, client *api.Client, wanted api.Image, timeout time.Duration,
 ) ([]string, error) {
 	began, live, noticed := time.Now(), p.Live(), ""
@@ -42,9 +42,9 @@ func AwaitKeepers(
 		if at < 0 {
 			return nil, cli.Failure(api.ExitFailed, "it was removed or replaced meanwhile; see clusterctl image list")
 		}
-		have, failed, busy := keepersOf(list.Images[at])
+		have, failed, busy := imageHostsOf(list.Images[at])
 		state := fmt.Sprintf("%d of %d machines have it", len(have), wanted.Copies)
-		mayGetOthers := wanted.Origin != api.ImageAhead && pause <= time.Second // the leader may choose another keeper
+		mayGetOthers := wanted.Origin != api.ImageAhead && pause <= time.Second // the leader may choose another image host
 		switch elapsed := time.Since(began); {
 		case len(have) >= wanted.Copies:
 			return have, nil
@@ -64,7 +64,7 @@ func AwaitKeepers(
 	}
 }
 
-func keepersOf(image api.Image) (have, failed []string, busy int) {
+func imageHostsOf(image api.Image) (have, failed []string, busy int) {
 	for _, m := range image.Machines {
 		switch {
 		case !m.Keeps:

@@ -173,7 +173,7 @@ func (p Push) archive(ctx context.Context, a *archive.Archive) (pushed []api.Ima
 	}
 	for _, first := range pushed { // the cluster knows of no copy until the receiver reports its own
 		first.Copies = 1
-		if _, err := AwaitKeepers(ctx, p.Program, p.Client, first, p.Timeout); err != nil {
+		if _, err := AwaitImageHosts(ctx, p.Program, p.Client, first, p.Timeout); err != nil {
 			return nil, err
 		}
 	}

@@ -17,7 +17,7 @@ type trustResult struct {
 	Rule api.TrustResult `json:"rule"`
 }
 
-func reportImage(p *cli.Program, action string, image api.Image, keepers []string) {
-	details := imageDetails{Digest: image.Digest, Set: image.Set, Machines: keepers}
+func reportImage(p *cli.Program, action string, image api.Image, imageHosts []string) {
+	details := imageDetails{Digest: image.Digest, Set: image.Set, Machines: imageHosts}
 	p.Report.Changed(cli.Change{Kind: "image", Name: image.Name, Action: action, Details: details})
 }

@@ -114,7 +114,7 @@ func (u *Upload) AwaitCopies(ctx context.Context) {
 	end := time.Now().Add(copiesPatience)
 	for i, sent := range u.sent {
 		left := max(0, time.Until(end).Round(time.Second))
-		_, err := imagecmd.AwaitKeepers(ctx, u.push.Program, u.push.Client, sent, left)
+		_, err := imagecmd.AwaitImageHosts(ctx, u.push.Program, u.push.Client, sent, left)
 		if err != nil && ctx.Err() == nil {
 			u.push.Warn(fmt.Sprintf("./%s may not survive the loss of a machine yet: %v", u.due[i].Path, err))
 		}

@@ -115,7 +115,7 @@ func (b *bench) run() (stop func()) {
 	return func() { cancel(); <-done }
 }
 
-func TestKeeper(t *testing.T) {
+func TestChecker(t *testing.T) {
 	needs.Root(t)
 	b := newBench(t)
 	b.start("before", "--health-cmd", "true")
@@ -143,8 +143,8 @@ func TestKeeper(t *testing.T) {
 	b.until("another keeper goes on", func() bool { return b.status("web") == "unhealthy" })
 }
 
-// BenchmarkKeeper shows what checks cost: b.N of them, as many containers as fit.
-func BenchmarkKeeper(b *testing.B) {
+// BenchmarkChecker shows what checks cost: b.N of them, as many containers as fit.
+func BenchmarkChecker(b *testing.B) {
 	const containers = 100
 	bench := newBench(b)
 	for i := range containers {

@@ -20,7 +20,7 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
-// Config is what a Keeper works with. All of it is required.
+// Config is what a Checker works with. All of it is required.
 type Config struct {
 	Dir   *runtime.Dir
 	Nsrun string // the program, to stop containers with
@@ -29,8 +29,8 @@ type Config struct {
 	TryProbe func(unit string) (extra.Result, bool)
 }
 
-// Keeper runs the checks of a machine's containers. Make it with New.
-type Keeper struct {
+// Checker runs the checks of a machine's containers. Make it with New.
+type Checker struct {
 	Config
 	mu      sync.Mutex
 	watched map[string]*watched // by the container's name
@@ -47,13 +47,13 @@ type watched struct {
 	running sync.Mutex // held during each check, extra ones too: two at once may fail each other
 }
 
-// New returns a Keeper.
-func New(c Config) *Keeper {
-	return &Keeper{Config: c, watched: map[string]*watched{}}
+// New returns a Checker.
+func New(c Config) *Checker {
+	return &Checker{Config: c, watched: map[string]*watched{}}
 }
 
 // Run checks until ctx ends. Checks under way then are discarded.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *Checker) Run(ctx context.Context) {
 	pauses := backoff.Backoff{First: time.Second, Max: time.Minute, NoJitter: true}
 	go k.serveExtra(ctx)
 	for {
@@ -72,7 +72,7 @@ func (k *Keeper) Run(ctx context.Context) {
 }
 
 // watch follows the directory. What was there before comes first.
-func (k *Keeper) watch(ctx context.Context) error {
+func (k *Checker) watch(ctx context.Context) error {
 	dir := k.Dir.HealthDir()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -81,7 +81,7 @@ func (k *Keeper) watch(ctx context.Context) error {
 }
 
 // refresh reads what is known of a container now.
-func (k *Keeper) refresh(ctx context.Context, name string) {
+func (k *Checker) refresh(ctx context.Context, name string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	w := k.watched[name]
@@ -118,7 +118,7 @@ func (k *Keeper) refresh(ctx context.Context, name string) {
 }
 
 // forget ends the checks of a container. The lock is held.
-func (k *Keeper) forget(name string) {
+func (k *Checker) forget(name string) {
 	w := k.watched[name]
 	w.timer.Stop()
 	delete(k.watched, name)
@@ -132,7 +132,7 @@ const claimedPause = 5 * time.Second
 // put somewhere into its interval, or all would come at once; so is the first one of a
 // container that has just become healthy, since others may have been started with it.
 // The lock is held.
-func (k *Keeper) plan(w *watched, risen bool) {
+func (k *Checker) plan(w *watched, risen bool) {
 	if w.health.Claimed() {
 		w.timer.Reset(claimedPause)
 		return
@@ -164,7 +164,7 @@ func spread(id string, d time.Duration) time.Duration {
 }
 
 // check runs a container's check and plans the next.
-func (k *Keeper) check(ctx context.Context, w *watched) {
+func (k *Checker) check(ctx context.Context, w *watched) {
 	name := w.container.Name
 	k.mu.Lock()
 	if ctx.Err() != nil || k.watched[name] != w || w.busy {
@@ -219,7 +219,7 @@ func (k *Keeper) check(ctx context.Context, w *watched) {
 	}
 }
 
-func (k *Keeper) act(c *runtime.Container, act string) {
+func (k *Checker) act(c *runtime.Container, act string) {
 	if err := healthcheck.Act(k.Dir, c, act, k.Nsrun); err != nil {
 		k.Log.Warn("unhealthy container left as it is", "container", c.Name, "unit", c.Unit, "action", act, "error", err)
 	}

@@ -22,7 +22,7 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
-type keeper struct {
+type daemon struct {
 	log      *slog.Logger
 	problems problems
 	starts   starts
@@ -46,7 +46,7 @@ type keeper struct {
 // Run keeps the networks until ctx ends, and then leaves them in place, or until there are none.
 func Run(ctx context.Context, stderr io.Writer) (err error) {
 	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
-	k := &keeper{
+	k := &daemon{
 		log: log, problems: problems{log: log, byPart: map[string][]string{}},
 		balancer: balancer.New(log), plans: newStage[tunnel.Plan](), ready: newStage[request](),
 	}
@@ -95,7 +95,7 @@ func withoutTime(_ []string, a slog.Attr) slog.Attr {
 }
 
 // keep runs the stages until no file is left.
-func (k *keeper) keep(ctx context.Context, files *files) error {
+func (k *daemon) keep(ctx context.Context, files *files) error {
 	events, err := tunnel.Subscribe()
 	if err != nil {
 		return fmt.Errorf("watch links and routes: %w", err)
@@ -130,7 +130,7 @@ func (k *keeper) keep(ctx context.Context, files *files) error {
 }
 
 // follow is the first stage.
-func (k *keeper) follow(ctx context.Context, files *files) error {
+func (k *daemon) follow(ctx context.Context, files *files) error {
 	var planned []overlay.State
 	var plan tunnel.Plan
 	for pause := time.Duration(0); !files.none(); {
@@ -173,7 +173,7 @@ func sameTunnel(a, b overlay.State) bool {
 }
 
 // connect is the second stage.
-func (k *keeper) connect(ctx context.Context, plan tunnel.Plan) error {
+func (k *daemon) connect(ctx context.Context, plan tunnel.Plan) error {
 	mtus, silent := k.paths.results()
 	networks, ruled := define(plan.Networks), k.definitions.ruled.Load()
 	k.pass++

@@ -45,7 +45,7 @@ type site struct {
 }
 
 type machine struct {
-	*keeper
+	*replicator
 	id, pkiDir, address string
 }
 
@@ -67,7 +67,7 @@ func (s *site) add(letter, address string) *machine {
 	h, err := host.System(store.New(data, filepath.Join(data, "run")), address, s.port)
 	must(s.T, err)
 	h.IsDiskShared = true
-	m := &machine{newKeeper(h, slog.New(slog.DiscardHandler)), strings.Repeat(letter, 32), s.TempDir(), address}
+	m := &machine{newReplicator(h, slog.New(slog.DiscardHandler)), strings.Repeat(letter, 32), s.TempDir(), address}
 	m.pki = pki.Dir{Path: m.pkiDir}
 	cert, key, err := s.authority.NewCertificate(pki.Identity{Cluster: "test", Role: pki.Machine, Name: m.id}, nil, time.Now())
 	must(s.T, errors.Join(err, m.pki.Write(pki.CACertificate, s.authority.CertificatePEM()), m.pki.Write(pki.MachineCertificate, cert), m.pki.Write(pki.MachineKey, key)))
@@ -232,7 +232,7 @@ func TestAgeOfCopySurvivesRestartDuringElection(t *testing.T) {
 	s.tell(func(o *registry.Dataset) { o.Term.Count++; o.Phase = registry.DatasetPhase_DATASET_ELECTING })
 	before := s.await(standby, "it reports its age", func(r *registry.DatasetCopy) bool { return r.BehindMs > 0 })
 
-	restarted := newDataset(standby.keeper, "data")
+	restarted := newDataset(standby.replicator, "data")
 	restarted.follow(s.ctx, order{Dataset: s.order})
 	report, _ := restarted.report()
 	after, err := registry.Decode[registry.DatasetCopy](registry.Record{Value: report.Record})

@@ -25,10 +25,10 @@ type Copies interface {
 }
 
 const (
-	// keepersNamed is how many machines a sender may try. A reader asks keepersAsked, because
+	// logHostsNamed is how many machines a sender may try. A reader asks logHostsAsked, because
 	// machines may have joined or returned since.
-	keepersNamed, keepersAsked = 4, 16
-	// ringMax bounds the search for keepers when most machines are dead.
+	logHostsNamed, logHostsAsked = 4, 16
+	// ringMax bounds the search for log hosts when most machines are dead.
 	ringMax = 200
 	// copiedBytesMax limits the memory for one answer from a copy.
 	copiedBytesMax = 96 << 20
@@ -37,10 +37,10 @@ const (
 // CopyRoutes are the calls between machines for copies of journals. copies is nil if this machine
 // keeps none. Only control machines may see the lines of others.
 func CopyRoutes(e *handler.Env, copies Copies) []handler.Route {
-	k := keeper{copies}
+	k := logHost{copies}
 	return []handler.Route{
-		handler.JSON(journals.KeepersCall, func(r *handler.Request, _ api.None) (*journals.Keepers, error) {
-			return keepersOf(e.Cached(), registry.MachineID(r.Caller.ID.Name)), nil
+		handler.JSON(journals.LogHostsCall, func(r *handler.Request, _ api.None) (*journals.LogHosts, error) {
+			return logHostsOf(e.Cached(), registry.MachineID(r.Caller.ID.Name)), nil
 		}),
 		handler.JSON(journals.KeepCall, k.keep),
 		handler.JSON(journals.ListCall, func(*handler.Request, api.None) (*journals.Copies, error) {
@@ -55,25 +55,25 @@ func CopyRoutes(e *handler.Env, copies Copies) []handler.Route {
 	}
 }
 
-// keepersOf returns the machines that may keep m's copy: those that follow it in the order of ids,
+// logHostsOf returns the machines that may keep m's copy: those that follow it in the order of ids,
 // so that the copies are spread. Only control machines keep any: root on an ordinary one could read
 // the lines of others, and alter the audit log.
-func keepersOf(p *status.Snapshot, m registry.MachineID) *journals.Keepers {
+func logHostsOf(p *status.Snapshot, m registry.MachineID) *journals.LogHosts {
 	order := following(p.View, registry.MembersPrefix, m)
 	if len(order) == 0 { // with an external etcd, control machines are no members
 		order = following(p.View, registry.MachinesPrefix, m)
 	}
-	named := []journals.Keeper{}
+	named := []journals.LogHost{}
 	for _, k := range order {
 		info := p.Machine(k)
 		if info.Reachable() && info.Record.GetGate() != "" {
-			named = append(named, journals.Keeper{Machine: k, API: info.Record.GetApi()})
+			named = append(named, journals.LogHost{Machine: k, API: info.Record.GetApi()})
 		}
-		if len(named) == keepersNamed {
+		if len(named) == logHostsNamed {
 			break
 		}
 	}
-	return &journals.Keepers{Keepers: named}
+	return &journals.LogHosts{LogHosts: named}
 }
 
 // following returns the machines with a record under prefix, in a ring that begins after m.
@@ -90,10 +90,10 @@ func following(view registry.View, prefix string, m registry.MachineID) (ring []
 	return ring
 }
 
-// keeper answers from this machine's copies.
-type keeper struct{ copies Copies }
+// logHost answers from this machine's copies.
+type logHost struct{ copies Copies }
 
-func (k keeper) keep(r *handler.Request, batch journals.Batch) (*journals.Receipt, error) {
+func (k logHost) keep(r *handler.Request, batch journals.Batch) (*journals.Receipt, error) {
 	if k.copies == nil {
 		return nil, handler.RunsNothing()
 	}
@@ -102,7 +102,7 @@ func (k keeper) keep(r *handler.Request, batch journals.Batch) (*journals.Receip
 	return &receipt, err
 }
 
-func (k keeper) list() (journals.Copies, error) {
+func (k logHost) list() (journals.Copies, error) {
 	if k.copies == nil {
 		return journals.Copies{}, handler.RunsNothing()
 	}
@@ -111,7 +111,7 @@ func (k keeper) list() (journals.Copies, error) {
 }
 
 // read writes what m's own journal would answer, as far as the copy has it.
-func (k keeper) read(m registry.MachineID, r api.JournalRequest, w io.Writer) error {
+func (k logHost) read(m registry.MachineID, r api.JournalRequest, w io.Writer) error {
 	if k.copies == nil {
 		return handler.RunsNothing()
 	}

@@ -39,7 +39,7 @@ type pool struct {
 	failsSends bool
 }
 
-// peerFaults is what the keepers' goroutines read of the world.
+// peerFaults is what the replicators' goroutines read of the world.
 type peerFaults struct {
 	trouble
 	apartUntil [3]time.Time // by machine
@@ -69,10 +69,10 @@ func (w *world) publishFaults() {
 
 func (p *pool) disturb(d time.Duration) { p.disturbed = latest(p.disturbed, time.Now().Add(d)) }
 
-// addPools gives each machine a disk, and connects their keepers.
+// addPools gives each machine a disk, and connects their replicators.
 func (w *world) addPools() {
 	network, index := hostsim.NewNetwork(w.seed), map[string]int{}
-	w.keepers = network
+	w.replicators = network
 	network.Passes = func(from, to string) bool {
 		if from == ingressID || to == ingressID {
 			return true
@@ -92,12 +92,12 @@ func (w *world) addPools() {
 		index[string(m.id)] = i
 		m.pool = &pool{Machine: network.Add(string(m.id), filepath.Join(w.root, m.name+"-disk"))}
 		m.pool.onDisk = volume.New(m.pool.Store)
-		m.pool.Inject(m.interruptKeeper)
+		m.pool.Inject(m.interruptReplicator)
 	}
 }
 
-// startKeeper replaces the service, and with it all that was only in its memory.
-func (m *machine) startKeeper() {
+// startReplicator replaces the service, and with it all that was only in its memory.
+func (m *machine) startReplicator() {
 	p := m.pool
 	p.Crash()
 	p.disturb(time.Second)
@@ -110,8 +110,8 @@ func (m *machine) startKeeper() {
 	})
 }
 
-// interruptKeeper now and then puts a crash or a power cut between two operations on the disk.
-func (m *machine) interruptKeeper(operation, _ string) error {
+// interruptReplicator now and then puts a crash or a power cut between two operations on the disk.
+func (m *machine) interruptReplicator(operation, _ string) error {
 	often := m.peerFaults.Load().crash
 	changesDisk := slices.Contains([]string{"Create", "Snapshot", "Clone", "Delete", "CopyTree", "Received", "WriteSync", "SyncDir"}, operation)
 	if often == 0 || !changesDisk || !m.dice(m.name+operation).sometimes(2*often) {
@@ -122,7 +122,7 @@ func (m *machine) interruptKeeper(operation, _ string) error {
 		if m.say("%s: the keeper ends before %s", m.name, operation); m.dice("power").sometimes(3) {
 			m.cutPower(20 * time.Second)
 		} else if m.on {
-			m.startKeeper()
+			m.startReplicator()
 		}
 	}})
 	return nil
@@ -162,7 +162,7 @@ func poolFacts() map[string]string {
 func (l *link) replicationHooks(env hook.Env) hook.List {
 	onDisk := l.pool.onDisk
 	h := replicated.New(env, "", "", l.pool.Store, onDisk.NoteChange)
-	h.Dial = l.dialKeeper
+	h.Dial = l.dialReplicator
 	h.TakeSnapshot = l.takeSnapshot
 	return hook.List{h, locks.New(env, onDisk), volumehook.New(env, allVolumes{&l.volumes, onDisk})}
 }
@@ -220,7 +220,7 @@ func (s *socket) dial(ctx context.Context) (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-func (l *link) dialKeeper(ctx context.Context) (net.Conn, error) {
+func (l *link) dialReplicator(ctx context.Context) (net.Conn, error) {
 	var orders *socket
 	err := l.ask(ctx, &question{who: l.who, text: "dial the keeper", fate: func(q *question) {
 		orders = l.pool.orders
@@ -237,7 +237,7 @@ func (l *link) dialKeeper(ctx context.Context) (net.Conn, error) {
 	open, end := context.WithCancel(orders.open)
 	context.AfterFunc(open, func() {
 		service.Close()
-		// The agent reads the disk when it loses the keeper, and a crash rewrites all files at this moment.
+		// The agent reads the disk when it loses the replicator, and a crash rewrites all files at this moment.
 		time.AfterFunc(1, func() { ours.Close() })
 	})
 	go func() { defer end(); l.relay(open, "orders", ours, service) }()

@@ -28,8 +28,8 @@ const (
 	newFor = 2 * time.Minute
 )
 
-// keeper carries out this machine's orders. Only run uses its fields.
-type keeper struct {
+// fetcher carries out this machine's orders. Only run uses its fields.
+type fetcher struct {
 	*Exchange
 	store  registry.Store
 	own    *registry.Copy // the orders and reports
@@ -67,7 +67,7 @@ func (x *Exchange) Follow(cluster *registry.Copy, store registry.Store) func(con
 	return func(ctx context.Context) {
 		var tending sync.WaitGroup
 		defer tending.Wait()
-		tending.Go(func() { // beside the keeper, for which it may wait
+		tending.Go(func() { // beside the image host, for which it may wait
 			for backoff.Sleep(ctx, checkEvery) {
 				x.reclaimer.Tend(ctx)
 			}
@@ -77,7 +77,7 @@ func (x *Exchange) Follow(cluster *registry.Copy, store registry.Store) func(con
 			case <-ctx.Done():
 				return
 			case <-used:
-				k := &keeper{Exchange: x, store: store, jobs: map[string]*job{}, done: make(chan result)}
+				k := &fetcher{Exchange: x, store: store, jobs: map[string]*job{}, done: make(chan result)}
 				k.own = registry.NewCopy(store, []registry.Range{registry.Prefix(registry.ImagesOf(x.Machine))}, x.Log)
 				k.run(ctx)
 			}
@@ -86,7 +86,7 @@ func (x *Exchange) Follow(cluster *registry.Copy, store registry.Store) func(con
 }
 
 // run returns when ctx ends, or the registry was restored.
-func (k *keeper) run(ctx context.Context) {
+func (k *fetcher) run(ctx context.Context) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -134,7 +134,7 @@ func (j *job) pullLimit() int {
 }
 
 // pass pulls what is missing, holds what is here, and reports that. It returns whether all is done.
-func (k *keeper) pass(ctx context.Context, view registry.View, workers *sync.WaitGroup) (settled bool) {
+func (k *fetcher) pass(ctx context.Context, view registry.View, workers *sync.WaitGroup) (settled bool) {
 	k.readOrders(view)
 	held, reports, pulls := map[string]string{}, map[string]*registry.ImageReport{}, 0
 	var missing []*job
@@ -177,7 +177,7 @@ func (k *keeper) pass(ctx context.Context, view registry.View, workers *sync.Wai
 	return failed == nil && len(missing) == 0
 }
 
-func (k *keeper) readOrders(view registry.View) {
+func (k *fetcher) readOrders(view registry.View) {
 	had := k.jobs
 	k.jobs = map[string]*job{}
 	for id, rec := range registry.Under[string](view, registry.ImageOrdersOf(k.Machine)) {
@@ -214,7 +214,7 @@ func (k *keeper) readOrders(view registry.View) {
 }
 
 // find returns nil while an order's image is not here, or its tag was not looked up.
-func (k *keeper) find(j *job) *image.Image {
+func (k *fetcher) find(j *job) *image.Image {
 	img, err := k.Store.Resolve(j.order.Image)
 	current := j.pulled || j.standby || strings.Contains(j.order.Image, "@")
 	if err != nil || !k.Store.Intact(img) || !current {
@@ -223,7 +223,7 @@ func (k *keeper) find(j *job) *image.Image {
 	return img
 }
 
-func (k *keeper) beginPull(ctx context.Context, j *job, workers *sync.WaitGroup) {
+func (k *fetcher) beginPull(ctx context.Context, j *job, workers *sync.WaitGroup) {
 	pulling, cancel := context.WithCancel(ctx)
 	j.pulling = cancel
 	workers.Go(func() {
@@ -236,7 +236,7 @@ func (k *keeper) beginPull(ctx context.Context, j *job, workers *sync.WaitGroup)
 }
 
 // hold lets nothing go for a registry that was emptied, or is another cluster's.
-func (k *keeper) hold(ctx context.Context, held map[string]string) error {
+func (k *fetcher) hold(ctx context.Context, held map[string]string) error {
 	if k.held == nil && len(held) == 0 {
 		holders, _ := k.Store.Holders() // without a store there are none
 		if !slices.ContainsFunc(holders, func(holder string) bool { return strings.HasPrefix(holder, retention.HolderPrefix) }) {
@@ -266,7 +266,7 @@ func (k *keeper) hold(ctx context.Context, held map[string]string) error {
 	return nil
 }
 
-func (k *keeper) checkCluster(ctx context.Context) error {
+func (k *fetcher) checkCluster(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
 	found, err := k.store.Range(ctx, registry.Single(registry.ClusterKey))
@@ -281,7 +281,7 @@ func (k *keeper) checkCluster(ctx context.Context) error {
 	return err
 }
 
-func (k *keeper) report(ctx context.Context, view registry.View, reports map[string][]byte) error {
+func (k *fetcher) report(ctx context.Context, view registry.View, reports map[string][]byte) error {
 	var ops []registry.Op
 	for key, value := range reports {
 		if rec, _ := view.Get(key); !bytes.Equal(rec.Value, value) {

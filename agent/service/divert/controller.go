@@ -19,9 +19,9 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
-// Keeper is clusterd's part in the TCP routes of its machine. The zero value is ready, and is safe for
+// Controller is clusterd's part in the TCP routes of its machine. The zero value is ready, and is safe for
 // concurrent use.
-type Keeper struct {
+type Controller struct {
 	mu           sync.Mutex
 	floating     []netip.Addr
 	hasSettings  bool // floating is known; until then the files of an earlier clusterd stay
@@ -34,7 +34,7 @@ type Keeper struct {
 const missesMax = 4
 
 // SetSettings takes those of an enabled ingress.
-func (k *Keeper) SetSettings(settings *registry.Ingress) {
+func (k *Controller) SetSettings(settings *registry.Ingress) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.floating = nil
@@ -47,21 +47,21 @@ func (k *Keeper) SetSettings(settings *registry.Ingress) {
 }
 
 // Ports returns the last that the proxy has reported.
-func (k *Keeper) Ports() ingress.TCPPorts {
+func (k *Controller) Ports() ingress.TCPPorts {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.ports
 }
 
 // TellProxy is due before the proxy starts: its saved table may have a route with a login port.
-func (k *Keeper) TellProxy() error {
+func (k *Controller) TellProxy() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	_, err := k.tellProxy()
 	return err
 }
 
-func (k *Keeper) tellProxy() (login.Facts, error) {
+func (k *Controller) tellProxy() (login.Facts, error) {
 	told := login.Read(machine.RelayDir)
 	facts := login.Facts{Ports: login.Ports(os.DirFS("/")), IsDiverted: len(k.floating) > 0}
 	facts.LacksRule = k.misses >= missesMax
@@ -78,7 +78,7 @@ func (k *Keeper) tellProxy() (login.Facts, error) {
 }
 
 // Follow acts on a report of the proxy, and says whether that is news. Without routes it reads one file.
-func (k *Keeper) Follow(ports ingress.TCPPorts) (isNews bool, _ error) {
+func (k *Controller) Follow(ports ingress.TCPPorts) (isNews bool, _ error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	isNews = !reflect.DeepEqual(ports, k.ports)
@@ -110,7 +110,7 @@ func orderFor(floating []netip.Addr, loginPorts, routed []uint16) (o Order) {
 }
 
 // give hands an order to the service, and sees that it is kept.
-func (k *Keeper) give(o Order) error {
+func (k *Controller) give(o Order) error {
 	k.misses++
 	if len(o) == 0 || isKept() {
 		k.misses = 0

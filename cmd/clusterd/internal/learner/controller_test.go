@@ -19,7 +19,7 @@ import (
 // second is the machine m2, which was chosen as learner 7. It never gets its keys, so etcd doesn't
 // start; the tests of package restore go further.
 type second struct {
-	*Keeper
+	*Controller
 	t      *testing.T
 	dir    string
 	store  *mem.Store
@@ -62,7 +62,7 @@ func (m *second) choose(machine string, id uint64) {
 // restart begins a new clusterd. crash is etcd's last message, if that ended the old one.
 func (m *second) restart(crash string) {
 	m.said = Report{}
-	m.Keeper = &Keeper{
+	m.Controller = &Controller{
 		Etcd: etcd.MemberConfig{Machine: "m2", Dir: m.dir}, Settle: 2 * time.Second, Log: slog.New(slog.DiscardHandler),
 		Report:    func(r Report) { m.said = r },
 		FetchKeys: func(context.Context) error { m.starts++; return errors.New("no keys") },

@@ -28,9 +28,9 @@ const (
 	failurePause = time.Minute
 )
 
-// Keeper keeps this machine's copy of the registry. Exists and Advice may be called at any time,
+// Controller keeps this machine's copy of the registry. Exists and Advice may be called at any time,
 // and its other methods by one goroutine.
-type Keeper struct {
+type Controller struct {
 	Hostname  string                      // this machine's, for the advice
 	Etcd      etcd.MemberConfig           // as for a member of this machine, with the copy's Dir
 	FetchKeys func(context.Context) error // gets the cluster's keys, and the learner's certificate
@@ -53,14 +53,14 @@ type Report struct {
 }
 
 // Exists says whether this machine has a copy, or has begun one.
-func (k *Keeper) Exists() bool {
+func (k *Controller) Exists() bool {
 	_, err := os.Stat(k.Etcd.Dir)
 	return err == nil
 }
 
 // Advice says what can be done here when no control machine answers; empty without a copy.
 // It names this machine, because the reader may be on another computer.
-func (k *Keeper) Advice() string {
+func (k *Controller) Advice() string {
 	if ReadStamp(k.Etcd.Dir).Complete.IsZero() {
 		return ""
 	}
@@ -69,7 +69,7 @@ func (k *Keeper) Advice() string {
 }
 
 // Begin takes over from the last clusterd. crash is set if the learner ended that one.
-func (k *Keeper) Begin(crash membership.Fault) {
+func (k *Controller) Begin(crash membership.Fault) {
 	switch stamp := ReadStamp(k.Etcd.Dir); {
 	case crash.IsSet():
 		k.fail(stamp.EtcdID, crash)
@@ -78,7 +78,7 @@ func (k *Keeper) Begin(crash membership.Fault) {
 	}
 }
 
-func (k *Keeper) fail(id uint64, f membership.Fault) {
+func (k *Controller) fail(id uint64, f membership.Fault) {
 	if f.Unfit {
 		k.lost = id
 	}
@@ -86,7 +86,7 @@ func (k *Keeper) fail(id uint64, f membership.Fault) {
 	k.report(Report{Lost: k.lost, Fault: f.Reason})
 }
 
-func (k *Keeper) report(r Report) {
+func (k *Controller) report(r Report) {
 	if r == k.reported {
 		return
 	}
@@ -99,7 +99,7 @@ func (k *Keeper) report(r Report) {
 
 // Reconcile takes the next step, and says when to call it again if the records under
 // [registry.ClusterPrefix], which view has, don't change.
-func (k *Keeper) Reconcile(ctx context.Context, store registry.Store, view registry.View) time.Duration {
+func (k *Controller) Reconcile(ctx context.Context, store registry.Store, view registry.View) time.Duration {
 	_, isMember := view.Get(registry.MemberKey(k.Etcd.Machine))
 	isChosen := registry.Lookup[registry.Learner](view, registry.LearnerKey).GetMachine() == string(k.Etcd.Machine)
 	if isMember || !isChosen && !k.Exists() {
@@ -131,7 +131,7 @@ func (k *Keeper) Reconcile(ctx context.Context, store registry.Store, view regis
 	return checkEach
 }
 
-func (k *Keeper) observe(ctx context.Context, store registry.Store, view registry.View) (situation, error) {
+func (k *Controller) observe(ctx context.Context, store registry.Store, view registry.View) (situation, error) {
 	if k.running != nil {
 		select {
 		case <-k.running.Done(): // as after its removal
@@ -165,7 +165,7 @@ func (k *Keeper) observe(ctx context.Context, store registry.Store, view registr
 	return s, nil
 }
 
-func (k *Keeper) do(ctx context.Context, s situation, asked time.Time) (again time.Duration, err error) {
+func (k *Controller) do(ctx context.Context, s situation, asked time.Time) (again time.Duration, err error) {
 	switch s.next() {
 	case preserve:
 		k.Stop()
@@ -196,7 +196,7 @@ func (k *Keeper) do(ctx context.Context, s situation, asked time.Time) (again ti
 	return checkEach, err
 }
 
-func (k *Keeper) start(ctx context.Context, s situation) (err error) {
+func (k *Controller) start(ctx context.Context, s situation) (err error) {
 	if !s.hasData {
 		if err := (Stamp{EtcdID: s.record.EtcdId, Epoch: s.epoch}).Write(k.Etcd.Dir); err != nil {
 			return err
@@ -219,7 +219,7 @@ func (k *Keeper) start(ctx context.Context, s situation) (err error) {
 }
 
 // compare stamps the copy if it has all that the registry had when it was asked.
-func (k *Keeper) compare(ctx context.Context, s situation, asked time.Time) error {
+func (k *Controller) compare(ctx context.Context, s situation, asked time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for !k.running.IsReady() || k.running.Revision() < s.revision {
@@ -239,7 +239,7 @@ func (k *Keeper) compare(ctx context.Context, s situation, asked time.Time) erro
 }
 
 // Stop stops the learner. Its data stays.
-func (k *Keeper) Stop() {
+func (k *Controller) Stop() {
 	if k.running == nil {
 		return
 	}
@@ -251,7 +251,7 @@ func (k *Keeper) Stop() {
 
 // remove stops the learner, and deletes the copy. One that is newer than the registry, or was
 // found so before, is renamed instead.
-func (k *Keeper) remove(isNewer bool) error {
+func (k *Controller) remove(isNewer bool) error {
 	k.Stop()
 	stamp := ReadStamp(k.Etcd.Dir)
 	if !isNewer && !stamp.Ahead {
@@ -263,9 +263,9 @@ func (k *Keeper) remove(isNewer bool) error {
 }
 
 // Discard stops the learner, and deletes the copy. One with changes that the registry has lost is kept aside.
-func (k *Keeper) Discard() { k.end(false) }
+func (k *Controller) Discard() { k.end(false) }
 
-func (k *Keeper) end(isNewer bool) {
+func (k *Controller) end(isNewer bool) {
 	if err := k.remove(isNewer); err != nil {
 		k.Log.Warn("copy of the registry not deleted", "error", err)
 	}
