@@ -54,7 +54,7 @@ func TestEvictionFollowsAssignedVolumes(t *testing.T) {
 				w.settle()
 			}
 			order := &registry.Dataset{Volumes: []string{"data"}, Primary: "m2", Term: &registry.Term{Epoch: 1}}
-			w.put(registry.CopyOrdersOf(me)+"data", order)
+			w.put(registry.ReplicaOrdersOf(me)+"data", order)
 
 			f := w.running.presence.fence
 			if gone, err := f.gone(t.Context(), []unit.Name{web}); len(gone) != 1 || err != nil {

@@ -17,7 +17,7 @@ import (
 
 const benchFile = "[Service]\nExecStart=/bin/sleep infinity\n[X-Cluster]\nSpread=rack\n"
 
-// mirror is a registry of benchmarks: as in a registry.Copy, the records are packed.
+// mirror is a registry of benchmarks: as in a registry.Cache, the records are packed.
 type mirror struct{ *packedmap.Map }
 
 func (m mirror) Get(key string) (registry.Record, bool) {

@@ -23,11 +23,11 @@ type groupWorld struct {
 	stopped bool // no container runs, so primaries stage what is to join
 	lagging bool // standbys don't get the volumes that have joined
 	// edit changes a report before it is written.
-	edit func(dataset string, r *registry.DatasetCopy)
+	edit func(dataset string, r *registry.DatasetReplica)
 }
 
 func newGroupWorld(t *testing.T, text string) *groupWorld {
-	w := &groupWorld{world: newWorld(t, "machine m1\nmachine m2\nmachine m3\n"+text), now: start, edit: func(string, *registry.DatasetCopy) {}}
+	w := &groupWorld{world: newWorld(t, "machine m1\nmachine m2\nmachine m3\n"+text), now: start, edit: func(string, *registry.DatasetReplica) {}}
 	for _, id := range []string{"m1", "m2", "m3"} {
 		w.install(id)
 	}
@@ -67,8 +67,8 @@ func (w *groupWorld) ask(name string, change func(*registry.Dataset)) {
 	w.commit(d.Puts(name)...)
 }
 
-func (w *groupWorld) report(id string, d *registry.Dataset) *registry.DatasetCopy {
-	r := &registry.DatasetCopy{Term: d.Term, PrimaryTerm: d.Term, Primary: d.Primary, Volumes: d.Volumes, Missing: d.Erased, Inherited: state.SortedKeys(d.Sources)}
+func (w *groupWorld) report(id string, d *registry.Dataset) *registry.DatasetReplica {
+	r := &registry.DatasetReplica{Term: d.Term, PrimaryTerm: d.Term, Primary: d.Primary, Volumes: d.Volumes, Missing: d.Erased, Inherited: state.SortedKeys(d.Sources)}
 	if d.Removed || slices.Contains(d.Dropped, id) {
 		r.PrimaryTerm = nil
 		return r
@@ -94,7 +94,7 @@ func (w *groupWorld) answer() {
 			if slices.Contains(d.Machines(), string(id)) {
 				r := w.report(string(id), d)
 				w.edit(name, r)
-				w.put(registry.CopyReportsOf(id)+name, r)
+				w.put(registry.ReplicaReportsOf(id)+name, r)
 			}
 		}
 		for _, rec := range w.records(registry.Prefix(registry.AssignmentsOf(id))) {
@@ -303,9 +303,9 @@ func TestDataGroupKeepsARenamedVolume(t *testing.T) {
 	uses("g2", "uploads", "[base media uploads] on m1 unused[media]")
 	uses("g3", "media", "[base media uploads] on m1 unused[uploads]")
 	w.ask("base", func(d *registry.Dataset) { d.Volumes, d.Erased = []string{"base", "media"}, []string{"uploads"} })
-	w.edit = func(_ string, r *registry.DatasetCopy) { r.Missing = nil }
+	w.edit = func(_ string, r *registry.DatasetReplica) { r.Missing = nil }
 	uses("g4", "uploads", "[base media] on m1 unused[media]") // or it would get a part of the old data
-	w.edit = func(string, *registry.DatasetCopy) {}
+	w.edit = func(string, *registry.DatasetReplica) {}
 	w.becomes("[base media uploads] on m1 unused[media]")
 }
 
@@ -313,7 +313,7 @@ func TestDataGroupAfterARestore(t *testing.T) {
 	t.Run("from before a merge", func(t *testing.T) {
 		w := unmerged(t, "m1", "m3")
 		w.say("restored")
-		w.stopped, w.edit = true, func(dataset string, r *registry.DatasetCopy) {
+		w.stopped, w.edit = true, func(dataset string, r *registry.DatasetReplica) {
 			if dataset == "wal" {
 				r.Complete, r.Live = false, nil
 			}
@@ -325,8 +325,8 @@ func TestDataGroupAfterARestore(t *testing.T) {
 		w.has("logs", "m1", "m2", "base")
 		w.say("restored")
 		term := &registry.Term{Epoch: 1, Count: 9}
-		w.put(registry.CopyReportsOf("m3")+"logs-2", &registry.DatasetCopy{Volumes: []string{"logs"}, Primary: "m3", Term: term, Live: term})
-		w.edit = func(dataset string, r *registry.DatasetCopy) {
+		w.put(registry.ReplicaReportsOf("m3")+"logs-2", &registry.DatasetReplica{Volumes: []string{"logs"}, Primary: "m3", Term: term, Live: term})
+		w.edit = func(dataset string, r *registry.DatasetReplica) {
 			if dataset == "logs" {
 				r.Missing = []string{"logs"}
 			} else if r.Live != nil && r.Primary == "m1" {

@@ -33,8 +33,8 @@ func (e *Engine) campaign(ctx context.Context, me *registry.Leader) (*registry.L
 // the condition that the floor is still the same.
 func (e *Engine) awaitAdmission(ctx context.Context, own version.Number) registry.Guard {
 	for isFirst := true; ; isFirst = false {
-		changed := e.config.Copy.Changed()
-		view := e.config.Copy.View()
+		changed := e.config.Cache.Changed()
+		view := e.config.Cache.View()
 		tooOld := version.Check(own, version.Floor(view))
 		if tooOld == nil || ctx.Err() != nil {
 			return view.Unchanged(registry.FloorKey)
@@ -52,8 +52,8 @@ func (e *Engine) awaitAdmission(ctx context.Context, own version.Number) registr
 // awaitOtherFloor returns when sameFloor no longer holds, or ctx ends.
 func (e *Engine) awaitOtherFloor(ctx context.Context, sameFloor registry.Guard) {
 	for ctx.Err() == nil {
-		changed := e.config.Copy.Changed()
-		if e.config.Copy.View().Unchanged(registry.FloorKey) != sameFloor {
+		changed := e.config.Cache.Changed()
+		if e.config.Cache.View().Unchanged(registry.FloorKey) != sameFloor {
 			return
 		}
 		select {

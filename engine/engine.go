@@ -38,9 +38,9 @@ const (
 // Config is what an Engine needs.
 type Config struct {
 	Store registry.Store
-	// Copy mirrors all of Store. It is to be run once New has returned; what the
+	// Cache mirrors all of Store. It is to be run once New has returned; what the
 	// engine needs to know of units it reads there.
-	Copy        *registry.Copy
+	Cache       *registry.Cache
 	Machine     registry.MachineID // this machine, for the leader's record
 	Incarnation string             // its boot id
 	Release     version.Number     // for the leader's record; zero: version.Current
@@ -80,7 +80,7 @@ func (silent) Confirm(registry.MachineID, time.Time) bool { return false }
 
 // New checks config and makes an engine.
 func New(config Config) (*Engine, error) {
-	if config.Store == nil || config.Copy == nil || config.Machine == "" || config.Log == nil {
+	if config.Store == nil || config.Cache == nil || config.Machine == "" || config.Log == nil {
 		return nil, errors.New("make engine: it needs a store, a copy of it, a machine and a logger")
 	}
 	if config.Gossip == nil {

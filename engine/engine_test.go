@@ -26,8 +26,8 @@ type running struct {
 
 func (w *world) run(store registry.Store, machine registry.MachineID, gossip Gossip) running {
 	w.t.Helper()
-	mirror := registry.NewCopy(store, []registry.Range{registry.Everything()}, w.log)
-	e, err := New(Config{Store: store, Copy: mirror, Machine: machine, Incarnation: "boot1", Log: w.log, Gossip: gossip, Metrics: metrics.New()})
+	mirror := registry.NewCache(store, []registry.Range{registry.Everything()}, w.log)
+	e, err := New(Config{Store: store, Cache: mirror, Machine: machine, Incarnation: "boot1", Log: w.log, Gossip: gossip, Metrics: metrics.New()})
 	must(w.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -101,8 +101,8 @@ func TestWhileLeadingEndsBeforeTheLeadership(t *testing.T) {
 		w := newWorld(t, "machine m1")
 		ctx, stop := context.WithCancel(t.Context())
 		refused := make(chan error, 1)
-		mirror := registry.NewCopy(w.store, []registry.Range{registry.Everything()}, w.log)
-		e, err := New(Config{Store: w.store, Copy: mirror, Machine: "m1", Log: w.log, WhileLeading: func(ctx context.Context, guard registry.Guard) {
+		mirror := registry.NewCache(w.store, []registry.Range{registry.Everything()}, w.log)
+		e, err := New(Config{Store: w.store, Cache: mirror, Machine: "m1", Log: w.log, WhileLeading: func(ctx context.Context, guard registry.Guard) {
 			<-ctx.Done()
 			_, err := w.store.Commit(context.WithoutCancel(ctx), []registry.Guard{guard}, []registry.Op{{Key: "events/1"}})
 			refused <- err
@@ -142,8 +142,8 @@ func TestAnElectionWonWhileStoppingIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "machine m1")
 		ctx, stop := context.WithCancel(t.Context())
-		mirror := registry.NewCopy(w.store, []registry.Range{registry.Everything()}, w.log)
-		e, err := New(Config{Store: late{w.store, stop}, Copy: mirror, Machine: "m1", Log: w.log})
+		mirror := registry.NewCache(w.store, []registry.Range{registry.Everything()}, w.log)
+		e, err := New(Config{Store: late{w.store, stop}, Cache: mirror, Machine: "m1", Log: w.log})
 		must(t, err)
 		must(t, e.Run(ctx))
 		if left := w.records(registry.Single(registry.LeaderKey)); len(left) > 0 {

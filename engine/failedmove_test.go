@@ -54,7 +54,7 @@ func TestSpareCopiesNeverCount(t *testing.T) {
 	x := w.index(nil)
 	step := func(what, spare, want string) {
 		t.Helper()
-		o.Spares = []*registry.SpareCopy{{Machine: spare, Volume: "rows"}, {Machine: spare, Volume: "wal"}}
+		o.Spares = []*registry.SpareReplica{{Machine: spare, Volume: "rows"}, {Machine: spare, Volume: "wal"}}
 		w.put(registry.OperationKey("op-1"), o)
 		if got := whereAfter(w, x); got != want+"/db.service" {
 			t.Fatalf("%s: got %q, want it on %s", what, got, want)

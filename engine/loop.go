@@ -40,7 +40,7 @@ func newLoop(e *Engine) *loop {
 		terms:  make(chan activeTerm),
 	}
 	l.index.SliceKey = e.config.SliceKey
-	e.config.Copy.Subscribe(l.inbox.add)
+	e.config.Cache.Subscribe(l.inbox.add)
 	return l
 }
 
@@ -155,7 +155,7 @@ func (l *loop) act(now time.Time) (next time.Time, deposed bool) {
 func (l *loop) receive(now time.Time) (failing bool) {
 	arrived, failing := l.inbox.drain()
 	if len(arrived) > 0 {
-		before, view := l.index.Records.View, l.engine.config.Copy.View()
+		before, view := l.index.Records.View, l.engine.config.Cache.View()
 		l.index.Records.SetView(view)
 		if l.term != nil && l.index.Listed {
 			l.engine.config.Metrics.Restarted(l.states.logChanges(before, arrived, now))

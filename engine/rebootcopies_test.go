@@ -34,13 +34,13 @@ func twoDatasets(t *testing.T, route string) *groupWorld {
 	return w
 }
 
-func unreachedStandby(r *registry.DatasetCopy) {
+func unreachedStandby(r *registry.DatasetReplica) {
 	r.InSync, r.CaughtUp, r.StandbyProblems = nil, "", map[string]string{"m2": "no route"}
 }
 
 // spoil changes the primary's reports about the dataset up.
-func (w *groupWorld) spoil(fault func(*registry.DatasetCopy)) {
-	w.edit = func(name string, r *registry.DatasetCopy) {
+func (w *groupWorld) spoil(fault func(*registry.DatasetReplica)) {
+	w.edit = func(name string, r *registry.DatasetReplica) {
 		if name == "up" && r.Live != nil && fault != nil {
 			fault(r)
 		}
@@ -50,20 +50,20 @@ func (w *groupWorld) spoil(fault func(*registry.DatasetCopy)) {
 //test:norace it computes in one goroutine
 func TestRebootWaitsForReplicatedVolumes(t *testing.T) {
 	const primary, standbyBack = "reboot m1 waiting", "reboot m2 down\nreturns m2 boot2"
-	behind := func(r *registry.DatasetCopy) { r.InSync, r.CaughtUp = nil, "" }
+	behind := func(r *registry.DatasetReplica) { r.InSync, r.CaughtUp = nil, "" }
 	for name, row := range map[string]struct {
 		machine       registry.MachineID
 		order, news   string
-		fault         func(*registry.DatasetCopy)
+		fault         func(*registry.DatasetReplica)
 		during, after string
 	}{
 		"the standby is not reached yet": {"m1", primary, "", unreachedStandby, "leaving m2 m1", "down m2 m2"},
 		"on two machines":                {"m1", "dies m3\nremoved m3\n" + primary, "", unreachedStandby, "leaving m2 m1", "down m2 m2"},
 		"the standby is behind":          {"m1", primary, "", behind, "leaving m2 m1", "down m2 m2"},
-		"the holder's service restarts": {"m1", primary, "", func(r *registry.DatasetCopy) { behind(r); r.Problem = "no answer" },
+		"the holder's service restarts": {"m1", primary, "", func(r *registry.DatasetReplica) { behind(r); r.Problem = "no answer" },
 			"leaving m2 m1", "down m2 m2"},
 		"an unloaded unit's last writes": {"m1", "unit web.service inactive g2 set:shop Copies=2 Volume=up\n" + primary, "", behind, "leaving m2 m1", "down m2 m1"},
-		"the new holder is late": {"m1", primary, "", func(r *registry.DatasetCopy) {
+		"the new holder is late": {"m1", primary, "", func(r *registry.DatasetReplica) {
 			if r.Primary == "m2" {
 				r.Live = nil
 			}

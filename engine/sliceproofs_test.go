@@ -20,7 +20,7 @@ func (w *world) needProofs(x *index) {
 
 // copied returns the registry as the API sees it.
 func (w *world) copied() registry.View {
-	mirror := registry.NewCopy(w.store, []registry.Range{registry.Everything()}, w.log)
+	mirror := registry.NewCache(w.store, []registry.Range{registry.Everything()}, w.log)
 	var running sync.WaitGroup
 	w.t.Cleanup(running.Wait)
 	running.Go(func() { _ = mirror.Run(w.t.Context()) })

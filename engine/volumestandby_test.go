@@ -27,7 +27,7 @@ func newReplicated(t *testing.T) *replicated {
 	r.x = r.index(nil)
 	d := r.pass(time.Minute)
 	r.say("observed m1 db.service active")
-	r.put(registry.CopyReportsOf("m1")+"data", &registry.DatasetCopy{Volumes: d.Volumes, Term: d.Term, Live: d.Term, InSync: []string{"m2"}})
+	r.put(registry.ReplicaReportsOf("m1")+"data", &registry.DatasetReplica{Volumes: d.Volumes, Term: d.Term, Live: d.Term, InSync: []string{"m2"}})
 	if d = r.pass(time.Minute); d.Primary != "m1" || !slices.Equal(d.Standbys, []string{"m2"}) {
 		t.Fatal(d)
 	}
@@ -137,7 +137,7 @@ func TestAnOutdatedMachineGetsNoNewCopy(t *testing.T) {
 		r.say("unit db.service launched file=" + string(unit.HashOf(text)))
 		r.x = r.index(nil)
 		d := r.pass(time.Minute)
-		r.put(registry.CopyReportsOf("m1")+"data", &registry.DatasetCopy{Volumes: d.Volumes, Term: d.Term, Live: d.Term})
+		r.put(registry.ReplicaReportsOf("m1")+"data", &registry.DatasetReplica{Volumes: d.Volumes, Term: d.Term, Live: d.Term})
 		r.pass(time.Minute)
 		r.say("observed m1 db.service active\n" + tt.then)
 		if d := r.pass(time.Minute); strings.Join(d.Standbys, " ") != tt.want {

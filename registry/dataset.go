@@ -16,13 +16,13 @@ const CopiesPort = 7427
 // RepositoriesPrefix is followed by the hash of a [Repository]'s location.
 const RepositoriesPrefix = "repositories/"
 
-func DatasetKey(name string) string    { return DatasetsPrefix + name }
-func CopiesOf(m MachineID) string      { return CopiesPrefix + string(m) + "/" }
-func CopyOrdersOf(m MachineID) string  { return CopiesOf(m) + "orders/" }
-func CopyReportsOf(m MachineID) string { return CopiesOf(m) + "reports/" }
+func DatasetKey(name string) string       { return DatasetsPrefix + name }
+func CopiesOf(m MachineID) string         { return CopiesPrefix + string(m) + "/" }
+func ReplicaOrdersOf(m MachineID) string  { return CopiesOf(m) + "orders/" }
+func ReplicaReportsOf(m MachineID) string { return CopiesOf(m) + "reports/" }
 
-// CutCopyReport splits the part of a key that follows CopiesPrefix; false if it is not a report's.
-func CutCopyReport(rest string) (m MachineID, dataset string, ok bool) {
+// CutReplicaReport splits the part of a key that follows CopiesPrefix; false if it is not a report's.
+func CutReplicaReport(rest string) (m MachineID, dataset string, ok bool) {
 	id, dataset, ok := strings.Cut(rest, "/reports/")
 	return MachineID(id), dataset, ok && id != "" && dataset != ""
 }
@@ -46,7 +46,7 @@ func (d *Dataset) InElection() bool {
 }
 
 // HasData says whether the machine has anything that a unit could start from.
-func (c *DatasetCopy) HasData() bool { return c.GetComplete() || c.GetLive() != nil }
+func (c *DatasetReplica) HasData() bool { return c.GetComplete() || c.GetLive() != nil }
 
 // Compare orders terms; nil is before all others.
 func (t *Term) Compare(other *Term) int {
@@ -91,11 +91,11 @@ func (d *Dataset) Puts(name string) []Op {
 	value := Encode(d)
 	ops := []Op{{Key: DatasetKey(name), Value: value}}
 	for _, id := range d.Machines() {
-		ops = append(ops, Op{Key: CopyOrdersOf(MachineID(id)) + name, Value: value})
+		ops = append(ops, Op{Key: ReplicaOrdersOf(MachineID(id)) + name, Value: value})
 	}
 	return ops
 }
 
 // WasSeenInThisBoot says that the copy can't have been reverted since its primary last saw it. It is
 // false for a dataset without confirm=.
-func (r *DatasetCopy) WasSeenInThisBoot() bool { return r.GetBoot() != "" && r.Boot == r.SeenBoot }
+func (r *DatasetReplica) WasSeenInThisBoot() bool { return r.GetBoot() != "" && r.Boot == r.SeenBoot }

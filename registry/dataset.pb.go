@@ -1188,9 +1188,9 @@ func (x *Term) GetCount() uint64 {
 	return 0
 }
 
-// DatasetCopy is kept under copies/<machine>/reports/<name>, written by the machine. It does not
+// DatasetReplica is kept under copies/<machine>/reports/<name>, written by the machine. It does not
 // change with each snapshot.
-type DatasetCopy struct {
+type DatasetReplica struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Version     uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Volumes     []string               `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
@@ -1261,20 +1261,20 @@ type DatasetCopy struct {
 	sizeCache        protoimpl.SizeCache
 }
 
-func (x *DatasetCopy) Reset() {
-	*x = DatasetCopy{}
+func (x *DatasetReplica) Reset() {
+	*x = DatasetReplica{}
 	mi := &file_registry_dataset_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *DatasetCopy) String() string {
+func (x *DatasetReplica) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*DatasetCopy) ProtoMessage() {}
+func (*DatasetReplica) ProtoMessage() {}
 
-func (x *DatasetCopy) ProtoReflect() protoreflect.Message {
+func (x *DatasetReplica) ProtoReflect() protoreflect.Message {
 	mi := &file_registry_dataset_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1286,439 +1286,439 @@ func (x *DatasetCopy) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use DatasetCopy.ProtoReflect.Descriptor instead.
-func (*DatasetCopy) Descriptor() ([]byte, []int) {
+// Deprecated: Use DatasetReplica.ProtoReflect.Descriptor instead.
+func (*DatasetReplica) Descriptor() ([]byte, []int) {
 	return file_registry_dataset_proto_rawDescGZIP(), []int{7}
 }
 
-func (x *DatasetCopy) GetVersion() uint32 {
+func (x *DatasetReplica) GetVersion() uint32 {
 	if x != nil {
 		return x.Version
 	}
 	return 0
 }
 
-func (x *DatasetCopy) GetVolumes() []string {
+func (x *DatasetReplica) GetVolumes() []string {
 	if x != nil {
 		return x.Volumes
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetTerm() *Term {
+func (x *DatasetReplica) GetTerm() *Term {
 	if x != nil {
 		return x.Term
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetPrimaryTerm() *Term {
+func (x *DatasetReplica) GetPrimaryTerm() *Term {
 	if x != nil {
 		return x.PrimaryTerm
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetPrimary() string {
+func (x *DatasetReplica) GetPrimary() string {
 	if x != nil {
 		return x.Primary
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetStandbys() []string {
+func (x *DatasetReplica) GetStandbys() []string {
 	if x != nil {
 		return x.Standbys
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetLive() *Term {
+func (x *DatasetReplica) GetLive() *Term {
 	if x != nil {
 		return x.Live
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetComplete() bool {
+func (x *DatasetReplica) GetComplete() bool {
 	if x != nil {
 		return x.Complete
 	}
 	return false
 }
 
-func (x *DatasetCopy) GetProblem() string {
+func (x *DatasetReplica) GetProblem() string {
 	if x != nil {
 		return x.Problem
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetKept() []string {
+func (x *DatasetReplica) GetKept() []string {
 	if x != nil {
 		return x.Kept
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetOnlyHistory() bool {
+func (x *DatasetReplica) GetOnlyHistory() bool {
 	if x != nil {
 		return x.OnlyHistory
 	}
 	return false
 }
 
-func (x *DatasetCopy) GetNewest() string {
+func (x *DatasetReplica) GetNewest() string {
 	if x != nil {
 		return x.Newest
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetPartial() bool {
+func (x *DatasetReplica) GetPartial() bool {
 	if x != nil {
 		return x.Partial
 	}
 	return false
 }
 
-func (x *DatasetCopy) GetBehindMs() int64 {
+func (x *DatasetReplica) GetBehindMs() int64 {
 	if x != nil {
 		return x.BehindMs
 	}
 	return 0
 }
 
-func (x *DatasetCopy) GetInSync() []string {
+func (x *DatasetReplica) GetInSync() []string {
 	if x != nil {
 		return x.InSync
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetStandbyProblems() map[string]string {
+func (x *DatasetReplica) GetStandbyProblems() map[string]string {
 	if x != nil {
 		return x.StandbyProblems
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetCaughtUp() string {
+func (x *DatasetReplica) GetCaughtUp() string {
 	if x != nil {
 		return x.CaughtUp
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetHandedOver() string {
+func (x *DatasetReplica) GetHandedOver() string {
 	if x != nil {
 		return x.HandedOver
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetOvertaken() []string {
+func (x *DatasetReplica) GetOvertaken() []string {
 	if x != nil {
 		return x.Overtaken
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetBackup() *BackupState {
+func (x *DatasetReplica) GetBackup() *BackupState {
 	if x != nil {
 		return x.Backup
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetHolds() *Holds {
+func (x *DatasetReplica) GetHolds() *Holds {
 	if x != nil {
 		return x.Holds
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetBroken() string {
+func (x *DatasetReplica) GetBroken() string {
 	if x != nil {
 		return x.Broken
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetBrokenTerm() *Term {
+func (x *DatasetReplica) GetBrokenTerm() *Term {
 	if x != nil {
 		return x.BrokenTerm
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetAtLimit() bool {
+func (x *DatasetReplica) GetAtLimit() bool {
 	if x != nil {
 		return x.AtLimit
 	}
 	return false
 }
 
-func (x *DatasetCopy) GetLimitProblem() string {
+func (x *DatasetReplica) GetLimitProblem() string {
 	if x != nil {
 		return x.LimitProblem
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetPressure() string {
+func (x *DatasetReplica) GetPressure() string {
 	if x != nil {
 		return x.Pressure
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetLeftOut() []string {
+func (x *DatasetReplica) GetLeftOut() []string {
 	if x != nil {
 		return x.LeftOut
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetDataFreeBytes() int64 {
+func (x *DatasetReplica) GetDataFreeBytes() int64 {
 	if x != nil {
 		return x.DataFreeBytes
 	}
 	return 0
 }
 
-func (x *DatasetCopy) GetLacksFree() bool {
+func (x *DatasetReplica) GetLacksFree() bool {
 	if x != nil {
 		return x.LacksFree
 	}
 	return false
 }
 
-func (x *DatasetCopy) GetFlushProblem() string {
+func (x *DatasetReplica) GetFlushProblem() string {
 	if x != nil {
 		return x.FlushProblem
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetDamage() string {
+func (x *DatasetReplica) GetDamage() string {
 	if x != nil {
 		return x.Damage
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetDamagedSnapshots() []string {
+func (x *DatasetReplica) GetDamagedSnapshots() []string {
 	if x != nil {
 		return x.DamagedSnapshots
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetMissingSnapshots() map[string]string {
+func (x *DatasetReplica) GetMissingSnapshots() map[string]string {
 	if x != nil {
 		return x.MissingSnapshots
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetScrubProblem() string {
+func (x *DatasetReplica) GetScrubProblem() string {
 	if x != nil {
 		return x.ScrubProblem
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetUnverified() bool {
+func (x *DatasetReplica) GetUnverified() bool {
 	if x != nil {
 		return x.Unverified
 	}
 	return false
 }
 
-func (x *DatasetCopy) GetRelease() uint32 {
+func (x *DatasetReplica) GetRelease() uint32 {
 	if x != nil {
 		return x.Release
 	}
 	return 0
 }
 
-func (x *DatasetCopy) GetBarrierPassed() uint64 {
+func (x *DatasetReplica) GetBarrierPassed() uint64 {
 	if x != nil {
 		return x.BarrierPassed
 	}
 	return 0
 }
 
-func (x *DatasetCopy) GetBoot() string {
+func (x *DatasetReplica) GetBoot() string {
 	if x != nil {
 		return x.Boot
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetConfirming() *Confirming {
+func (x *DatasetReplica) GetConfirming() *Confirming {
 	if x != nil {
 		return x.Confirming
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetSeenBoot() string {
+func (x *DatasetReplica) GetSeenBoot() string {
 	if x != nil {
 		return x.SeenBoot
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetFailing() []string {
+func (x *DatasetReplica) GetFailing() []string {
 	if x != nil {
 		return x.Failing
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetSendProblem() string {
+func (x *DatasetReplica) GetSendProblem() string {
 	if x != nil {
 		return x.SendProblem
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetPause() string {
+func (x *DatasetReplica) GetPause() string {
 	if x != nil {
 		return x.Pause
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetCompared() []string {
+func (x *DatasetReplica) GetCompared() []string {
 	if x != nil {
 		return x.Compared
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetGrantNumber() uint64 {
+func (x *DatasetReplica) GetGrantNumber() uint64 {
 	if x != nil {
 		return x.GrantNumber
 	}
 	return 0
 }
 
-func (x *DatasetCopy) GetHearsPrimary() bool {
+func (x *DatasetReplica) GetHearsPrimary() bool {
 	if x != nil {
 		return x.HearsPrimary
 	}
 	return false
 }
 
-func (x *DatasetCopy) GetPromised() bool {
+func (x *DatasetReplica) GetPromised() bool {
 	if x != nil {
 		return x.Promised
 	}
 	return false
 }
 
-func (x *DatasetCopy) GetUnheardMs() int64 {
+func (x *DatasetReplica) GetUnheardMs() int64 {
 	if x != nil {
 		return x.UnheardMs
 	}
 	return 0
 }
 
-func (x *DatasetCopy) GetStall() *Stall {
+func (x *DatasetReplica) GetStall() *Stall {
 	if x != nil {
 		return x.Stall
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetKilledIn() *Term {
+func (x *DatasetReplica) GetKilledIn() *Term {
 	if x != nil {
 		return x.KilledIn
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetPrimaryHungMs() int64 {
+func (x *DatasetReplica) GetPrimaryHungMs() int64 {
 	if x != nil {
 		return x.PrimaryHungMs
 	}
 	return 0
 }
 
-func (x *DatasetCopy) GetLine() string {
+func (x *DatasetReplica) GetLine() string {
 	if x != nil {
 		return x.Line
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetSetBack() *SetBack {
+func (x *DatasetReplica) GetSetBack() *SetBack {
 	if x != nil {
 		return x.SetBack
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetInSyncFrom() string {
+func (x *DatasetReplica) GetInSyncFrom() string {
 	if x != nil {
 		return x.InSyncFrom
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetCurrentUnixMs() int64 {
+func (x *DatasetReplica) GetCurrentUnixMs() int64 {
 	if x != nil {
 		return x.CurrentUnixMs
 	}
 	return 0
 }
 
-func (x *DatasetCopy) GetOverdue() bool {
+func (x *DatasetReplica) GetOverdue() bool {
 	if x != nil {
 		return x.Overdue
 	}
 	return false
 }
 
-func (x *DatasetCopy) GetRestarted() bool {
+func (x *DatasetReplica) GetRestarted() bool {
 	if x != nil {
 		return x.Restarted
 	}
 	return false
 }
 
-func (x *DatasetCopy) GetStaged() []string {
+func (x *DatasetReplica) GetStaged() []string {
 	if x != nil {
 		return x.Staged
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetMissing() []string {
+func (x *DatasetReplica) GetMissing() []string {
 	if x != nil {
 		return x.Missing
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetInherited() []string {
+func (x *DatasetReplica) GetInherited() []string {
 	if x != nil {
 		return x.Inherited
 	}
 	return nil
 }
 
-func (x *DatasetCopy) GetJoinProblem() string {
+func (x *DatasetReplica) GetJoinProblem() string {
 	if x != nil {
 		return x.JoinProblem
 	}
 	return ""
 }
 
-func (x *DatasetCopy) GetUnlisted() []string {
+func (x *DatasetReplica) GetUnlisted() []string {
 	if x != nil {
 		return x.Unlisted
 	}
@@ -2349,8 +2349,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\"2\n" +
 	"\x04Term\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xdb\x12\n" +
-	"\vDatasetCopy\x12\x18\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xe4\x12\n" +
+	"\x0eDatasetReplica\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\tR\avolumes\x12+\n" +
 	"\x04term\x18\x03 \x01(\v2\x17.clusterd.registry.TermR\x04term\x12:\n" +
@@ -2366,8 +2366,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	" \x01(\tR\x06newest\x12\x18\n" +
 	"\apartial\x18\x10 \x01(\bR\apartial\x12\x1b\n" +
 	"\tbehind_ms\x18\v \x01(\x03R\bbehindMs\x12\x17\n" +
-	"\ain_sync\x18\f \x03(\tR\x06inSync\x12^\n" +
-	"\x10standby_problems\x18\r \x03(\v23.clusterd.registry.DatasetCopy.StandbyProblemsEntryR\x0fstandbyProblems\x12\x1b\n" +
+	"\ain_sync\x18\f \x03(\tR\x06inSync\x12a\n" +
+	"\x10standby_problems\x18\r \x03(\v26.clusterd.registry.DatasetReplica.StandbyProblemsEntryR\x0fstandbyProblems\x12\x1b\n" +
 	"\tcaught_up\x18\x0e \x01(\tR\bcaughtUp\x12\x1f\n" +
 	"\vhanded_over\x18\x0f \x01(\tR\n" +
 	"handedOver\x12\x1c\n" +
@@ -2386,8 +2386,8 @@ const file_registry_dataset_proto_rawDesc = "" +
 	"lacks_free\x18U \x01(\bR\tlacksFree\x12#\n" +
 	"\rflush_problem\x18V \x01(\tR\fflushProblem\x12\x16\n" +
 	"\x06damage\x18Z \x01(\tR\x06damage\x12+\n" +
-	"\x11damaged_snapshots\x18[ \x03(\tR\x10damagedSnapshots\x12a\n" +
-	"\x11missing_snapshots\x18\\ \x03(\v24.clusterd.registry.DatasetCopy.MissingSnapshotsEntryR\x10missingSnapshots\x12#\n" +
+	"\x11damaged_snapshots\x18[ \x03(\tR\x10damagedSnapshots\x12d\n" +
+	"\x11missing_snapshots\x18\\ \x03(\v27.clusterd.registry.DatasetReplica.MissingSnapshotsEntryR\x10missingSnapshots\x12#\n" +
 	"\rscrub_problem\x18] \x01(\tR\fscrubProblem\x12\x1e\n" +
 	"\n" +
 	"unverified\x18^ \x01(\bR\n" +
@@ -2497,38 +2497,38 @@ func file_registry_dataset_proto_rawDescGZIP() []byte {
 var file_registry_dataset_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_registry_dataset_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_registry_dataset_proto_goTypes = []any{
-	(DatasetPhase)(0),    // 0: clusterd.registry.DatasetPhase
-	(StallCause)(0),      // 1: clusterd.registry.StallCause
-	(*Dataset)(nil),      // 2: clusterd.registry.Dataset
-	(*BackupOrder)(nil),  // 3: clusterd.registry.BackupOrder
-	(*BackupKeep)(nil),   // 4: clusterd.registry.BackupKeep
-	(*Repository)(nil),   // 5: clusterd.registry.Repository
-	(*BackupState)(nil),  // 6: clusterd.registry.BackupState
-	(*Rescue)(nil),       // 7: clusterd.registry.Rescue
-	(*Term)(nil),         // 8: clusterd.registry.Term
-	(*DatasetCopy)(nil),  // 9: clusterd.registry.DatasetCopy
-	(*SetBack)(nil),      // 10: clusterd.registry.SetBack
-	(*Holds)(nil),        // 11: clusterd.registry.Holds
-	(*Discarded)(nil),    // 12: clusterd.registry.Discarded
-	(*Confirming)(nil),   // 13: clusterd.registry.Confirming
-	(*StandbyGrant)(nil), // 14: clusterd.registry.StandbyGrant
-	(*Stall)(nil),        // 15: clusterd.registry.Stall
-	(*Dismissal)(nil),    // 16: clusterd.registry.Dismissal
-	nil,                  // 17: clusterd.registry.Dataset.AddressesEntry
-	nil,                  // 18: clusterd.registry.Dataset.UnreadyEntry
-	nil,                  // 19: clusterd.registry.Dataset.LastBackupsEntry
-	nil,                  // 20: clusterd.registry.Dataset.BackupSecretsEntry
-	nil,                  // 21: clusterd.registry.Dataset.DismissalsEntry
-	nil,                  // 22: clusterd.registry.Dataset.ApartEntry
-	nil,                  // 23: clusterd.registry.Dataset.SourcesEntry
-	nil,                  // 24: clusterd.registry.BackupOrder.ElsewhereEntry
-	nil,                  // 25: clusterd.registry.BackupOrder.KeepEntry
-	nil,                  // 26: clusterd.registry.Repository.LocalIdsEntry
-	nil,                  // 27: clusterd.registry.BackupState.PartialEntry
-	nil,                  // 28: clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	nil,                  // 29: clusterd.registry.DatasetCopy.MissingSnapshotsEntry
-	nil,                  // 30: clusterd.registry.Holds.HeldEntry
-	nil,                  // 31: clusterd.registry.Holds.UncheckedEntry
+	(DatasetPhase)(0),      // 0: clusterd.registry.DatasetPhase
+	(StallCause)(0),        // 1: clusterd.registry.StallCause
+	(*Dataset)(nil),        // 2: clusterd.registry.Dataset
+	(*BackupOrder)(nil),    // 3: clusterd.registry.BackupOrder
+	(*BackupKeep)(nil),     // 4: clusterd.registry.BackupKeep
+	(*Repository)(nil),     // 5: clusterd.registry.Repository
+	(*BackupState)(nil),    // 6: clusterd.registry.BackupState
+	(*Rescue)(nil),         // 7: clusterd.registry.Rescue
+	(*Term)(nil),           // 8: clusterd.registry.Term
+	(*DatasetReplica)(nil), // 9: clusterd.registry.DatasetReplica
+	(*SetBack)(nil),        // 10: clusterd.registry.SetBack
+	(*Holds)(nil),          // 11: clusterd.registry.Holds
+	(*Discarded)(nil),      // 12: clusterd.registry.Discarded
+	(*Confirming)(nil),     // 13: clusterd.registry.Confirming
+	(*StandbyGrant)(nil),   // 14: clusterd.registry.StandbyGrant
+	(*Stall)(nil),          // 15: clusterd.registry.Stall
+	(*Dismissal)(nil),      // 16: clusterd.registry.Dismissal
+	nil,                    // 17: clusterd.registry.Dataset.AddressesEntry
+	nil,                    // 18: clusterd.registry.Dataset.UnreadyEntry
+	nil,                    // 19: clusterd.registry.Dataset.LastBackupsEntry
+	nil,                    // 20: clusterd.registry.Dataset.BackupSecretsEntry
+	nil,                    // 21: clusterd.registry.Dataset.DismissalsEntry
+	nil,                    // 22: clusterd.registry.Dataset.ApartEntry
+	nil,                    // 23: clusterd.registry.Dataset.SourcesEntry
+	nil,                    // 24: clusterd.registry.BackupOrder.ElsewhereEntry
+	nil,                    // 25: clusterd.registry.BackupOrder.KeepEntry
+	nil,                    // 26: clusterd.registry.Repository.LocalIdsEntry
+	nil,                    // 27: clusterd.registry.BackupState.PartialEntry
+	nil,                    // 28: clusterd.registry.DatasetReplica.StandbyProblemsEntry
+	nil,                    // 29: clusterd.registry.DatasetReplica.MissingSnapshotsEntry
+	nil,                    // 30: clusterd.registry.Holds.HeldEntry
+	nil,                    // 31: clusterd.registry.Holds.UncheckedEntry
 }
 var file_registry_dataset_proto_depIdxs = []int32{
 	8,  // 0: clusterd.registry.Dataset.term:type_name -> clusterd.registry.Term
@@ -2550,18 +2550,18 @@ var file_registry_dataset_proto_depIdxs = []int32{
 	25, // 16: clusterd.registry.BackupOrder.keep:type_name -> clusterd.registry.BackupOrder.KeepEntry
 	26, // 17: clusterd.registry.Repository.local_ids:type_name -> clusterd.registry.Repository.LocalIdsEntry
 	27, // 18: clusterd.registry.BackupState.partial:type_name -> clusterd.registry.BackupState.PartialEntry
-	8,  // 19: clusterd.registry.DatasetCopy.term:type_name -> clusterd.registry.Term
-	8,  // 20: clusterd.registry.DatasetCopy.primary_term:type_name -> clusterd.registry.Term
-	8,  // 21: clusterd.registry.DatasetCopy.live:type_name -> clusterd.registry.Term
-	28, // 22: clusterd.registry.DatasetCopy.standby_problems:type_name -> clusterd.registry.DatasetCopy.StandbyProblemsEntry
-	6,  // 23: clusterd.registry.DatasetCopy.backup:type_name -> clusterd.registry.BackupState
-	11, // 24: clusterd.registry.DatasetCopy.holds:type_name -> clusterd.registry.Holds
-	8,  // 25: clusterd.registry.DatasetCopy.broken_term:type_name -> clusterd.registry.Term
-	29, // 26: clusterd.registry.DatasetCopy.missing_snapshots:type_name -> clusterd.registry.DatasetCopy.MissingSnapshotsEntry
-	13, // 27: clusterd.registry.DatasetCopy.confirming:type_name -> clusterd.registry.Confirming
-	15, // 28: clusterd.registry.DatasetCopy.stall:type_name -> clusterd.registry.Stall
-	8,  // 29: clusterd.registry.DatasetCopy.killed_in:type_name -> clusterd.registry.Term
-	10, // 30: clusterd.registry.DatasetCopy.set_back:type_name -> clusterd.registry.SetBack
+	8,  // 19: clusterd.registry.DatasetReplica.term:type_name -> clusterd.registry.Term
+	8,  // 20: clusterd.registry.DatasetReplica.primary_term:type_name -> clusterd.registry.Term
+	8,  // 21: clusterd.registry.DatasetReplica.live:type_name -> clusterd.registry.Term
+	28, // 22: clusterd.registry.DatasetReplica.standby_problems:type_name -> clusterd.registry.DatasetReplica.StandbyProblemsEntry
+	6,  // 23: clusterd.registry.DatasetReplica.backup:type_name -> clusterd.registry.BackupState
+	11, // 24: clusterd.registry.DatasetReplica.holds:type_name -> clusterd.registry.Holds
+	8,  // 25: clusterd.registry.DatasetReplica.broken_term:type_name -> clusterd.registry.Term
+	29, // 26: clusterd.registry.DatasetReplica.missing_snapshots:type_name -> clusterd.registry.DatasetReplica.MissingSnapshotsEntry
+	13, // 27: clusterd.registry.DatasetReplica.confirming:type_name -> clusterd.registry.Confirming
+	15, // 28: clusterd.registry.DatasetReplica.stall:type_name -> clusterd.registry.Stall
+	8,  // 29: clusterd.registry.DatasetReplica.killed_in:type_name -> clusterd.registry.Term
+	10, // 30: clusterd.registry.DatasetReplica.set_back:type_name -> clusterd.registry.SetBack
 	30, // 31: clusterd.registry.Holds.held:type_name -> clusterd.registry.Holds.HeldEntry
 	31, // 32: clusterd.registry.Holds.unchecked:type_name -> clusterd.registry.Holds.UncheckedEntry
 	8,  // 33: clusterd.registry.StandbyGrant.term:type_name -> clusterd.registry.Term

@@ -5,7 +5,7 @@
 // same conformance suite (registry/store/storetest), also through registry/store/etcdproxy.
 // Three things are written once, on top of Store: the leader election
 // ([Campaign]), [Follow], which delivers changes and checks that none was
-// missed, and the in-memory [Copy]. Records are protocol buffers (record.proto).
+// missed, and the in-memory [Cache]. Records are protocol buffers (record.proto).
 //
 // # The five parts
 //

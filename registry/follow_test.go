@@ -203,13 +203,13 @@ func TestFollowNeverTakesAnErrorForAnEmptyList(t *testing.T) {
 	})
 }
 
-func TestCopy(t *testing.T) {
+func TestCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := mem.New(mem.Options{})
 		commit(t, store, put("a/1", "x"), put("a/2", "x"), put("b/1", "x"))
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		mirror := registry.NewCopy(store, []registry.Range{registry.Everything()}, quiet)
+		mirror := registry.NewCache(store, []registry.Range{registry.Everything()}, quiet)
 		go mirror.Run(ctx)
 		for i := range 100 {
 			commit(t, store, put(fmt.Sprintf("a/%d", i%10), fmt.Sprint(i)))
@@ -241,12 +241,12 @@ func TestCopy(t *testing.T) {
 	})
 }
 
-func TestCopy_FreshOfRangesThatDontChange(t *testing.T) {
+func TestCache_FreshOfRangesThatDontChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := mem.New(mem.Options{})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		mirror := registry.NewCopy(store, []registry.Range{registry.Prefix("a/"), registry.Prefix("b/")}, quiet)
+		mirror := registry.NewCache(store, []registry.Range{registry.Prefix("a/"), registry.Prefix("b/")}, quiet)
 		go mirror.Run(ctx)
 		synctest.Wait()
 		at := commit(t, store, put("c", "x"))

@@ -168,7 +168,7 @@ type Operation struct {
 	Locks          map[string]bool        `protobuf:"bytes,23,rep,name=locks,proto3" json:"locks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the machines that are to lock the volumes; true once one has
 	Checked        bool                   `protobuf:"varint,24,opt,name=checked,proto3" json:"checked,omitempty"`                                                                       // the target of a move can take the volumes
 	Switched       bool                   `protobuf:"varint,25,opt,name=switched,proto3" json:"switched,omitempty"`                                                                     // units use the target's copies; or the rollback's release has begun
-	Spares         []*SpareCopy           `protobuf:"bytes,26,rep,name=spares,proto3" json:"spares,omitempty"`
+	Spares         []*SpareReplica        `protobuf:"bytes,26,rep,name=spares,proto3" json:"spares,omitempty"`
 	Started        map[string]uint64      `protobuf:"bytes,27,rep,name=started,proto3" json:"started,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the generation with which it has started each unit again
 	Launched       bool                   `protobuf:"varint,28,opt,name=launched,proto3" json:"launched,omitempty"`                                                                         // started is complete
 	Failure        string                 `protobuf:"bytes,29,opt,name=failure,proto3" json:"failure,omitempty"`                                                                            // why it goes back; empty: it doesn't
@@ -398,7 +398,7 @@ func (x *Operation) GetSwitched() bool {
 	return false
 }
 
-func (x *Operation) GetSpares() []*SpareCopy {
+func (x *Operation) GetSpares() []*SpareReplica {
 	if x != nil {
 		return x.Spares
 	}
@@ -773,9 +773,9 @@ func (x *PartBackup) GetLatestTags() []string {
 	return nil
 }
 
-// SpareCopy is a copy of a plain volume that does not count as the volume: the target's until a
+// SpareReplica is a copy of a plain volume that does not count as the volume: the target's until a
 // move has switched, and then the source's. It is deleted when the move ends, or its machine returns.
-type SpareCopy struct {
+type SpareReplica struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
 	Volume        string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -783,20 +783,20 @@ type SpareCopy struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *SpareCopy) Reset() {
-	*x = SpareCopy{}
+func (x *SpareReplica) Reset() {
+	*x = SpareReplica{}
 	mi := &file_registry_operation_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *SpareCopy) String() string {
+func (x *SpareReplica) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*SpareCopy) ProtoMessage() {}
+func (*SpareReplica) ProtoMessage() {}
 
-func (x *SpareCopy) ProtoReflect() protoreflect.Message {
+func (x *SpareReplica) ProtoReflect() protoreflect.Message {
 	mi := &file_registry_operation_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -808,19 +808,19 @@ func (x *SpareCopy) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use SpareCopy.ProtoReflect.Descriptor instead.
-func (*SpareCopy) Descriptor() ([]byte, []int) {
+// Deprecated: Use SpareReplica.ProtoReflect.Descriptor instead.
+func (*SpareReplica) Descriptor() ([]byte, []int) {
 	return file_registry_operation_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *SpareCopy) GetMachine() string {
+func (x *SpareReplica) GetMachine() string {
 	if x != nil {
 		return x.Machine
 	}
 	return ""
 }
 
-func (x *SpareCopy) GetVolume() string {
+func (x *SpareReplica) GetVolume() string {
 	if x != nil {
 		return x.Volume
 	}
@@ -831,7 +831,7 @@ var File_registry_operation_proto protoreflect.FileDescriptor
 
 const file_registry_operation_proto_rawDesc = "" +
 	"\n" +
-	"\x18registry/operation.proto\x12\x11clusterd.registry\"\xbd\n" +
+	"\x18registry/operation.proto\x12\x11clusterd.registry\"\xc0\n" +
 	"\n" +
 	"\tOperation\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x0e\n" +
@@ -862,8 +862,8 @@ const file_registry_operation_proto_rawDesc = "" +
 	"\vunprotected\x18\x9a\x06 \x01(\tR\vunprotected\x12=\n" +
 	"\x05locks\x18\x17 \x03(\v2'.clusterd.registry.Operation.LocksEntryR\x05locks\x12\x18\n" +
 	"\achecked\x18\x18 \x01(\bR\achecked\x12\x1a\n" +
-	"\bswitched\x18\x19 \x01(\bR\bswitched\x124\n" +
-	"\x06spares\x18\x1a \x03(\v2\x1c.clusterd.registry.SpareCopyR\x06spares\x12C\n" +
+	"\bswitched\x18\x19 \x01(\bR\bswitched\x127\n" +
+	"\x06spares\x18\x1a \x03(\v2\x1f.clusterd.registry.SpareReplicaR\x06spares\x12C\n" +
 	"\astarted\x18\x1b \x03(\v2).clusterd.registry.Operation.StartedEntryR\astarted\x12\x1a\n" +
 	"\blaunched\x18\x1c \x01(\bR\blaunched\x12\x18\n" +
 	"\afailure\x18\x1d \x01(\tR\afailure\x12\x12\n" +
@@ -918,8 +918,8 @@ const file_registry_operation_proto_rawDesc = "" +
 	"size_bytes\x18\x06 \x01(\x03R\tsizeBytes\x12\x12\n" +
 	"\x04tags\x18\a \x03(\tR\x04tags\x12\x1f\n" +
 	"\vlatest_tags\x18\b \x03(\tR\n" +
-	"latestTags\"=\n" +
-	"\tSpareCopy\x12\x18\n" +
+	"latestTags\"@\n" +
+	"\fSpareReplica\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume*\xa2\x01\n" +
 	"\rOperationKind\x12\x19\n" +
@@ -957,7 +957,7 @@ var file_registry_operation_proto_goTypes = []any{
 	(*Operation)(nil),     // 2: clusterd.registry.Operation
 	(*OperationPart)(nil), // 3: clusterd.registry.OperationPart
 	(*PartBackup)(nil),    // 4: clusterd.registry.PartBackup
-	(*SpareCopy)(nil),     // 5: clusterd.registry.SpareCopy
+	(*SpareReplica)(nil),  // 5: clusterd.registry.SpareReplica
 	nil,                   // 6: clusterd.registry.Operation.LocksEntry
 	nil,                   // 7: clusterd.registry.Operation.StartedEntry
 }
@@ -966,7 +966,7 @@ var file_registry_operation_proto_depIdxs = []int32{
 	1, // 1: clusterd.registry.Operation.phase:type_name -> clusterd.registry.OperationPhase
 	3, // 2: clusterd.registry.Operation.parts:type_name -> clusterd.registry.OperationPart
 	6, // 3: clusterd.registry.Operation.locks:type_name -> clusterd.registry.Operation.LocksEntry
-	5, // 4: clusterd.registry.Operation.spares:type_name -> clusterd.registry.SpareCopy
+	5, // 4: clusterd.registry.Operation.spares:type_name -> clusterd.registry.SpareReplica
 	7, // 5: clusterd.registry.Operation.started:type_name -> clusterd.registry.Operation.StartedEntry
 	4, // 6: clusterd.registry.OperationPart.backups:type_name -> clusterd.registry.PartBackup
 	7, // [7:7] is the sub-list for method output_type

@@ -10,7 +10,7 @@ const (
 )
 
 // HasHungDisk says that the machine's pool takes no write.
-func (r *DatasetCopy) HasHungDisk() bool { return r.GetStall().GetCause() == StallCause_STALL_DISK }
+func (r *DatasetReplica) HasHungDisk() bool { return r.GetStall().GetCause() == StallCause_STALL_DISK }
 
 // DismissalOf returns the dismissal that is in force for a machine, or nil. A primary's dismissal
 // counts only in its own election: a stored one may be of an earlier term.

@@ -147,7 +147,7 @@ func newCluster() (*cluster, error) {
 	}
 	c := &cluster{dir: dir, socket: filepath.Join(dir, "s"), store: mem.New(mem.Options{})}
 	log := slog.New(slog.DiscardHandler)
-	mirror := registry.NewCopy(c.store, server.CopyRanges(), log)
+	mirror := registry.NewCache(c.store, server.CacheRanges(), log)
 	served, err := server.New(server.Config{Version: "test", Cluster: "test", Machine: m1, Log: log, Local: local{}, Journal: local{}, Executor: local{}, Past: local{}, Newest: c.ask,
 		Volumes: volume.New(c.volumes()), Peers: c, Probe: c.probe})
 	if err != nil {
@@ -157,7 +157,7 @@ func newCluster() (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := served.SetControl(&server.Control{Store: releasingStore{c.store}, Copy: mirror, Authority: authority, PeerAuthority: authority, Notice: func() string { s, _ := c.notice.Load().(string); return s }}); err != nil {
+	if err := served.SetControl(&server.Control{Store: releasingStore{c.store}, Cache: mirror, Authority: authority, PeerAuthority: authority, Notice: func() string { s, _ := c.notice.Load().(string); return s }}); err != nil {
 		return nil, err
 	}
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: c.socket, Net: "unix"})

@@ -149,13 +149,13 @@ func (m *simMachine) startClusterd() {
 func (m *simMachine) control(ctx context.Context, served *server.Server) {
 	const silence = 10 * time.Second
 	c := m.cluster
-	copied := registry.NewCopy(c.store, server.CopyRanges(), m.log())
-	e := must(engine.New(engine.Config{Store: c.store, Copy: copied, Machine: m.id, Incarnation: m.bootID(), Log: m.log(), Gossip: c, Timing: engine.Timing{Silence: silence}}))
+	copied := registry.NewCache(c.store, server.CacheRanges(), m.log())
+	e := must(engine.New(engine.Config{Store: c.store, Cache: copied, Machine: m.id, Incarnation: m.bootID(), Log: m.log(), Gossip: c, Timing: engine.Timing{Silence: silence}}))
 	lost := func(id registry.MachineID) bool { return c.Liveness(id) == engine.Dead }
 	m.running.Go(func() { served.Run(ctx) })
 	synctest.Wait() // or Run begins twice, and one waits for a mutex, which stops the clock
 	err := served.SetControl(&server.Control{
-		Store: c.store, Copy: copied, Authority: c.authority, PeerAuthority: c.authority, Lost: lost, Suspected: lost, Unheard: c.Unheard, Silence: silence,
+		Store: c.store, Cache: copied, Authority: c.authority, PeerAuthority: c.authority, Lost: lost, Suspected: lost, Unheard: c.Unheard, Silence: silence,
 		Explain: func(ctx context.Context, name unit.Name, src []byte, systemd int) (api.Explanation, error) {
 			return advice.Explain(ctx, e, name, src, systemd)
 		},

@@ -41,8 +41,8 @@ func TestExplanationOfAFile(t *testing.T) {
 func running(t testing.TB, store *mem.Store) *engine.Engine {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
-	copied := registry.NewCopy(store, []registry.Range{registry.Everything()}, log)
-	eng, err := engine.New(engine.Config{Store: store, Copy: copied, Machine: "m1", Log: log})
+	copied := registry.NewCache(store, []registry.Range{registry.Everything()}, log)
+	eng, err := engine.New(engine.Config{Store: store, Cache: copied, Machine: "m1", Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ import (
 type savedCluster struct {
 	snapshot.Cluster
 	engine *engine.Engine
-	copy   *registry.Copy
+	cache  *registry.Cache
 	files  *status.Files
 }
 
@@ -120,7 +120,7 @@ func (s answer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // status is the cluster as it was. A silent machine counts as dead.
 func (p *savedCluster) status() *status.Snapshot {
-	return status.New(p.copy.View(), p.files, status.Health{
+	return status.New(p.cache.View(), p.files, status.Health{
 		Timeouts: status.Timeouts{AwayLimit: p.AwayLimit},
 		Seen: func(_ registry.MachineID, living bool, _ registry.Revision) status.Presence {
 			return status.Presence{Living: living}
@@ -130,7 +130,7 @@ func (p *savedCluster) status() *status.Snapshot {
 
 func (p *savedCluster) file(w http.ResponseWriter, r *http.Request) {
 	hash := unit.Hash(r.PathValue("hash"))
-	rec, ok := p.copy.Get(registry.FileKey(hash))
+	rec, ok := p.cache.Get(registry.FileKey(hash))
 	if !ok {
 		answer(func(*http.Request) ([]any, error) {
 			return nil, api.NotFound("file %s: not in the registry", hash.Short())
@@ -161,9 +161,9 @@ func (p *savedCluster) simulate(ctx context.Context, scenario api.Scenario) ([]a
 func Open(ctx context.Context, from snapshot.Cluster) (client *api.Client, closed func(), err error) {
 	log := slog.New(slog.DiscardHandler)
 	store := mem.New(mem.Options{First: from.Revision, Records: withLeader(from)})
-	copied := registry.NewCopy(store, []registry.Range{registry.Everything()}, log)
+	copied := registry.NewCache(store, []registry.Range{registry.Everything()}, log)
 	eng, err := engine.New(engine.Config{
-		Store: store, Copy: copied, Machine: "saved", Log: log,
+		Store: store, Cache: copied, Machine: "saved", Log: log,
 		// A silent machine counts as dead; an absence is as long as it was then.
 		Timing: engine.Timing{Grace: -1, AwayLimit: from.AwayLimit + time.Since(from.Taken)},
 	})
@@ -173,12 +173,12 @@ func Open(ctx context.Context, from snapshot.Cluster) (client *api.Client, close
 	var running sync.WaitGroup
 	running.Go(func() { _ = copied.Run(ctx) })
 	running.Go(func() { _ = eng.Run(ctx) })
-	p := &savedCluster{Cluster: from, engine: eng, copy: copied, files: status.NewFiles()}
+	p := &savedCluster{Cluster: from, engine: eng, cache: copied, files: status.NewFiles()}
 	return api.Within("the saved cluster", p.calls()), running.Wait, await(ctx, eng, copied)
 }
 
 // await waits until both have read everything.
-func await(ctx context.Context, eng *engine.Engine, copied *registry.Copy) error {
+func await(ctx context.Context, eng *engine.Engine, copied *registry.Cache) error {
 	for {
 		err := eng.Inspect(ctx, func(*placement.Cluster) {})
 		if err == nil {

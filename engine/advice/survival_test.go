@@ -47,7 +47,7 @@ func (s sketch) say(verb string, on, words []string) {
 			s.put(registry.VolumeKey(id, words[0]), &registry.Volume{Units: []string{"db.service"}})
 		case "copies": // the words are those in sync
 			s.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows"}, Copies: 2, Primary: on[0], Standbys: on[1:], Started: true})
-			s.put(registry.CopyReportsOf(id)+"rows", &registry.DatasetCopy{InSync: words})
+			s.put(registry.ReplicaReportsOf(id)+"rows", &registry.DatasetReplica{InSync: words})
 		case "unready", "electing": // after copies
 			d, _ := registry.Decode[registry.Dataset](registry.Record{Value: s[registry.DatasetKey("rows")]})
 			if verb == "electing" {
@@ -106,7 +106,7 @@ func sketched(t testing.TB, sentences string) func(survival.Request) (survival.R
 		records = append(records, registry.Record{Key: key, Value: value, Created: 1, Modified: 1})
 	}
 	store := mem.New(mem.Options{First: 2, Records: records})
-	eng, copied := running(t, store), registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	eng, copied := running(t, store), registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	go func() { _ = copied.Run(t.Context()) }()
 	if err := copied.Fresh(t.Context()); err != nil {
 		t.Fatal(err)

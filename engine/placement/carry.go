@@ -91,7 +91,7 @@ func (c *Cluster) StopsBeforeMove(name unit.Name) bool {
 	if u == nil {
 		return false
 	}
-	isLocal := func(l localCopy) bool { return l.fate != isOnNetwork }
+	isLocal := func(l localLocation) bool { return l.fate != isOnNetwork }
 	return slices.ContainsFunc(c.fates(u, nil), isLocal) || c.fencingOf(u) != unit.FencingNone
 }
 
@@ -113,7 +113,7 @@ func (c *Cluster) isOccupied(v *volume, u *member, m *machine) bool {
 // copiedAround returns those of a unit's own copies that a move takes along, and the directories of tied
 // units that have one of its own inside. The unit fetches those, too: if it started first, the outer
 // directory could not be put in place any more.
-func (c *Cluster) copiedAround(u *member, own []localCopy, to *machine) (found []*volume) {
+func (c *Cluster) copiedAround(u *member, own []localLocation, to *machine) (found []*volume) {
 	for _, l := range own {
 		if l.fate == isCopied {
 			found = append(found, l.volume)

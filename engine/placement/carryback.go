@@ -131,7 +131,7 @@ func (c *Cluster) isUnderWay(u *member) bool {
 
 // awaitsData says that some of a unit's local data is still known only on another machine.
 func (c *Cluster) awaitsData(u *member, m *machine) bool {
-	isElsewhere := func(l localCopy) bool { return l.on != m.ID && l.fate != staysBehind }
+	isElsewhere := func(l localLocation) bool { return l.on != m.ID && l.fate != staysBehind }
 	return len(c.carried(u, m)) > 0 || slices.ContainsFunc(c.fates(u, m), isElsewhere)
 }
 

@@ -25,8 +25,8 @@ const (
 	staysBehind              // the unit goes without it
 )
 
-// localCopy is one directory or image's volume of a unit.
-type localCopy struct {
+// localLocation is one directory or image's volume of a unit.
+type localLocation struct {
 	*volume
 	fate fate
 }
@@ -98,14 +98,14 @@ func (c *Cluster) implicitVolumes(u *member) (found []*volume) {
 }
 
 // fates says what a unit's next move does to its local data. to is as in [Cluster.localData].
-func (c *Cluster) fates(u *member, to *machine) []localCopy {
+func (c *Cluster) fates(u *member, to *machine) []localLocation {
 	data := c.localData(u, to)
 	if len(data) == 0 || c.startsEmpty(u) {
 		return nil
 	}
-	all := make([]localCopy, len(data))
+	all := make([]localLocation, len(data))
 	for i, v := range data {
-		all[i] = localCopy{v, c.fateOf(v, u, data[0].on)}
+		all[i] = localLocation{v, c.fateOf(v, u, data[0].on)}
 	}
 	outer := c.copiedAround(u, all, to)
 	for i, l := range all {
@@ -226,7 +226,7 @@ func (c *Cluster) othersWith(dir string, u *member) (machines []*machine) {
 // isSoleWriterOnNetwork says that a unit writes to a directory on a network file system, and is not one of
 // several instances that share that directory.
 func (c *Cluster) isSoleWriterOnNetwork(u *member) bool {
-	return slices.ContainsFunc(c.fates(u, nil), func(l localCopy) bool {
+	return slices.ContainsFunc(c.fates(u, nil), func(l localLocation) bool {
 		if l.fate != isOnNetwork || c.followsPrimary(u) { // a standby brings its own fencing
 			return false
 		}

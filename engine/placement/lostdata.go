@@ -13,8 +13,8 @@ import (
 // A unit whose data was on a removed machine gets no other machine until that data is restored, or an
 // operator gives it up, which deletes the entry.
 
-// lostCopy is a volume or directory of a removed machine.
-type lostCopy struct {
+// lostLocation is a volume or directory of a removed machine.
+type lostLocation struct {
 	*registry.LostVolume
 	on registry.MachineID
 }
@@ -25,7 +25,7 @@ func (c *Cluster) SetLoss(id registry.MachineID, loss *registry.Loss) {
 		drop(c.volumes.lost, name, id)
 	}
 	for _, v := range loss.GetVolumes() {
-		put(c.volumes.lost, v.Name, id, lostCopy{v, id})
+		put(c.volumes.lost, v.Name, id, lostLocation{v, id})
 	}
 }
 
@@ -34,7 +34,7 @@ func (t *trial) loseData(id registry.MachineID) {
 	c := t.c
 	if t.lost == nil {
 		t.lost = c.volumes.lost
-		c.volumes.lost = map[string]map[registry.MachineID]lostCopy{}
+		c.volumes.lost = map[string]map[registry.MachineID]lostLocation{}
 		for name, on := range t.lost {
 			c.volumes.lost[name] = maps.Clone(on)
 		}
@@ -48,14 +48,14 @@ func (t *trial) loseData(id registry.MachineID) {
 		for _, user := range v.Users {
 			l.Units = append(l.Units, string(user))
 		}
-		put(c.volumes.lost, name, id, lostCopy{l, id})
+		put(c.volumes.lost, name, id, lostLocation{l, id})
 	}
 }
 
 // lossOf returns data that a unit would miss on every machine.
-func (c *Cluster) lossOf(u *member) (_ lostCopy, isLost bool) {
+func (c *Cluster) lossOf(u *member) (_ lostLocation, isLost bool) {
 	if len(c.volumes.lost) == 0 || u.class.options.Global || c.startsEmpty(u) {
-		return lostCopy{}, false
+		return lostLocation{}, false
 	}
 	needs := maps.Collect(u.volumes())
 	for _, path := range u.class.options.DataPaths(u.name) {
@@ -75,11 +75,11 @@ func (c *Cluster) lossOf(u *member) (_ lostCopy, isLost bool) {
 			}
 		}
 	}
-	return lostCopy{}, false
+	return lostLocation{}, false
 }
 
 // misses says that a lost copy had the data of u, and that no other copy has taken its place.
-func (c *Cluster) misses(u *member, l lostCopy, shared bool) bool {
+func (c *Cluster) misses(u *member, l lostLocation, shared bool) bool {
 	if !shared && !slices.Contains(l.Units, string(u.name)) && !c.isHeir(u, l) {
 		return false
 	}
@@ -99,7 +99,7 @@ func (c *Cluster) hasStandbyLeft(u *member) bool {
 }
 
 // isHeir says that u would have got a lost copy from a destroyed unit; see [Cluster.inherited].
-func (c *Cluster) isHeir(u *member, l lostCopy) bool {
+func (c *Cluster) isHeir(u *member, l lostLocation) bool {
 	instance, _ := u.name.Instance()
 	isAlike := len(l.Units) == 0
 	for _, name := range l.Units {
@@ -114,7 +114,7 @@ func (c *Cluster) isHeir(u *member, l lostCopy) bool {
 }
 
 // refusal says why a unit that misses l gets no machine.
-func (l lostCopy) refusal() string {
+func (l lostLocation) refusal() string {
 	return "its data (" + l.Name + ") was lost when " + l.Hostname + " was removed; restore it, " +
 		"or start without it: clusterctl volume promote " + phrase.ShellWord(l.Name)
 }

@@ -153,7 +153,7 @@ type trial struct {
 	onward   map[string]*volume        // where replicated volumes go from a standby that can't run their units
 	members  []unit.Name               // the added units that are members of stores
 
-	lost map[string]map[registry.MachineID]lostCopy // as it was; nil: the scenario has not changed it
+	lost map[string]map[registry.MachineID]lostLocation // as it was; nil: the scenario has not changed it
 }
 
 // noteLeft keeps the directories that a move leaves behind. Outside a simulation t is nil.

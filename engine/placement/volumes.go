@@ -43,8 +43,8 @@ type volumes struct {
 	standbys map[registry.MachineID]map[string]bool // see SetStandby
 	united   map[string][]string                    // by name; see SetUnited
 
-	failsOver map[string]bool                            // by name; see SetFailsOver
-	lost      map[string]map[registry.MachineID]lostCopy // by name; see SetLoss
+	failsOver map[string]bool                                // by name; see SetFailsOver
+	lost      map[string]map[registry.MachineID]lostLocation // by name; see SetLoss
 
 	successions map[string]Succession // by set
 }
@@ -57,7 +57,7 @@ func newVolumes() volumes {
 		back: map[string]registry.MachineID{}, restores: map[string]string{}, united: map[string][]string{},
 		successions: map[string]Succession{},
 		failsOver:   map[string]bool{},
-		lost:        map[string]map[registry.MachineID]lostCopy{},
+		lost:        map[string]map[registry.MachineID]lostLocation{},
 	}
 }
 

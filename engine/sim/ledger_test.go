@@ -94,7 +94,7 @@ func (m *machine) copyOf(dataset, volume string) (state, bool) {
 	}
 	text, _ := os.ReadFile(dir + "/state") // a machine without a copy has neither of these
 	found, _ := os.ReadDir(dir + "/snapshots")
-	stored, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: text})
+	stored, _ := registry.Decode[registry.DatasetReplica](registry.Record{Value: text})
 	var newest registry.SnapshotID
 	for _, e := range found {
 		marks, _ := filepath.Glob(dir + "/arrival/*_" + e.Name()) // the pattern is valid

@@ -73,7 +73,7 @@ type clusterd struct {
 	left   chan error // of its agent
 	engine chan error // nil without one
 	leader *engine.Engine
-	mirror *registry.Copy
+	mirror *registry.Cache
 	agent  *agent.Agent
 
 	handsOver bool        // it begins again at once, at another address
@@ -190,9 +190,9 @@ func (l *link) hooks(env hook.Env) (list hook.List) {
 func (m *machine) stand(ctx context.Context, c *clusterd) {
 	l := &link{machine: m, who: m.name + "'s engine", of: c.link, to: c.link.to, from: c.link.from}
 	log := l.log()
-	mirror := registry.NewCopy(l, []registry.Range{registry.Everything()}, log)
+	mirror := registry.NewCache(l, []registry.Range{registry.Everything()}, log)
 	e, err := engine.New(engine.Config{
-		Store: l, Copy: mirror, Machine: m.id, Incarnation: m.incarnation(), Log: log, Gossip: gossip{m}, OverlayRange: netip.MustParsePrefix(overlayRange),
+		Store: l, Cache: mirror, Machine: m.id, Incarnation: m.incarnation(), Log: log, Gossip: gossip{m}, OverlayRange: netip.MustParsePrefix(overlayRange),
 		Timing: engine.Timing{KeepAlive: m.by(1500 * time.Millisecond), Grace: m.by(grace), Settle: m.by(settle), Silence: m.by(silence), AwayLimit: m.by(awayLimit), Reboot: m.by(rebootLimit)},
 
 		Release:  m.release,

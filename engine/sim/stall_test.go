@@ -50,7 +50,7 @@ func (m *machine) hasHungDisk() bool { return m.pool != nil && m.pool.Hangs() }
 
 // isStalled goes by the fault, and after its end by a report that is not withdrawn yet.
 func (m *machine) isStalled(dataset string) bool {
-	report, _ := registry.Decode[registry.DatasetCopy](m.latest[registry.CopyReportsOf(m.id)+dataset]) // or none
+	report, _ := registry.Decode[registry.DatasetReplica](m.latest[registry.ReplicaReportsOf(m.id)+dataset]) // or none
 	hasHung := !m.pool.hangEnds.IsZero() && report.HasHungDisk()
 	return m.pool.failsSends || m.pool.Killed() || hasHung || time.Since(m.pool.hangEnds) < lateMax+slack
 }

@@ -13,7 +13,7 @@ func RunsOnGrant(view View, id registry.MachineID, name unit.Name, o *registry.O
 	if !o.GetGranted() {
 		return false
 	}
-	for rec := range view.Range(registry.Prefix(registry.CopyOrdersOf(id))) {
+	for rec := range view.Range(registry.Prefix(registry.ReplicaOrdersOf(id))) {
 		d, err := registry.Decode[registry.Dataset](rec)
 		if err == nil && d.Primary == string(id) && slices.Contains(d.Users, string(name)) {
 			return d.RunsOnGrant()

@@ -22,7 +22,7 @@ const hourMs = 3600_000
 type shop struct {
 	*testing.T
 	store  registry.Store
-	copied *registry.Copy
+	copied *registry.Cache
 	unit   *registry.Unit
 }
 
@@ -33,7 +33,7 @@ func refOf(n int) run.Image {
 
 func newShop(t *testing.T) *shop {
 	s := &shop{T: t, store: mem.New(mem.Options{}), unit: &registry.Unit{Set: "shop", Target: registry.Target_LAUNCHED}}
-	s.copied = registry.NewCopy(s.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	s.copied = registry.NewCache(s.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- s.copied.Run(ctx) }()

@@ -120,7 +120,7 @@ func mayRun(p *status.Snapshot, m registry.MachineID) iter.Seq2[unit.Name, versi
 				return
 			}
 		}
-		for _, rec := range registry.Under[string](p.View, registry.CopyOrdersOf(m)) {
+		for _, rec := range registry.Under[string](p.View, registry.ReplicaOrdersOf(m)) {
 			d, _ := registry.Decode[registry.Dataset](rec) // one that can't be read has no standbys
 			if !slices.Contains(d.GetStandbys(), string(m)) {
 				continue

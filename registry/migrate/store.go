@@ -89,7 +89,7 @@ const (
 
 // Finish migrates again when the floor rises, and after a refused write. It returns when no such
 // run is left, or ctx ends. Call it after Migrate has returned nil, while copied is running.
-func (s *Store) Finish(ctx context.Context, copied *registry.Copy) {
+func (s *Store) Finish(ctx context.Context, copied *registry.Cache) {
 	for s.isRefused || !s.last.isFinal {
 		if s.isRefused {
 			backoff.Sleep(ctx, refusedPause)
@@ -104,7 +104,7 @@ func (s *Store) Finish(ctx context.Context, copied *registry.Copy) {
 
 // awaitFloor returns once the floor is this release, and the last run has not seen that, or has not
 // seen the cluster's record.
-func (s *Store) awaitFloor(ctx context.Context, copied *registry.Copy) {
+func (s *Store) awaitFloor(ctx context.Context, copied *registry.Cache) {
 	for backoff.Sleep(ctx, floorPause) {
 		changed := copied.Changed()
 		view := copied.View()

@@ -102,16 +102,16 @@ func (r *rig) migrate() *Store {
 }
 
 // start does what a control machine does, and returns its copy.
-func (r *rig) start() *registry.Copy {
+func (r *rig) start() *registry.Cache {
 	s := r.migrate()
-	copied := registry.NewCopy(s, []registry.Range{registry.Everything()}, quiet)
+	copied := registry.NewCache(s, []registry.Range{registry.Everything()}, quiet)
 	go func() { _ = copied.Run(r.t.Context()) }()
 	go s.Finish(r.t.Context(), copied)
 	synctest.Wait()
 	return copied
 }
 
-func (r *rig) wantPresentUnits(copied *registry.Copy) {
+func (r *rig) wantPresentUnits(copied *registry.Cache) {
 	r.t.Helper()
 	synctest.Wait()
 	n := 0

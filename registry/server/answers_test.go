@@ -44,7 +44,7 @@ func TestDeployerReadsNoTextOfAnAcknowledgement(t *testing.T) {
 	r := newRig(t)
 	const id problems.ID = "0123456789ab"
 	r.put(id.Key(), &registry.Acknowledgement{About: "payroll", Who: "ann", Why: "private", Bad: true})
-	must(t, r.copy.Fresh(r.ctx))
+	must(t, r.cache.Fresh(r.ctx))
 	list, err := problems.ListCall.Do(r.ctx, r.deployer("shop"), api.None{})
 	if err != nil || list.ByID[id] != (problems.Acknowledgement{Bad: true}) {
 		t.Errorf("got %v, %v", list, err)

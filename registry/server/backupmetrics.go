@@ -26,7 +26,7 @@ func (m *backupMetrics) Describe(to chan<- *prometheus.Desc) {
 
 func (m *backupMetrics) Collect(to chan<- prometheus.Metric) {
 	c := m.server.control.Load()
-	if c == nil || c.Copy.Revision() == 0 {
+	if c == nil || c.Cache.Revision() == 0 {
 		return
 	}
 	p := c.Cached()

@@ -20,7 +20,7 @@ func (r *rig) wantMetrics(prefix, want string) {
 			return
 		}
 		select { // the copy follows the registry, a little later
-		case <-r.copy.Changed():
+		case <-r.cache.Changed():
 		case <-time.After(10 * time.Millisecond):
 		}
 	}

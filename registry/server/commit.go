@@ -32,12 +32,12 @@ const (
 // So each transaction also writes a random receipt, and the history of that key tells which it
 // was. The records themselves can't tell: another caller may have written the same, or newer ones.
 func (c *Control) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
-	if rec, ok := c.Copy.Get(registry.ClusterKey); ok {
+	if rec, ok := c.Cache.Get(registry.ClusterKey); ok {
 		if _, err := registry.Decode[registry.Cluster](rec); err != nil {
 			return 0, api.Conflict("nothing is changed in a cluster that this machine's clusterd can't read: %v", err)
 		}
 	}
-	lowest, _ := c.Copy.Get(registry.FloorKey)
+	lowest, _ := c.Cache.Get(registry.FloorKey)
 	if err := version.Check(version.Current, version.ParseFloor(lowest.Value)); err != nil {
 		return 0, err
 	}
@@ -47,7 +47,7 @@ func (c *Control) Commit(ctx context.Context, guards []registry.Guard, ops []reg
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.wait, commitWait))
 	defer cancel()
 	for sent := 1; ; sent++ {
-		before, receipt := c.Copy.Revision(), []byte(rand.Text())
+		before, receipt := c.Cache.Revision(), []byte(rand.Text())
 		at, err := c.send(ctx,
 			append(slices.Clip(guards), registry.Guard{Key: canceledKey(receipt)}),
 			append(slices.Clip(ops), registry.Op{Key: registry.ReceiptKey, Value: receipt}))

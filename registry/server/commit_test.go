@@ -105,7 +105,7 @@ func TestDelayedWriteIsAppliedOnce(t *testing.T) {
 				_ = apply(late)
 			}
 		}
-		c := &Control{Copy: r.copy, Store: &scripted{
+		c := &Control{Cache: r.cache, Store: &scripted{
 			Store:        r.store,
 			beforeCancel: func() { reach("before its cancellation") },
 			steps: []func(func() error) error{
@@ -133,7 +133,7 @@ func (s fullStore) Commit(ctx context.Context, guards []registry.Guard, ops []re
 
 func TestFullRegistryTakesDeletions(t *testing.T) {
 	r := newRig(t)
-	c := &Control{Copy: r.copy, Store: fullStore{r.store}}
+	c := &Control{Cache: r.cache, Store: fullStore{r.store}}
 	if _, err := c.Commit(r.ctx, nil, []registry.Op{{Delete: registry.Single(registry.IngressKey)}}); err != nil {
 		t.Errorf("a deletion: %v", err)
 	}

@@ -28,7 +28,7 @@ func (m *confirmMetrics) Describe(to chan<- *prometheus.Desc) {
 
 func (m *confirmMetrics) Collect(to chan<- prometheus.Metric) {
 	c := m.server.control.Load()
-	if c == nil || c.Copy.Revision() == 0 {
+	if c == nil || c.Cache.Revision() == 0 {
 		return
 	}
 	p := c.Cached()

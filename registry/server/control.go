@@ -37,8 +37,8 @@ type Control struct {
 	// ClientWatcher makes the watches that last as long as a client's call; nil: Store does. There
 	// may be one for each machine, and Store.Progress would wake them all.
 	ClientWatcher registry.Watcher
-	// Copy mirrors everything, see CopyRanges. The code that creates it runs it, after SetControl.
-	Copy *registry.Copy
+	// Cache mirrors everything, see CacheRanges. The code that creates it runs it, after SetControl.
+	Cache *registry.Cache
 	// Authority and PeerAuthority issue certificates; GossipKey goes to machines
 	// that join.
 	Authority     *pki.Authority
@@ -109,15 +109,15 @@ const (
 	freshAgain = 100 * time.Millisecond
 )
 
-// CopyRanges is what Control.Copy must mirror.
-func CopyRanges() []registry.Range { return []registry.Range{registry.Everything()} }
+// CacheRanges is what Control.Copy must mirror.
+func CacheRanges() []registry.Range { return []registry.Range{registry.Everything()} }
 
 // prepare fills in what was left zero, once.
 func (c *Control) prepare(now func() time.Time) error {
 	if c.files != nil {
 		return nil // it was used before, and may still be read
 	}
-	if c.Store == nil || c.Copy == nil {
+	if c.Store == nil || c.Cache == nil {
 		return errors.New("serve the API as control machine: no registry given")
 	}
 	sliceKey, err := overlay.SliceKeyOf(c.Authority)
@@ -138,8 +138,8 @@ func (c *Control) prepare(now func() time.Time) error {
 	})
 	c.networks.SliceKey = sliceKey
 	c.tally = status.NewTally()
-	c.Copy.Subscribe(func(news registry.Changes) {
-		view := c.Copy.View()
+	c.Cache.Subscribe(func(news registry.Changes) {
+		view := c.Cache.View()
 		c.ingress.Update(news, view)
 		c.networks.Update(news, view)
 		c.directory.Update(news, view)
@@ -153,8 +153,8 @@ func (c *Control) prepare(now func() time.Time) error {
 // the registry says how long ago that was.
 func (c *Control) watchMissing(ctx context.Context) {
 	for {
-		changed := c.Copy.Changed()
-		c.noteMissing(c.Copy.View(), c.now())
+		changed := c.Cache.Changed()
+		c.noteMissing(c.Cache.View(), c.now())
 		// Changes come in bursts; one look each second is enough.
 		backoff.Sleep(ctx, time.Second)
 		select {
@@ -228,7 +228,7 @@ func (c *Control) health(now time.Time) status.Health {
 // leader etcd fails at once, so it is asked again until ctx ends.
 func (c *Control) catchUp(ctx context.Context) error {
 	for {
-		err := c.Copy.Fresh(ctx)
+		err := c.Cache.Fresh(ctx)
 		if !errors.Is(err, registry.ErrNoAnswer) || !backoff.Sleep(ctx, freshAgain) {
 			return err
 		}
@@ -280,16 +280,16 @@ func (c *Control) Recent(ctx context.Context) (*status.Snapshot, error) {
 	if err == nil {
 		return p, nil
 	}
-	if ctx.Err() != nil || c.Copy.Revision() == 0 || errors.Is(err, errAskAgain) {
+	if ctx.Err() != nil || c.Cache.Revision() == 0 || errors.Is(err, errAskAgain) {
 		return nil, fmt.Errorf("read the registry: %w", err)
 	}
 	p = c.Cached()
-	p.Stale = max(c.Copy.Age(), 1)
+	p.Stale = max(c.Cache.Age(), 1)
 	return p, nil
 }
 
 // Cached implements handler.Registry.
-func (c *Control) Cached() *status.Snapshot { return c.snapshotOf(c.Copy.View()) }
+func (c *Control) Cached() *status.Snapshot { return c.snapshotOf(c.Cache.View()) }
 
 func (c *Control) snapshotOf(view registry.View) *status.Snapshot {
 	now := c.now()

@@ -125,7 +125,7 @@ func TestReleaseNeedsItsSnapshot(t *testing.T) {
 	snapshots := r.withFullPool()
 	r.heldBy(machineB, "pgdata")
 	r.heldBy(machineB, "wal")
-	r.put(registry.CopyReportsOf(machineB)+"pgdata", &registry.DatasetCopy{Complete: true})
+	r.put(registry.ReplicaReportsOf(machineB)+"pgdata", &registry.DatasetReplica{Complete: true})
 	request := releaseOf("db.service", withPgdata+"Volume=wal:/w\n") // a new set, with the data of a destroyed one
 	request.NeedsSnapshot = true
 	refusal := fmt.Sprint(r.beginRelease(r.client, request))

@@ -38,7 +38,7 @@ func TestDeclarationsOutliveDisableAndRestore(t *testing.T) {
 	must(t, declare.ChangeCall.Send(r.ctx, r.client, lanDeclaration))
 	must(t, ingress.DisableCall.Send(r.ctx, r.client, api.None{}))
 	r.hasDeclarations(r.client, lanDeclaration)
-	saved, _ := r.copy.View().Get(registry.DeclarationsKey)
+	saved, _ := r.cache.View().Get(registry.DeclarationsKey)
 	cluster := registry.Record{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Id: testCluster})}
 	var b backup.Cluster
 	b.Records = []registry.Record{saved, cluster}

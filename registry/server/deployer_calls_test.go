@@ -247,8 +247,8 @@ func (r *rig) answersOf(t *testing.T, client *http.Client, call handler.Route, y
 
 // outsideShop are the records that a deployer of shop must leave alone.
 func (r *rig) outsideShop() (records []string) {
-	must(r.t, r.copy.Fresh(r.ctx))
-	for rec := range r.copy.View().Range(registry.Everything()) {
+	must(r.t, r.cache.Fresh(r.ctx))
+	for rec := range r.cache.View().Range(registry.Everything()) {
 		if strings.HasPrefix(rec.Key, oneoff.Key("shop", "")) {
 			continue // a lease may have any name, and counts only for a unit of its set
 		}

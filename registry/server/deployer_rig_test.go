@@ -18,15 +18,15 @@ func (r *rig) deployer(sets ...string) *api.Client {
 
 // withoutDefaults leaves the grants of some sets to the test: only a set's first deployer brings defaults.
 func (r *rig) withoutDefaults(sets []string) {
-	must(r.t, r.copy.Fresh(r.ctx))
+	must(r.t, r.cache.Fresh(r.ctx))
 	for _, set := range sets {
-		if ownership.AwaitsDefaults(r.copy.View(), set) {
+		if ownership.AwaitsDefaults(r.cache.View(), set) {
 			expired := &registry.OperatorCertificate{Role: "deployer", IssuedUnixMs: 1, Sets: []string{set}}
 			r.put(registry.OperatorKey("former-"+set),
 				&registry.Operator{Certificates: []*registry.OperatorCertificate{expired}})
 		}
 	}
-	must(r.t, r.copy.Fresh(r.ctx))
+	must(r.t, r.cache.Fresh(r.ctx))
 }
 
 func (r *rig) firstDeployer(sets ...string) *api.Client {

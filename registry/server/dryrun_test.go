@@ -94,7 +94,7 @@ func TestApplyLargerThanARequest(t *testing.T) {
 	}
 	delete(a.Files, "unnamed")
 	for hash := range a.Files {
-		if _, stored := r.copy.Get(registry.FileKey(hash)); !stored {
+		if _, stored := r.cache.Get(registry.FileKey(hash)); !stored {
 			t.Errorf("file %s is not stored", hash.Short())
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 func (r *rig) endpoints(c *api.Client, all ...string) string {
 	r.t.Helper()
-	must(r.t, r.copy.Fresh(r.ctx))
+	must(r.t, r.cache.Fresh(r.ctx))
 	list, err := logins.ListCall.With("all", all...).Do(r.ctx, c, api.None{})
 	must(r.t, err)
 	var rows []string
@@ -59,7 +59,7 @@ func TestEndpointsHaveTheRecordedLogins(t *testing.T) {
 	}
 	r.wantText("a viewer", r.endpoints(r.as(pki.Viewer, "vic")), "alpha control ssh://ada@a.test?sudo")
 	r.wantText("a deployer", r.endpoints(r.deployer("shop"), "yes"), "alpha control")
-	if !registry.Lookup[registry.Settings](r.copy.View(), registry.SettingsKey(machineA)).GetCordon() {
+	if !registry.Lookup[registry.Settings](r.cache.View(), registry.SettingsKey(machineA)).GetCordon() {
 		t.Error("the login has replaced the other settings")
 	}
 }

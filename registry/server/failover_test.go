@@ -48,7 +48,7 @@ func TestForwardLeavesAMachineThatIsCutOff(t *testing.T) {
 	cutOff, _, tcp := serve(t, ctx, &running, Config{Version: "test", Cluster: testCluster, Machine: machineC, Credentials: r.credentials(pki.Control, string(machineC))})
 	store := mem.New(mem.Options{})
 	store.Cut()
-	if err := cutOff.SetControl(&Control{Store: store, Copy: registry.NewCopy(store, CopyRanges(), slog.New(slog.DiscardHandler)),
+	if err := cutOff.SetControl(&Control{Store: store, Cache: registry.NewCache(store, CacheRanges(), slog.New(slog.DiscardHandler)),
 		Authority: r.control.Authority, PeerAuthority: r.control.PeerAuthority, GossipKey: r.control.GossipKey, wait: r.control.wait}); err != nil {
 		t.Fatal(err)
 	}

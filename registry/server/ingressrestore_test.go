@@ -18,8 +18,8 @@ func TestIngressSettingsOutliveARestore(t *testing.T) {
 	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha", Api: r.tcp,
 		Addresses: []string{"192.0.2.1/24"}})
 	must(t, ingress.EnableCall.Send(r.ctx, r.client, ingress.Settings{Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.9/24")}}))
-	must(t, r.copy.Fresh(r.ctx))
-	saved := ingress.LastChange(r.copy.View())
+	must(t, r.cache.Fresh(r.ctx))
+	saved := ingress.LastChange(r.cache.View())
 	for _, key := range []string{registry.IngressKey, registry.IngressChangeKey, registry.UnitKey(unit.IngressAddress)} {
 		r.write(registry.Op{Delete: registry.Single(key)})
 	}
@@ -27,8 +27,8 @@ func TestIngressSettingsOutliveARestore(t *testing.T) {
 	handBack := func(change *registry.IngressChange, answer string, addresses int) {
 		t.Helper()
 		err := ingress.RestoreCall.Send(r.ctx, r.as(pki.Machine, string(machineA)), ingress.SavedChange{Record: registry.Encode(change)})
-		must(t, r.copy.Fresh(r.ctx))
-		if got := registry.Lookup[registry.Ingress](r.copy.View(), registry.IngressKey); !strings.Contains(fmt.Sprint(err), answer) || len(got.GetAddresses()) != addresses {
+		must(t, r.cache.Fresh(r.ctx))
+		if got := registry.Lookup[registry.Ingress](r.cache.View(), registry.IngressKey); !strings.Contains(fmt.Sprint(err), answer) || len(got.GetAddresses()) != addresses {
 			t.Fatalf("want %q and %d addresses, got %v and %v", answer, addresses, err, got)
 		}
 	}

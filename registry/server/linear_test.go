@@ -225,11 +225,11 @@ func (r *rig) secondControl() *api.Client {
 	})
 	store := forgetful{r.store}
 	control := &Control{
-		Store: store, Copy: registry.NewCopy(store, CopyRanges(), server.Log), Authority: r.authority,
+		Store: store, Cache: registry.NewCache(store, CacheRanges(), server.Log), Authority: r.authority,
 		PeerAuthority: r.control.PeerAuthority, GossipKey: r.control.GossipKey, wait: r.control.wait,
 	}
 	must(r.t, server.SetControl(control))
-	running.Go(func() { _ = control.Copy.Run(ctx) })
+	running.Go(func() { _ = control.Cache.Run(ctx) })
 	running.Go(func() { server.Run(ctx) })
 	r.machine(machineB, "beta", tcp)
 	r.alive(machineB)

@@ -34,7 +34,7 @@ func (r *rig) manyUnits(n int, text string) (names []unit.Name) {
 		r.assign(on, name, registry.Target_LAUNCHED)
 		r.observe(on, name, "active", "running")
 	}
-	must(r.t, r.copy.Fresh(r.ctx)) // the copy is thousands of revisions behind, which no request waits for
+	must(r.t, r.cache.Fresh(r.ctx)) // the copy is thousands of revisions behind, which no request waits for
 	slices.Sort(names)
 	return names
 }

@@ -36,9 +36,9 @@ func newMetrics(s *Server) (*metrics, error) {
 	}
 	control := ofControl("clusterd_control", "1 on a control machine.", func(*binding) float64 { return 1 })
 	revision := ofControl("clusterd_copy_revision", "The registry's revision up to which this machine's copy is complete; 0 without one.",
-		func(c *binding) float64 { return float64(c.Copy.Revision()) })
+		func(c *binding) float64 { return float64(c.Cache.Revision()) })
 	age := ofControl("clusterd_copy_age_seconds", "How long ago the registry last confirmed this machine's copy; 0 without one.",
-		func(c *binding) float64 { return c.Copy.Age().Seconds() })
+		func(c *binding) float64 { return c.Cache.Age().Seconds() })
 	collectors := []prometheus.Collector{
 		m.requests, m.problems, control, revision, age, newClusterMetrics(s), newBackupMetrics(s), newConfirmMetrics(s),
 	}
@@ -92,7 +92,7 @@ func (m *clusterMetrics) Describe(to chan<- *prometheus.Desc) {
 
 func (m *clusterMetrics) Collect(to chan<- prometheus.Metric) {
 	c := m.server.control.Load()
-	if c == nil || c.Copy.Revision() == 0 {
+	if c == nil || c.Cache.Revision() == 0 {
 		return
 	}
 	counts := c.tally.Count(c.Cached)
@@ -138,7 +138,7 @@ func (m expiryMetrics) Collect(to chan<- prometheus.Metric) {
 	}
 	people := prometheus.NewDesc("clusterd_operator_certificate_expiry_timestamp_seconds",
 		"When the last certificate of an operator expires, revoked ones left out. Each control machine reports the whole cluster.", []string{"operator"}, nil)
-	for rec := range c.Copy.View().Range(registry.Prefix(registry.OperatorsPrefix)) {
+	for rec := range c.Cache.View().Range(registry.Prefix(registry.OperatorsPrefix)) {
 		record, err := registry.Decode[registry.Operator](rec)
 		if end := lastExpiryUnixMs(record); err == nil && end != 0 {
 			to <- prometheus.MustNewConstMetric(people, prometheus.GaugeValue, float64(end/1000), strings.TrimPrefix(rec.Key, registry.OperatorsPrefix))

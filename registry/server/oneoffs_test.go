@@ -18,8 +18,8 @@ func TestLeasesOfOneOffUnits(t *testing.T) {
 		return c.At(set).At(name).Send(r.ctx, client, api.None{})
 	}
 	leases := func() []registry.Record {
-		must(t, r.copy.Fresh(r.ctx))
-		return slices.Collect(r.copy.View().Range(registry.Prefix(oneoff.Prefix)))
+		must(t, r.cache.Fresh(r.ctx))
+		return slices.Collect(r.cache.View().Range(registry.Prefix(oneoff.Prefix)))
 	}
 	must(t, call(oneoff.RenewCall, r.client, "zebra", "a.service"))
 	first := leases()[0]

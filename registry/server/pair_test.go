@@ -32,9 +32,9 @@ func TestPlanWarnsWhereTheEngineWouldPutAPrimary(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			r := newRig(t)
 			r.machine(machineB, "beta", r.tcp)
-			must(t, r.copy.Fresh(r.ctx))
+			must(t, r.cache.Fresh(r.ctx))
 			for _, id := range []registry.MachineID{machineA, machineB} {
-				m := registry.Lookup[registry.Machine](r.copy.View(), registry.MachineKey(id))
+				m := registry.Lookup[registry.Machine](r.cache.View(), registry.MachineKey(id))
 				m.Facts = map[string]string{registry.FactPool: registry.PoolBtrfs, "hostname": m.Hostname}
 				r.put(registry.MachineKey(id), m)
 			}

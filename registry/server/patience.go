@@ -67,7 +67,7 @@ func (c *Control) freshForReader(ctx context.Context) (*status.Snapshot, error) 
 	} else if p != nil {
 		return p, nil
 	}
-	age := c.stall.age(time.Now().Add(-c.Copy.Age()))
+	age := c.stall.age(time.Now().Add(-c.Cache.Age()))
 	until, isPatient := ctx.Value(patienceKey{}).(time.Time)
 	if !isPatient {
 		return c.freshWithin(ctx, freshWait)

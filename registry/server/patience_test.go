@@ -31,8 +31,8 @@ func TestReadsOutlastAStall(t *testing.T) {
 			store := mem.New(mem.Options{})
 			_, err := store.Commit(t.Context(), nil, []registry.Op{{Key: registry.ClusterKey, Value: []byte("x")}})
 			must(t, err)
-			c := &Control{now: time.Now, Copy: registry.NewCopy(store, CopyRanges(), slog.New(slog.DiscardHandler))}
-			go c.Copy.Run(t.Context())
+			c := &Control{now: time.Now, Cache: registry.NewCache(store, CacheRanges(), slog.New(slog.DiscardHandler))}
+			go c.Cache.Run(t.Context())
 			synctest.Wait()
 			<-time.After(time.Hour) // an idle cluster is not in an outage
 			store.Cut()

@@ -76,9 +76,9 @@ func TestProviderOfTheIngress(t *testing.T) {
 		state, err := ingress.EnableCall.Do(r.ctx, r.client, settings)
 		got := fmt.Sprint(err)
 		if err == nil {
-			must(t, r.copy.Fresh(r.ctx))
-			u := registry.Lookup[registry.Unit](r.copy.View(), registry.UnitKey(unit.IngressAddress))
-			got = fmt.Sprintf("provider %v secrets %v %v\n%s", state.Settings.Provider, u.GetSecrets(), state.Warnings, r.copy.View().File(unit.Hash(u.GetFile())))
+			must(t, r.cache.Fresh(r.ctx))
+			u := registry.Lookup[registry.Unit](r.cache.View(), registry.UnitKey(unit.IngressAddress))
+			got = fmt.Sprintf("provider %v secrets %v %v\n%s", state.Settings.Provider, u.GetSecrets(), state.Warnings, r.cache.View().File(unit.Hash(u.GetFile())))
 		} else if api.ExitCode(err) != 2 {
 			t.Errorf("%s: exit code %d, want 2", tt.name, api.ExitCode(err))
 		}

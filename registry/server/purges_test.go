@@ -33,8 +33,8 @@ func leadingRig(t *testing.T) *rig {
 
 func (r *rig) freshView() registry.View {
 	r.t.Helper()
-	must(r.t, r.copy.Fresh(r.ctx))
-	return r.copy.View()
+	must(r.t, r.cache.Fresh(r.ctx))
+	return r.cache.View()
 }
 
 func (r *rig) holds(key string) bool {

@@ -37,7 +37,7 @@ func TestReceivers(t *testing.T) {
 	if err := receiver.TestCall.At("r1").Send(r.ctx, admin, api.None{}); !strings.Contains(fmt.Sprint(err), "HUNTER2") {
 		t.Errorf("the sender did not get the URL: %v", err)
 	}
-	if rec, _ := r.copy.Get(registry.ReceiverKey("r1")); strings.Contains(string(rec.Value), "hunter2") {
+	if rec, _ := r.cache.Get(registry.ReceiverKey("r1")); strings.Contains(string(rec.Value), "hunter2") {
 		t.Errorf("the URL is not sealed: %q", rec.Value)
 	}
 	for _, name := range []string{"r1", "r2", "r3"} {

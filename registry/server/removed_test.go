@@ -22,7 +22,7 @@ func (r *rig) removeB() {
 	if _, err := r.client.RemoveMachine(r.ctx, machineB, true); err != nil {
 		r.t.Fatal(err)
 	}
-	must(r.t, r.copy.Fresh(r.ctx))
+	must(r.t, r.cache.Fresh(r.ctx))
 }
 
 func TestRemovedMachineIsRefusedOnEveryRoute(t *testing.T) {
@@ -36,7 +36,7 @@ func TestRemovedMachineIsRefusedOnEveryRoute(t *testing.T) {
 	defer running.Wait()
 	defer cancel()
 	ordinary, _, ordinaryAt := serve(t, ctx, &running, Config{Cluster: testCluster, Machine: machineC, Credentials: r.credentials(pki.Machine, string(machineC))})
-	ordinary.LearnOperators(r.copy.View())
+	ordinary.LearnOperators(r.cache.View())
 
 	for kind, at := range map[string]string{"a control machine": r.tcp, "an ordinary machine": ordinaryAt} {
 		for _, credentials := range held {
@@ -53,9 +53,9 @@ func TestRemovedMachineIsRefusedOnEveryRoute(t *testing.T) {
 	// A stored copy of the mark may outlast the mark itself, and counts only for earlier certificates.
 	left := registry.Encode(&registry.Removed{RemovedUnixMs: time.Now().Add(-time.Minute).UnixMilli()})
 	r.write(registry.Op{Key: registry.FormerKey(machineB), Value: left}, registry.Op{Delete: registry.Single(registry.RemovedKey(machineB))})
-	must(t, r.copy.Fresh(r.ctx))
-	ordinary.LearnOperators(r.copy.View())
-	r.server.LearnOperators(r.copy.View())
+	must(t, r.cache.Fresh(r.ctx))
+	ordinary.LearnOperators(r.cache.View())
+	r.server.LearnOperators(r.cache.View())
 	for _, at := range []string{r.tcp, ordinaryAt} {
 		if _, err := r.dial("https://"+at, r.credentials(pki.Machine, string(machineB)).ClientTLS(pki.Machine, pki.Control)).Version(r.ctx); err != nil {
 			t.Errorf("after it has joined again: %v", err)
@@ -105,14 +105,14 @@ func TestRemovalReachesOrdinaryMachines(t *testing.T) {
 	r := newRig(t)
 	held := r.credentials(pki.Machine, string(machineB))
 	r.put(registry.FormerKey(machineB), &registry.Removed{RemovedUnixMs: time.Now().UnixMilli()})
-	must(t, r.copy.Fresh(r.ctx))
+	must(t, r.cache.Fresh(r.ctx))
 	var running sync.WaitGroup
 	defer running.Wait()
 	ctx, cancel := context.WithTimeout(r.ctx, 20*time.Second)
 	defer cancel()
 	config := Config{Cluster: testCluster, Machine: machineC, Credentials: r.credentials(pki.Machine, string(machineC)), Keep: pki.Dir{Path: t.TempDir()}}
-	unread := registry.NewCopy(r.store, CopyRanges(), r.server.Log)
-	for _, view := range []registry.View{r.copy.View(), unread.View()} {
+	unread := registry.NewCache(r.store, CacheRanges(), r.server.Log)
+	for _, view := range []registry.View{r.cache.View(), unread.View()} {
 		ordinary, _, at := serve(t, ctx, &running, config)
 		ordinary.LearnOperators(view)
 		_, err := r.dial("https://"+at, held.ClientTLS(pki.Machine, pki.Control)).Version(ctx)
@@ -129,8 +129,8 @@ func TestRemovalKeepsTheMachinesFencingPromise(t *testing.T) {
 		&registry.Machine{Hostname: "beta", Facts: map[string]string{registry.FactFencing: promise.String()}})
 	_, err := r.client.RemoveMachine(r.ctx, "beta", false)
 	must(t, err)
-	must(t, r.copy.Fresh(r.ctx))
-	stored, _ := r.copy.Get(registry.RemovedKey(machineB))
+	must(t, r.cache.Fresh(r.ctx))
+	stored, _ := r.cache.Get(registry.RemovedKey(machineB))
 	mark, err := registry.Decode[registry.Removed](stored)
 	must(t, err)
 	if mark.FencesWithinMs != 45_000 || mark.RemovedUnixMs == 0 || stored.Lease == 0 {

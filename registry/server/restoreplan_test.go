@@ -181,7 +181,7 @@ func TestRestoreGivesUpOnlyADeadPrimary(t *testing.T) {
 	refused("add --replace", volumeop.Request{Volumes: d.Volumes, Backup: &api.BackupRestore{}})
 	refused("wal was lost together with rows", volumeop.Request{Volumes: d.Volumes[:1], Backup: replace})
 
-	r.put(registry.CopyReportsOf(machineB)+"rows", &registry.DatasetCopy{Complete: true})
+	r.put(registry.ReplicaReportsOf(machineB)+"rows", &registry.DatasetReplica{Complete: true})
 	r.wantRestorePlan(r.client, shop, "may be newer than the backup")
 	refused("since the plan", volumeop.Request{Backups: plan.Applications[0].Backups, Backup: replace})
 }

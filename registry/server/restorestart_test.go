@@ -10,10 +10,10 @@ import (
 
 func TestRestorePlanWaitsForTheNewSiteToRegister(t *testing.T) {
 	r := newRestoreRig(t, "running")
-	must(t, r.copy.Fresh(r.ctx))
-	beta := registry.Lookup[registry.Machine](r.copy.View(), registry.MachineKey(machineB))
+	must(t, r.cache.Fresh(r.ctx))
+	beta := registry.Lookup[registry.Machine](r.cache.View(), registry.MachineKey(machineB))
 	r.write(registry.Op{Delete: registry.Single(registry.AliveKey(machineA))}, registry.Op{Delete: registry.Single(registry.MachineKey(machineB))})
-	must(t, r.copy.Fresh(r.ctx))
+	must(t, r.cache.Fresh(r.ctx))
 	registered := make(chan struct{})
 	time.AfterFunc(100*time.Millisecond, func() {
 		defer close(registered)

@@ -44,7 +44,7 @@ type rig struct {
 	t         testing.TB
 	ctx       context.Context
 	store     *mem.Store
-	copy      *registry.Copy
+	cache     *registry.Cache
 	authority *pki.Authority
 	server    *Server
 	control   *Control
@@ -89,8 +89,8 @@ func rigThatWaits(t testing.TB, wait time.Duration) *rig {
 	must(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &rig{t: t, ctx: ctx, store: mem.New(mem.Options{}), authority: authority, clock: &clockAt{}, log: &safeText{}}
-	r.copy = registry.NewCopy(r.store, CopyRanges(), slog.New(slog.DiscardHandler))
-	r.control = &Control{Store: r.store, Copy: r.copy, Authority: authority, PeerAuthority: peers, GossipKey: make([]byte, 32), wait: wait, Deliver: echoURL}
+	r.cache = registry.NewCache(r.store, CacheRanges(), slog.New(slog.DiscardHandler))
+	r.control = &Control{Store: r.store, Cache: r.cache, Authority: authority, PeerAuthority: peers, GossipKey: make([]byte, 32), wait: wait, Deliver: echoURL}
 	var running sync.WaitGroup
 	t.Cleanup(func() { cancel(); running.Wait() })
 
@@ -101,7 +101,7 @@ func rigThatWaits(t testing.TB, wait time.Duration) *rig {
 		Log: slog.New(slog.NewTextHandler(r.log, nil)),
 	})
 	must(t, r.server.SetControl(r.control))
-	running.Go(func() { _ = r.copy.Run(ctx) })
+	running.Go(func() { _ = r.cache.Run(ctx) })
 	running.Go(func() { r.server.Run(ctx) })
 	r.startOperations()
 	r.put(registry.ClusterKey, &registry.Cluster{Id: testCluster})

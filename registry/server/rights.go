@@ -184,8 +184,8 @@ func (s *Server) learnRevoked(known pki.Revoked) {
 // written again.
 func (s *Server) followOperators(ctx context.Context, c *binding) {
 	for {
-		changed := c.Copy.Changed()
-		view := c.Copy.View()
+		changed := c.Cache.Changed()
+		view := c.Cache.View()
 		s.LearnOperators(view)
 		var again <-chan time.Time
 		if view.Revision() > 0 {
@@ -263,7 +263,7 @@ func (s *Server) noteFirstUse(ctx context.Context, c *binding, who handler.Calle
 		s.rights.noted[serial] = s.Now()
 	}
 	s.rights.mu.Unlock()
-	if record, _, err := operators.Record(c.Copy.View(), who.ID.Name); !due || err != nil || operators.IsListed(record, who) {
+	if record, _, err := operators.Record(c.Cache.View(), who.ID.Name); !due || err != nil || operators.IsListed(record, who) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, noteWait)
@@ -280,8 +280,8 @@ func (s *Server) refuseRemoved(ctx context.Context, who handler.Caller) error {
 		return nil
 	}
 	m := registry.MachineID(who.ID.Name)
-	if c := s.control.Load(); c != nil && c.Copy.Revision() > 0 {
-		if _, marked := c.Copy.Get(registry.RemovedKey(m)); !marked {
+	if c := s.control.Load(); c != nil && c.Cache.Revision() > 0 {
+		if _, marked := c.Cache.Get(registry.RemovedKey(m)); !marked {
 			return nil
 		}
 		return c.writer.RefuseRemoved(ctx, m) // the copy may not know yet that it has joined again

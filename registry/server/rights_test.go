@@ -168,8 +168,8 @@ func TestRevocationsOutliveTheRegistry(t *testing.T) {
 	ctx, cancel := context.WithTimeout(r.ctx, 5*time.Second)
 	defer cancel()
 	for {
-		changed := other.copy.Changed()
-		if _, there := other.copy.Get(registry.OperatorKey("vera")); there {
+		changed := other.cache.Changed()
+		if _, there := other.cache.Get(registry.OperatorKey("vera")); there {
 			return
 		}
 		select {
@@ -183,7 +183,7 @@ func TestRevocationsOutliveTheRegistry(t *testing.T) {
 // The machine that revokes knows of it before its copy of the registry does.
 func TestLaggingCopyRewritesNoRevocation(t *testing.T) {
 	r := newRig(t)
-	before := r.copy.View()
+	before := r.cache.View()
 	_, err := r.client.RevokeOperator(api.WithReason(r.ctx, "laptop stolen"), "vera")
 	must(t, err)
 	if !r.server.restoreRevocations(r.ctx, r.server.control.Load(), before) {

@@ -181,7 +181,7 @@ type binding struct {
 
 func (s *Server) bind(c *Control) *binding {
 	e := &handler.Env{Cluster: s.Cluster, Machine: s.Machine, Local: s.Local, Now: s.Now, Log: s.Log,
-		Heartbeat: cmp.Or(c.beat, api.WatchBeat), Registry: c, Copy: c.Copy, Notice: c.Notice}
+		Heartbeat: cmp.Or(c.beat, api.WatchBeat), Registry: c, Cache: c.Cache, Notice: c.Notice}
 	w := handler.NewWriter(e, c.Store, c.Commit)
 	backups := replica.Lister{Remote: handler.NewRemote(e, s.Peers), Authority: c.Authority}
 	return &binding{Control: c, env: e, writer: w, routes: s.routes(c, e, e, w), backups: backups}

@@ -16,7 +16,7 @@ func TestNewerSchema(t *testing.T) {
 	r := newRig(t)
 	r.mustSubmit(web, "inactive", "web.service")
 	r.put(registry.ClusterKey, &registry.Cluster{Version: registry.RecordVersion + 1, Id: testCluster, Epoch: 1})
-	must(t, r.copy.Fresh(r.ctx))
+	must(t, r.cache.Fresh(r.ctx))
 	_, err := r.submit(web, "launched", "other.service")
 	p := api.ProblemOf(err)
 	if p.Status != http.StatusConflict || !golden.Equal(t, p.Message, "pin:newer-record cluster/id 2 1") {
@@ -26,6 +26,6 @@ func TestNewerSchema(t *testing.T) {
 		t.Errorf("the list is %q", got)
 	}
 	r.put(registry.ClusterKey, &registry.Cluster{Id: testCluster, Epoch: 1})
-	must(t, r.copy.Fresh(r.ctx))
+	must(t, r.cache.Fresh(r.ctx))
 	r.mustSubmit(web, "launched", "other.service")
 }

@@ -82,7 +82,7 @@ func TestRevokedSerialsOutliveTheRegistry(t *testing.T) {
 	if _, err := old.Units(r.ctx); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("after a restore: %v", err)
 	}
-	must(t, r.copy.Fresh(r.ctx))
+	must(t, r.cache.Fresh(r.ctx))
 	ctx, cancel := context.WithTimeout(r.ctx, 10*time.Second)
 	defer cancel()
 	r.server.control.Load().env.Await(ctx, registry.OperatorKey("ann"), true, 10*time.Second)

@@ -131,8 +131,8 @@ func TestSetDefaults_OnlyANewCopyIsClosed(t *testing.T) {
 		request := releaseOf(unit.Name(set+"-web.service"), text)
 		request.Interrupt = true
 		done, err := api.ReleaseCall.At(set).Do(r.ctx, r.client, request)
-		must(t, r.copy.Fresh(r.ctx))
-		return fmt.Sprint(answered(done.Notes, err), " closed=", shortnames.IsClosed(r.copy.View(), set))
+		must(t, r.cache.Fresh(r.ctx))
+		return fmt.Sprint(answered(done.Notes, err), " closed=", shortnames.IsClosed(r.cache.View(), set))
 	}
 	r.mustApplyAll(startedIn("old", "old-web.service", "[Service]\nExecStart=/bin/web\n[X-Cluster]\nAppliedAs=old\n"))
 	r.expect("a stored copy", applyAs("old", "2"), "0 closed=false")

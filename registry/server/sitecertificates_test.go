@@ -37,8 +37,8 @@ func TestBadValuesDoNotDisplaceAGoodCertificate(t *testing.T) {
 	} {
 		must(t, api.SetSecretsCall.Send(r.ctx, r.client, api.SecretValues{Secrets: []api.SecretValue{{Name: "tls", Text: step.value}}}))
 		r.mustApplyAll(intoSet("shop", "web.service", fronted("shop", "Route=a.shop.example b.shop.example\nRouteCertificate=tls")))
-		must(t, r.copy.Fresh(r.ctx))
-		if got := fmt.Sprint(registry.Lookup[registry.Secret](r.copy.View(), registry.SecretKey("tls")).Kept); got != step.kept {
+		must(t, r.cache.Fresh(r.ctx))
+		if got := fmt.Sprint(registry.Lookup[registry.Secret](r.cache.View(), registry.SecretKey("tls")).Kept); got != step.kept {
 			t.Errorf("%s: the revisions %s are kept, want %s", step.name, got, step.kept)
 		}
 	}

@@ -26,8 +26,8 @@ func TestAVolumeOnAGrantCanBePromoted(t *testing.T) {
 		r := withOpenGrant(t, runsOn)
 		r.alive(machineC)
 		err := api.PromoteVolumeCall.At("rows").Send(r.ctx, r.client, api.None{})
-		must(t, r.copy.Fresh(r.ctx))
-		asked := registry.Lookup[registry.Dataset](r.copy.View(), registry.DatasetKey("rows")).GetAcceptLoss()
+		must(t, r.cache.Fresh(r.ctx))
+		asked := registry.Lookup[registry.Dataset](r.cache.View(), registry.DatasetKey("rows")).GetAcceptLoss()
 		if asked != runsOn || (err == nil) != runsOn {
 			t.Errorf("on a grant: %t; the leader is asked: %t, %v", runsOn, asked, err)
 		}

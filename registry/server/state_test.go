@@ -178,11 +178,11 @@ func TestMachineIsAwayWhileItsLeaseLasts(t *testing.T) {
 
 func TestSuspectedMachine(t *testing.T) {
 	r := newRig(t)
-	p := status.New(r.copy.View(), status.NewFiles(), status.Health{Suspected: func(registry.MachineID) bool { return true }}, r.clock.now())
+	p := status.New(r.cache.View(), status.NewFiles(), status.Health{Suspected: func(registry.MachineID) bool { return true }}, r.clock.now())
 	if _, err := r.client.Machines(r.ctx); err != nil { // so that the copy has A
 		t.Fatal(err)
 	}
-	p = status.New(r.copy.View(), status.NewFiles(), p.Health, r.clock.now())
+	p = status.New(r.cache.View(), status.NewFiles(), p.Health, r.clock.now())
 	if got := p.AllMachines(nil); len(got) != 1 || got[0].State != api.StateSuspect {
 		t.Errorf("got %+v", got)
 	}
@@ -214,7 +214,7 @@ func TestMachineWithoutALeaseIsDeadWhenGossipAgrees(t *testing.T) {
 func TestMachineIsAwayByTheClockHere(t *testing.T) {
 	r := newRig(t)
 	r.machine(machineB, "beta", "127.0.0.1:1")
-	r.control.noteMissing(r.copy.View(), r.clock.now()) // so that it was looked at before
+	r.control.noteMissing(r.cache.View(), r.clock.now()) // so that it was looked at before
 	r.put(registry.AwayKey(machineB), &registry.Away{SinceUnixMs: r.clock.now().Add(-20 * time.Minute).UnixMilli()})
 	if got := r.machines(); got != "alpha alive, beta away" {
 		t.Errorf("a machine whose clock is 20 minutes slow: %s", got)
@@ -311,7 +311,7 @@ func TestRemoveControlMachine(t *testing.T) {
 		must(t, err)
 		return gone
 	}
-	must(t, r.copy.Fresh(r.ctx))
+	must(t, r.cache.Fresh(r.ctx))
 	first, second := plan("beta"), plan("gamma")
 	if _, err := r.store.Commit(r.ctx, first.Guards, first.Ops); err != nil {
 		t.Fatal(err)
@@ -427,7 +427,7 @@ func TestNoListBeforeTheRegistryWasRead(t *testing.T) {
 	t.Parallel() // it waits for a while
 	r := newRig(t)
 	r.store.Cut()
-	must(t, r.server.SetControl(&Control{Store: r.store, Copy: registry.NewCopy(r.store, CopyRanges(), r.server.Log)}))
+	must(t, r.server.SetControl(&Control{Store: r.store, Cache: registry.NewCache(r.store, CacheRanges(), r.server.Log)}))
 	if units, err := r.client.Units(r.ctx); api.ExitCode(err) != api.ExitNoAnswer {
 		t.Errorf("got %+v, %v", units, err)
 	}

@@ -29,7 +29,7 @@ func serveUnitMetrics(s *Server, r *handler.Request) error {
 	}
 	here.Machine = s.Machine
 	metrics := unitMetrics{here: here, units: slices.Values([]api.Unit{})}
-	if c := s.control.Load(); c != nil && c.Copy.Revision() != 0 {
+	if c := s.control.Load(); c != nil && c.Cache.Revision() != 0 {
 		p := c.Cached()
 		if err := r.AwaitTurn(len(p.Known()), 0); err != nil { // Prometheus's library holds all series at once
 			return err

@@ -45,7 +45,7 @@ func TestClusterRefusesLossesWithoutConsent(t *testing.T) {
 	} {
 		r := protectedShopRig(t)
 		r.setSecret("db", "swordfish")
-		before := r.copy.View().Revision()
+		before := r.cache.View().Revision()
 		err := call(r.ctx, r)
 		refusal, _ := errors.AsType[*api.Problem](err)
 		if api.IDOf(err) != api.Unprotects || api.ExitCode(err) != api.ExitRefused || len(refusal.Unprotects.Losses) == 0 {

@@ -32,7 +32,7 @@ type historyMachine struct {
 	hostname       string
 	kept, complete bool
 	away           bool
-	report         *registry.DatasetCopy
+	report         *registry.DatasetReplica
 	deletions      atomic.Int32
 }
 
@@ -72,7 +72,7 @@ func historyRig(t *testing.T, primary, standby *historyMachine) *rig {
 			r.alive(id)
 		}
 		if m.report != nil {
-			r.put(registry.CopyReportsOf(id)+"db", m.report)
+			r.put(registry.ReplicaReportsOf(id)+"db", m.report)
 		}
 	}
 	r.put(registry.DatasetKey("db"), &registry.Dataset{Volumes: []string{"rows"}, Copies: 2, Primary: string(machineB), Standbys: []string{string(machineC)}})
@@ -81,14 +81,14 @@ func historyRig(t *testing.T, primary, standby *historyMachine) *rig {
 
 func TestEachSnapshotIsListedOnce(t *testing.T) {
 	type machine = historyMachine
-	reported := &registry.DatasetCopy{Kept: []string{keptPath}}
+	reported := &registry.DatasetReplica{Kept: []string{keptPath}}
 	for _, row := range []struct {
 		name             string
 		primary, standby *machine
 		want             string
 	}{
 		{"on the holder", &machine{}, &machine{}, "manual beta 2, 0 missing"},
-		{"where it is undamaged", &machine{report: &registry.DatasetCopy{DamagedSnapshots: []string{manualName}}}, &machine{}, "manual gamma 2, 0 missing"},
+		{"where it is undamaged", &machine{report: &registry.DatasetReplica{DamagedSnapshots: []string{manualName}}}, &machine{}, "manual gamma 2, 0 missing"},
 		{"kept writes", &machine{}, &machine{kept: true}, "manual beta 2, kept gamma 1, 0 missing"},
 		{"kept writes that were just deleted", &machine{}, &machine{report: reported}, "manual beta 2, 0 missing"},
 		{"a machine that is away may have more", &machine{}, &machine{away: true, report: reported}, "manual beta 1, kept gamma 1, 1 missing"},
@@ -131,7 +131,7 @@ func TestSnapshotsAreExportedAndDeletedWhereTheyAre(t *testing.T) {
 }
 
 func TestScrubNamesAMachineThatIsAway(t *testing.T) {
-	r := historyRig(t, &historyMachine{report: &registry.DatasetCopy{Damage: "rows/f"}}, &historyMachine{away: true})
+	r := historyRig(t, &historyMachine{report: &registry.DatasetReplica{Damage: "rows/f"}}, &historyMachine{away: true})
 	found, err := api.ScrubVolumeCall.At("rows").Do(r.ctx, r.client, api.ScrubRequest{ID: "1"})
 	must(t, err)
 	if found.Copies[0].Damage != "rows/f" || !strings.Contains(found.Copies[1].Problem, "machine gamma is") {
@@ -139,7 +139,7 @@ func TestScrubNamesAMachineThatIsAway(t *testing.T) {
 	}
 }
 func TestDamageAndKeptWritesNeedAttention(t *testing.T) {
-	type report = registry.DatasetCopy
+	type report = registry.DatasetReplica
 	damaged := &report{Damage: "rows/f", InSync: []string{string(machineC)}}
 	for want, reports := range map[string][2]*report{
 		"damaged on its holder beta: rows/f":        {damaged, nil},

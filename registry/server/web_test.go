@@ -86,8 +86,8 @@ func TestWebLinkWorksOnce(t *testing.T) {
 		t.Errorf("one link has begun %d sessions", begun.Load())
 	}
 	late := r.link(ada)
-	must(t, r.copy.Fresh(r.ctx))
-	for rec := range r.copy.View().Range(registry.Prefix(registry.TokensPrefix)) {
+	must(t, r.cache.Fresh(r.ctx))
+	for rec := range r.cache.View().Range(registry.Prefix(registry.TokensPrefix)) {
 		staysForever := rec.Lease == 0 && rec.Key != registry.ReceiptKey
 		if staysForever || strings.Contains(rec.Key+string(rec.Value)+r.log.String(), late) {
 			t.Errorf("%s has no lease, or the code is stored or logged", rec.Key)
@@ -102,7 +102,7 @@ func TestWebLinkWorksOnce(t *testing.T) {
 func TestWebLinkOutlastsAnElection(t *testing.T) {
 	t.Parallel() // it waits for a while
 	r := withPage(t, rigThatWaits(t, 0))
-	must(t, r.copy.Fresh(r.ctx))
+	must(t, r.cache.Fresh(r.ctx))
 	r.store.Cut()
 	defer time.AfterFunc(freshWait+time.Second/2, r.store.Heal).Stop()
 	r.logIn(r.client)

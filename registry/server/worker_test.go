@@ -99,8 +99,8 @@ func TestWorkerTokenIsNoOrdinaryToken(t *testing.T) {
 	r := newWorkerRig(t)
 	token, err := pki.ParseToken(r.workerToken())
 	must(t, err)
-	must(t, r.copy.Fresh(r.ctx))
-	if _, found := r.copy.Get(registry.TokenKey(pki.SecretHash(token.Secret))); found || !token.Worker {
+	must(t, r.cache.Fresh(r.ctx))
+	if _, found := r.cache.Get(registry.TokenKey(pki.SecretHash(token.Secret))); found || !token.Worker {
 		t.Error("it is stored or spelled like an ordinary token")
 	}
 }

@@ -61,7 +61,7 @@ func (p *Snapshot) SetOf(name unit.Name) string {
 
 // countBackup adds a volume with Backup=. One that has never had data is neither backed up nor missed.
 func (p *Snapshot) countBackup(c *api.BackupCoverage, d Dataset, volume string) {
-	state := p.CopyReport(d, d.Primary).GetBackup()
+	state := p.ReplicaReport(d, d.Primary).GetBackup()
 	isAwaited := state.GetLastUnixMs() == 0 && state.GetDueUnixMs() != 0
 	last := p.lastBackup(d, volume)
 	switch {
@@ -76,7 +76,7 @@ func (p *Snapshot) countBackup(c *api.BackupCoverage, d Dataset, volume string) 
 }
 
 // lacksBackups says that a volume or directory has data to keep, and gets no backups. d may be zero.
-func (p *Snapshot) lacksBackups(data datacheck.Copy, d Dataset) bool {
+func (p *Snapshot) lacksBackups(data datacheck.Location, d Dataset) bool {
 	isUsed := slices.ContainsFunc(data.Users, func(u datacheck.User) bool { return u.Needs != datacheck.Former })
 	if !isUsed { // nothing changes it, so its backups don't age
 		return !unit.IsDirectory(data.Name) && d.GetLastBackups()[data.Name] == 0 && !d.GetRemoved()
@@ -102,7 +102,7 @@ func (p *Snapshot) declarersOf(user unit.Name, volume string) []About {
 
 // setsWithoutChoice returns the sets that use a volume or a StateDirectory=, unless a file has Backup= for
 // it, with any value. That key covers no other directory.
-func (p *Snapshot) setsWithoutChoice(data datacheck.Copy) (sets []string) {
+func (p *Snapshot) setsWithoutChoice(data datacheck.Location) (sets []string) {
 	hasChosen := func(a About) bool { return a.backedUp || a.declinesBackup }
 	for _, u := range data.Users {
 		files := p.declarersOf(u.Name, data.Name)

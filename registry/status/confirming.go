@@ -88,15 +88,15 @@ func (p *Snapshot) regainStandby(d Dataset) string {
 // catchUp says what a standby needs that is in reach, and behind.
 func (p *Snapshot) catchUp(d Dataset, standby string) string {
 	for _, id := range []string{standby, d.Primary} {
-		if p.CopyReport(d, id).GetPressure() != "" {
+		if p.ReplicaReport(d, id).GetPressure() != "" {
 			return "make room in the pool on " + p.Called(registry.MachineID(id))
 		}
 	}
-	if p.CopyReport(d, d.Primary).GetSendProblem() != "" {
+	if p.ReplicaReport(d, d.Primary).GetSendProblem() != "" {
 		return p.repairSender(d)
 	}
-	on, own := p.Called(registry.MachineID(standby)), p.CopyReport(d, standby)
-	if own.GetBroken()+own.GetProblem()+p.CopyReport(d, d.Primary).GetStandbyProblems()[standby] != "" {
+	on, own := p.Called(registry.MachineID(standby)), p.ReplicaReport(d, standby)
+	if own.GetBroken()+own.GetProblem()+p.ReplicaReport(d, d.Primary).GetStandbyProblems()[standby] != "" {
 		return "repair the replication to " + on + "; answers wait for that copy again once it has caught up"
 	}
 	return "wait until the copy on " + on + " has caught up"

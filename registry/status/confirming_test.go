@@ -49,7 +49,7 @@ func TestAdviceForUnconfirmedCopiesFitsTheCause(t *testing.T) {
 			put(registry.MachineKey(registry.MachineID(m)), &registry.Machine{Hostname: m, Facts: map[string]string{registry.FactPool: registry.PoolBtrfs}})
 		}
 		if tt.full != "" {
-			put(registry.CopyReportsOf(registry.MachineID(tt.full))+"db", &registry.DatasetCopy{Pressure: "full"})
+			put(registry.ReplicaReportsOf(registry.MachineID(tt.full))+"db", &registry.DatasetReplica{Pressure: "full"})
 		}
 		p := snapshotOf(t, records...)
 		for _, m := range machines {

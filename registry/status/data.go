@@ -102,8 +102,8 @@ func (p *Snapshot) loss(m registry.MachineID) *registry.Loss {
 }
 
 // copies are the volumes and directories of all machines.
-func (p *Snapshot) copies(wanted func(name string) bool) []datacheck.Copy {
-	var all []datacheck.Copy
+func (p *Snapshot) copies(wanted func(name string) bool) []datacheck.Location {
+	var all []datacheck.Location
 	var on registry.MachineID
 	var named map[string][]unit.Name
 	var acknowledged map[string]int64
@@ -122,7 +122,7 @@ func (p *Snapshot) copies(wanted func(name string) bool) []datacheck.Copy {
 			on = registry.MachineID(id)
 			named, acknowledged = p.dataNamedOn(on), p.settings(on).GetAcknowledged()
 		}
-		c := datacheck.Copy{Name: name, Machine: api.MachineName{Machine: on, Hostname: info.Record.GetHostname()},
+		c := datacheck.Location{Name: name, Machine: api.MachineName{Machine: on, Hostname: info.Record.GetHostname()},
 			Bytes: v.SizeBytes, Used: v.UsedUnixMs, OnNetwork: v.OnNetwork, Missing: v.Missing && !v.GivenUp}
 		if of, ok := acknowledged[name]; ok {
 			c.Acknowledged = of == v.BeganEmptyUnixMs

@@ -20,7 +20,7 @@ func (p *Snapshot) groupProblems(d Dataset) (found []api.CopyProblem) {
 		return nil
 	}
 	running, unfenced := p.writers(d)
-	problem := p.CopyReport(d, d.Primary).GetJoinProblem()
+	problem := p.ReplicaReport(d, d.Primary).GetJoinProblem()
 	if problem != "" {
 		add("join", "on "+p.Called(primary)+": "+problem, "remove the cause; the next start of its units tries again")
 	}
@@ -107,5 +107,5 @@ func (p *Snapshot) userOf(d Dataset, volume string, unused bool) unit.Name {
 
 // hasStandby says that another machine has a whole copy of a replicated volume.
 func (p *Snapshot) hasStandby(d Dataset) bool {
-	return slices.ContainsFunc(d.GetStandbys(), func(id string) bool { return p.CopyReport(d, id).GetComplete() })
+	return slices.ContainsFunc(d.GetStandbys(), func(id string) bool { return p.ReplicaReport(d, id).GetComplete() })
 }

@@ -39,7 +39,7 @@ func TestVolumeWithAStandbyIsNotLostWithItsPrimary(t *testing.T) {
 		p := snapshotOf(t, append(rec.Puts("posts"),
 			registry.Op{Key: registry.MachineKey("m1"), Value: registry.Encode(&registry.Machine{})},
 			registry.Op{Key: registry.VolumeKey("m1", "posts"), Value: registry.Encode(&registry.Volume{SizeBytes: 1})},
-			registry.Op{Key: registry.CopyReportsOf("m2") + "posts", Value: registry.Encode(&registry.DatasetCopy{Complete: complete})})...)
+			registry.Op{Key: registry.ReplicaReportsOf("m2") + "posts", Value: registry.Encode(&registry.DatasetReplica{Complete: complete})})...)
 		if lost := p.LostWith("m1"); (len(lost) == 0) != complete {
 			t.Errorf("the standby's copy is complete: %t; lost: %v", complete, lost)
 		}

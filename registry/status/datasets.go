@@ -33,9 +33,9 @@ func (p *Snapshot) Datasets() map[string]Dataset {
 	return all
 }
 
-// CopyReport is what a machine has said of its copy; nil: nothing.
-func (p *Snapshot) CopyReport(d Dataset, machine string) *registry.DatasetCopy {
-	return registry.Lookup[registry.DatasetCopy](p.View, registry.CopyReportsOf(registry.MachineID(machine))+d.Name)
+// ReplicaReport is what a machine has said of its copy; nil: nothing.
+func (p *Snapshot) ReplicaReport(d Dataset, machine string) *registry.DatasetReplica {
+	return registry.Lookup[registry.DatasetReplica](p.View, registry.ReplicaReportsOf(registry.MachineID(machine))+d.Name)
 }
 
 // withDatasets gives each replicated volume one entry, on its primary. Other machines' records of
@@ -77,7 +77,7 @@ func (p *Snapshot) replication(d Dataset) *api.Replication {
 	if d.InElection() || d.Removed {
 		r.Waits = cmp.Or(d.Waits, "its copies are being compared")
 	}
-	primary := p.CopyReport(d, d.Primary)
+	primary := p.ReplicaReport(d, d.Primary)
 	if primary.GetSetBack() != nil { // a person may have to choose between two branches
 		r.Waits = cmp.Or(r.Waits, d.Waits)
 	}
@@ -90,7 +90,7 @@ func (p *Snapshot) replication(d Dataset) *api.Replication {
 		s := api.Standby{
 			MachineName: api.MachineName{Machine: registry.MachineID(id), Hostname: m.Record.GetHostname()},
 			InSync:      m.Reachable() && slices.Contains(successors, id) && !d.lacksConfirmed(id),
-			Problem:     cmp.Or(p.CopyReport(d, id).GetProblem(), complaints[id]),
+			Problem:     cmp.Or(p.ReplicaReport(d, id).GetProblem(), complaints[id]),
 			Unready:     d.Unready[id],
 		}
 		if !m.Reachable() {
@@ -123,8 +123,8 @@ func (p *Snapshot) CopyProblems() (found []api.CopyProblem) {
 // unknownCopies are copies on machines that their dataset's record doesn't name, or without a record.
 func (p *Snapshot) unknownCopies() (found []api.CopyProblem) {
 	for rest, rec := range registry.Under[string](p.View, registry.CopiesPrefix) {
-		m, name, isReport := registry.CutCopyReport(rest)
-		r, _ := registry.Decode[registry.DatasetCopy](rec)
+		m, name, isReport := registry.CutReplicaReport(rest)
+		r, _ := registry.Decode[registry.DatasetReplica](rec)
 		if !isReport || !r.HasData() {
 			continue
 		}

@@ -20,7 +20,7 @@ func snapshotOf(t *testing.T, records ...registry.Op) *Snapshot {
 	if _, err := store.Commit(ctx, nil, records); err != nil {
 		t.Fatal(err)
 	}
-	copied := registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	copied := registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	done := make(chan struct{})
 	go func() { defer close(done); _ = copied.Run(ctx) }() // its only error is ctx's
 	defer func() { cancel(); <-done }()

@@ -24,7 +24,7 @@ func (p *Snapshot) grantsOf(m registry.MachineID) machineGrants {
 		return known
 	}
 	g := machineGrants{lapsed: map[unit.Name]bool{}}
-	for name, rec := range registry.Under[string](p.View, registry.CopyOrdersOf(m)) {
+	for name, rec := range registry.Under[string](p.View, registry.ReplicaOrdersOf(m)) {
 		d, err := registry.Decode[registry.Dataset](rec)
 		if err != nil || d.Primary != string(m) {
 			continue
@@ -52,7 +52,7 @@ func (p *Snapshot) isGranted(d Dataset) bool {
 	}
 	grant := d.PrimariesGrant()
 	isDeaf := func(id string) bool {
-		return !p.Machine(registry.MachineID(id)).Reachable() || !p.CopyReport(d, id).GetHearsPrimary()
+		return !p.Machine(registry.MachineID(id)).Reachable() || !p.ReplicaReport(d, id).GetHearsPrimary()
 	}
 	allHear := len(grant.GetGrantors()) > 0 && !slices.ContainsFunc(grant.GetGrantors(), isDeaf)
 	return d.RunsOnGrant() || grant.GetOpen() && allHear
@@ -104,7 +104,7 @@ func (p *Snapshot) rankPlace(name unit.Name, s api.UnitState) (Rank, string) {
 // nobody in reach who could end them; empty: there is none. Its primary and standbys may only be cut off.
 func (p *Snapshot) OpenGrant(m registry.MachineID) (volume string) {
 	isAccountedFor := func(id string) bool { return p.Machine(registry.MachineID(id)).Reachable() || p.isKnownOff(id) }
-	for _, rec := range registry.Under[string](p.View, registry.CopyOrdersOf(m)) {
+	for _, rec := range registry.Under[string](p.View, registry.ReplicaOrdersOf(m)) {
 		d, err := registry.Decode[registry.Dataset](rec)
 		if err != nil || !d.PrimariesGrant().GetOpen() || len(d.Volumes) == 0 {
 			continue

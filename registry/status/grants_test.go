@@ -17,7 +17,7 @@ type grantCase struct {
 	dataset  *registry.Dataset
 	assigned *registry.Assignment
 	observed *registry.Observed
-	standby  *registry.DatasetCopy
+	standby  *registry.DatasetReplica
 	living   []registry.MachineID
 	removed  registry.MachineID
 	away     map[registry.MachineID]*registry.Away
@@ -33,7 +33,7 @@ func newGrantCase(change func(*grantCase)) *grantCase {
 			Grant: &registry.StandbyGrant{Primary: "m1", Grantors: []string{"m2"}, Closers: []string{"m2"}, Open: true, RunsOn: true}},
 		assigned: &registry.Assignment{File: file, Target: registry.Target_LAUNCHED},
 		observed: &registry.Observed{File: file, Active: "active", Granted: true, Addresses: map[string]string{"shop.network": "10.48.1.2"}},
-		standby:  &registry.DatasetCopy{HearsPrimary: true, Complete: true},
+		standby:  &registry.DatasetReplica{HearsPrimary: true, Complete: true},
 		living:   []registry.MachineID{"m2", "m3"},
 		away:     map[registry.MachineID]*registry.Away{},
 	}
@@ -51,8 +51,8 @@ func (c *grantCase) snapshot(t *testing.T) *Snapshot {
 	put(registry.UnitKey("db.service"), &registry.Unit{File: c.assigned.File, Target: registry.Target_LAUNCHED})
 	put(registry.AssignmentKey("m1", "db.service"), c.assigned)
 	put(registry.ObservedKey("m1", "db.service"), c.observed)
-	put(registry.CopyReportsOf("m1")+"rows", &registry.DatasetCopy{InSync: c.dataset.Standbys})
-	put(registry.CopyReportsOf("m2")+"rows", c.standby)
+	put(registry.ReplicaReportsOf("m1")+"rows", &registry.DatasetReplica{InSync: c.dataset.Standbys})
+	put(registry.ReplicaReportsOf("m2")+"rows", c.standby)
 	for _, m := range []registry.MachineID{"m1", "m2", "m3"} {
 		if m != c.removed {
 			put(registry.MachineKey(m), &registry.Machine{Hostname: string(m), Address: "10.0.0.1"})

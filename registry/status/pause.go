@@ -26,7 +26,7 @@ func (p *Snapshot) PauseOf(d Dataset) Pause {
 		return Pause{}
 	}
 	primary := p.Called(registry.MachineID(d.Primary))
-	report := p.CopyReport(d, d.Primary)
+	report := p.ReplicaReport(d, d.Primary)
 	journal := "journalctl -u clusterd-copies on " + primary
 	mayAnswer := func(id string) bool { return p.takesRounds(d, id) }
 	switch {
@@ -57,13 +57,13 @@ func (p *Snapshot) isServed(d Dataset) bool {
 // hasTwoBranches says that a person must choose between a primary that was set back and its standby.
 func (p *Snapshot) hasTwoBranches(d Dataset) bool {
 	isOpen := d.Phase == registry.DatasetPhase_DATASET_SERVING && d.Waits != "" && !d.Removed
-	return isOpen && p.CopyReport(d, d.Primary).GetSetBack() != nil
+	return isOpen && p.ReplicaReport(d, d.Primary).GetSetBack() != nil
 }
 
 func (p *Snapshot) isInReach(id string) bool { return p.Machine(registry.MachineID(id)).Reachable() }
 
 func (p *Snapshot) takesRounds(d Dataset, standby string) bool {
-	return p.isInReach(standby) && !slices.Contains(p.CopyReport(d, d.Primary).GetFailing(), standby)
+	return p.isInReach(standby) && !slices.Contains(p.ReplicaReport(d, d.Primary).GetFailing(), standby)
 }
 
 func (p *Snapshot) someCalled(ids []string) string {
@@ -77,7 +77,7 @@ func (p *Snapshot) someCalled(ids []string) string {
 func (p *Snapshot) pauseForWitness(d Dataset) Pause {
 	primary := p.Called(registry.MachineID(d.Primary))
 	why := primary + " has rebooted, and only " + p.someCalled(d.Witnesses) + " can show that it still has all confirmed writes"
-	isReadable := func(id string) bool { return p.isInReach(id) && p.CopyReport(d, id).GetBroken() == "" }
+	isReadable := func(id string) bool { return p.isInReach(id) && p.ReplicaReport(d, id).GetBroken() == "" }
 	if i := slices.IndexFunc(d.Witnesses, isReadable); i >= 0 {
 		return Pause{Why: why, Next: p.repairStandby(d, d.Witnesses[i])}
 	}
@@ -133,7 +133,7 @@ func (p *Snapshot) goAlone(d Dataset) string {
 // repairStandby is for a standby that fails although its machine counts as alive.
 func (p *Snapshot) repairStandby(d Dataset, id string) string {
 	on := p.Called(registry.MachineID(id))
-	if p.CopyReport(d, id).GetPressure() != "" {
+	if p.ReplicaReport(d, id).GetPressure() != "" {
 		return "make room in the pool on " + on
 	}
 	return "check that " + on + " runs, and that " + p.Called(registry.MachineID(d.Primary)) + " reaches it; see journalctl -u clusterd-copies on " + on
@@ -142,7 +142,7 @@ func (p *Snapshot) repairStandby(d Dataset, id string) string {
 // repairSender is for a primary whose rounds fail by its own fault.
 func (p *Snapshot) repairSender(d Dataset) string {
 	on := p.Called(registry.MachineID(d.Primary))
-	if p.CopyReport(d, d.Primary).GetPressure() != "" {
+	if p.ReplicaReport(d, d.Primary).GetPressure() != "" {
 		return "make room in the pool on " + on
 	}
 	return "journalctl -u clusterd-copies on " + on

@@ -11,7 +11,7 @@ import (
 // strictPair is a sound dataset with confirm=always on m1 and m2.
 type strictPair struct {
 	*registry.Dataset
-	primary, standby *registry.DatasetCopy
+	primary, standby *registry.DatasetReplica
 	states           map[string]string
 }
 
@@ -26,8 +26,8 @@ func describePair(t *testing.T, change func(strictPair)) string {
 		Dataset: &registry.Dataset{Volumes: []string{"db"}, Copies: 2, Primary: "m1", Standbys: []string{"m2"}, Started: true,
 			ConfirmsFor: []string{"web.service"}, ConfirmsAlways: true,
 			Confirming: &registry.Confirming{Standbys: []string{"m2"}}},
-		primary: &registry.DatasetCopy{InSync: []string{"m2"}},
-		standby: &registry.DatasetCopy{Boot: "1", SeenBoot: "1", Complete: true},
+		primary: &registry.DatasetReplica{InSync: []string{"m2"}},
+		standby: &registry.DatasetReplica{Boot: "1", SeenBoot: "1", Complete: true},
 		states:  map[string]string{"m1": "alive", "m2": "alive"},
 	}
 	change(s)
@@ -35,8 +35,8 @@ func describePair(t *testing.T, change func(strictPair)) string {
 	put := func(key string, m registry.Message) {
 		records = append(records, registry.Op{Key: key, Value: registry.Encode(m)})
 	}
-	put(registry.CopyReportsOf("m1")+"db", s.primary)
-	put(registry.CopyReportsOf("m2")+"db", s.standby)
+	put(registry.ReplicaReportsOf("m1")+"db", s.primary)
+	put(registry.ReplicaReportsOf("m2")+"db", s.standby)
 	facts := map[string]string{registry.FactPool: registry.PoolBtrfs}
 	for m := range s.states {
 		put(registry.MachineKey(registry.MachineID(m)), &registry.Machine{Hostname: m, Facts: facts})

@@ -19,7 +19,7 @@ func (p *Snapshot) holds(d Dataset) *registry.Holds {
 	if d.InElection() || d.Removed {
 		return nil
 	}
-	return p.CopyReport(d, d.Primary).GetHolds()
+	return p.ReplicaReport(d, d.Primary).GetHolds()
 }
 
 // HeldVolumes are the new volumes whose units wait for a restore or another choice, sorted.
@@ -80,7 +80,7 @@ func (p *Snapshot) hasOtherData(set string, but Dataset) bool {
 // lastBackup is that of one volume, in Unix milliseconds. The primary's report may be ahead of the
 // record.
 func (p *Snapshot) lastBackup(d Dataset, volume string) int64 {
-	report := p.CopyReport(d, d.Primary)
+	report := p.ReplicaReport(d, d.Primary)
 	last := max(d.LastBackups[volume], d.LastUnnamedBackup, report.GetHolds().GetHeld()[volume])
 	last = max(last, report.GetBackup().GetPartial()[volume])
 	if named := report.GetBackup().GetVolumes(); len(named) == 0 || slices.Contains(named, volume) {
@@ -113,7 +113,7 @@ func (p *Snapshot) backupStatus(d Dataset, volume string) *api.BackupStatus {
 	if d.Removed || d.Backup == nil && d.LastBackup() == 0 {
 		return nil
 	}
-	report, holds := p.CopyReport(d, d.Primary), p.holds(d)
+	report, holds := p.ReplicaReport(d, d.Primary), p.holds(d)
 	s := &api.BackupStatus{Volume: volume, Units: d.allUnits(), Unchecked: holds.GetUnchecked()[volume], Warning: report.GetBackup().GetWarning()}
 	_, s.Held = holds.GetHeld()[volume]
 	if last := p.lastBackup(d, volume); last != 0 {
@@ -141,7 +141,7 @@ func (p *Snapshot) whyLost(d Dataset) string {
 	}
 	var causes []string
 	for _, id := range d.Members() {
-		m, r, name := p.Machine(registry.MachineID(id)), p.CopyReport(d, id), p.Called(registry.MachineID(id))
+		m, r, name := p.Machine(registry.MachineID(id)), p.ReplicaReport(d, id), p.Called(registry.MachineID(id))
 		reportsNone := r.GetTerm().Compare(d.Term) == 0 && !r.HasData()
 		switch {
 		case !m.known:
@@ -192,7 +192,7 @@ func (p *Snapshot) lostProblem(d Dataset) (api.CopyProblem, bool) {
 		found.Restores = true
 		found.DeadHolder = p.deadPrimary(d)
 	}
-	if warning := p.CopyReport(d, d.Primary).GetBackup().GetWarning(); warning != "" {
+	if warning := p.ReplicaReport(d, d.Primary).GetBackup().GetWarning(); warning != "" {
 		found.What += "; " + warning
 	}
 	return found, why != ""
@@ -204,7 +204,7 @@ func (p *Snapshot) OnlyBackupIsLeft(d Dataset) bool {
 		return false
 	}
 	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		if p.Machine(m).Reachable() && p.CopyReport(d, string(m)).HasData() {
+		if p.Machine(m).Reachable() && p.ReplicaReport(d, string(m)).HasData() {
 			return false
 		}
 	}
@@ -225,7 +225,7 @@ func (p *Snapshot) heldProblem(d Dataset) (api.CopyProblem, bool) {
 		found.Next = "clusterctl volume backups " + held[0]
 	case d.Backup == nil:
 		found.Next = "give its unit Backup= again; then: " + found.Next
-	case p.CopyReport(d, d.Primary).GetBackup().GetLastUnixMs() != 0 && len(held) < len(d.Volumes): // the other volumes must not go back in time
+	case p.ReplicaReport(d, d.Primary).GetBackup().GetLastUnixMs() != 0 && len(held) < len(d.Volumes): // the other volumes must not go back in time
 		isHeld := func(volume string) bool { return slices.Contains(held, volume) }
 		others := slices.DeleteFunc(slices.Clone(d.Volumes), isHeld)
 		found.Next = fmt.Sprintf("clusterctl stop %s; clusterctl volume restore %s --from-backup --replace --leave-out %s; clusterctl start %[1]s",

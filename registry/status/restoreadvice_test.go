@@ -13,7 +13,7 @@ import (
 type backedUpSite struct {
 	dataset *registry.Dataset
 	other   *registry.Dataset // of the same set, on m1
-	report  *registry.DatasetCopy
+	report  *registry.DatasetReplica
 	machine *registry.Machine
 	reboot  *registry.Reboot
 	set     string
@@ -25,7 +25,7 @@ func newBackedUpSite() *backedUpSite {
 	return &backedUpSite{
 		dataset: &registry.Dataset{Volumes: []string{"rows"}, Primary: "m1", Term: term, Users: []string{"db.service", "rows-volume.service"},
 			Backup: &registry.BackupOrder{}, LastBackups: map[string]int64{"rows": last}},
-		report:  &registry.DatasetCopy{Term: term, Live: term, Backup: &registry.BackupState{}, Holds: &registry.Holds{}},
+		report:  &registry.DatasetReplica{Term: term, Live: term, Backup: &registry.BackupState{}, Holds: &registry.Holds{}},
 		machine: &registry.Machine{Hostname: "m1"}, set: "shop",
 	}
 }
@@ -39,7 +39,7 @@ func (s *backedUpSite) snapshot(t *testing.T) *Snapshot {
 		put(registry.UnitKey("wiki.service"), registry.Encode(&registry.Unit{Set: s.set}))
 	}
 	if s.report != nil {
-		put(registry.CopyReportsOf("m1")+"rows", registry.Encode(s.report))
+		put(registry.ReplicaReportsOf("m1")+"rows", registry.Encode(s.report))
 	}
 	if s.reboot != nil {
 		put(registry.RebootKey("m1"), registry.Encode(s.reboot))

@@ -13,12 +13,12 @@ import (
 // LacksCopies says that a dataset has no primary, and that no member which answers could become one.
 func (p *Snapshot) LacksCopies(d Dataset) bool {
 	works := func(id string) bool {
-		return p.Machine(registry.MachineID(id)).Reachable() && p.CopyReport(d, id).GetBroken() == ""
+		return p.Machine(registry.MachineID(id)).Reachable() && p.ReplicaReport(d, id).GetBroken() == ""
 	}
 	if d.Dataset == nil || works(d.Primary) && !d.InElection() {
 		return false
 	}
-	return !slices.ContainsFunc(d.Members(), func(id string) bool { return works(id) && p.CopyReport(d, id).HasData() })
+	return !slices.ContainsFunc(d.Members(), func(id string) bool { return works(id) && p.ReplicaReport(d, id).HasData() })
 }
 
 // VolumesNamedBy returns the named volumes of a unit's present file and of its .volume files, sorted.

@@ -17,7 +17,7 @@ func (p *Snapshot) spaceProblems(d Dataset) (found []api.CopyProblem) {
 		found = append(found, api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: kind, What: what, Next: next, Bad: bad})
 	}
 	for _, id := range d.Machines() {
-		if m, text := registry.MachineID(id), p.CopyReport(d, id).GetPressure(); text != "" && p.Machine(m).Reachable() {
+		if m, text := registry.MachineID(id), p.ReplicaReport(d, id).GetPressure(); text != "" && p.Machine(m).Reachable() {
 			role := "is the largest user of"
 			next := "delete data or snapshots, or make room on that disk; see clusterctl volume snapshots --sizes " + d.Volumes[0]
 			if text == space.OtherFiles {
@@ -27,8 +27,8 @@ func (p *Snapshot) spaceProblems(d Dataset) (found []api.CopyProblem) {
 			add("room "+id, false, role+" the pool on "+p.Called(m)+", which is short of room: "+text, next)
 		}
 		isListed := id != d.Primary && d.Unready[id] != "" // as a standby that is not ready
-		if m := registry.MachineID(id); p.CopyReport(d, id).GetLacksFree() && p.Machine(m).Reachable() && !isListed {
-			size := phrase.Size(uint64(p.CopyReport(d, id).DataFreeBytes))
+		if m := registry.MachineID(id); p.ReplicaReport(d, id).GetLacksFree() && p.Machine(m).Reachable() && !isListed {
+			size := phrase.Size(uint64(p.ReplicaReport(d, id).DataFreeBytes))
 			add("room "+id+" reserved", false, "lacks its "+size+" of free room on "+p.Called(m),
 				"make room on that disk, or lower DataFree=")
 		}
@@ -36,7 +36,7 @@ func (p *Snapshot) spaceProblems(d Dataset) (found []api.CopyProblem) {
 	if d.InElection() || d.Removed {
 		return found
 	}
-	primary, report := registry.MachineID(d.Primary), p.CopyReport(d, d.Primary)
+	primary, report := registry.MachineID(d.Primary), p.ReplicaReport(d, d.Primary)
 	switch {
 	case d.DataMaxBytes == 0:
 	case report.GetLimitProblem() != "":

@@ -8,7 +8,7 @@ import (
 )
 
 func TestSpaceProblems(t *testing.T) {
-	type report = registry.DatasetCopy
+	type report = registry.DatasetReplica
 	for _, tt := range []struct {
 		name   string
 		limit  int64
@@ -24,7 +24,7 @@ func TestSpaceProblems(t *testing.T) {
 	} {
 		p := snapshotOf(t,
 			registry.Op{Key: registry.MachineKey("m1"), Value: registry.Encode(&registry.Machine{})},
-			registry.Op{Key: registry.CopyReportsOf("m1") + "db", Value: registry.Encode(tt.report)})
+			registry.Op{Key: registry.ReplicaReportsOf("m1") + "db", Value: registry.Encode(tt.report)})
 		got := ""
 		for _, problem := range p.spaceProblems(Dataset{Name: "db", Dataset: &registry.Dataset{
 			Volumes: []string{"db"}, Primary: "m1", DataMaxBytes: tt.limit, Units: []string{"db-volume.service"}, Users: []string{"db-volume.service", "db.service"},

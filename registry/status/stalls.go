@@ -15,7 +15,7 @@ func (p *Snapshot) StallOf(d Dataset, machine string) *registry.Stall {
 	if !p.Machine(registry.MachineID(machine)).Reachable() {
 		return nil
 	}
-	return p.CopyReport(d, machine).GetStall()
+	return p.ReplicaReport(d, machine).GetStall()
 }
 
 // stallProblems names the machines that have stalled.
@@ -61,7 +61,7 @@ func (p *Snapshot) isKilled(name unit.Name, s api.UnitState) bool {
 	if s.Assigned != api.TargetGone {
 		return false
 	}
-	for _, rec := range registry.Under[string](p.View, registry.CopyOrdersOf(s.Machine)) {
+	for _, rec := range registry.Under[string](p.View, registry.ReplicaOrdersOf(s.Machine)) {
 		d, err := registry.Decode[registry.Dataset](rec)
 		if err == nil && slices.Contains(d.KilledOn(string(s.Machine)), string(name)) {
 			return true

@@ -14,12 +14,12 @@ func (p *Snapshot) memberProblems(d Dataset, standbys []api.Standby) (found []ap
 		found = append(found, api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: kind, What: what, Next: next, Bad: bad})
 	}
 	for _, id := range d.Machines() {
-		if why, on := p.CopyReport(d, id).GetBroken(), p.Called(registry.MachineID(id)); why != "" {
+		if why, on := p.ReplicaReport(d, id).GetBroken(), p.Called(registry.MachineID(id)); why != "" {
 			add("pool "+id, id == d.Primary, "can't use the pool on "+on+": "+why, "repair or replace that disk, and reboot "+on+"; see clusterctl help replication")
 		}
 	}
 	found = append(found, p.stallProblems(d)...)
-	primary, report := p.Called(registry.MachineID(d.Primary)), p.CopyReport(d, d.Primary)
+	primary, report := p.Called(registry.MachineID(d.Primary)), p.ReplicaReport(d, d.Primary)
 	if report.GetBroken() != "" { // no standby is to blame
 		return found
 	}
@@ -40,8 +40,8 @@ func (p *Snapshot) memberProblems(d Dataset, standbys []api.Standby) (found []ap
 	for _, s := range standbys {
 		id, on := string(s.Machine), p.Called(s.Machine)
 		switch {
-		case p.CopyReport(d, id).GetBroken() != "", p.isStalled(d, id):
-		case isSenderAtFault && p.takesRounds(d, id) && p.CopyReport(d, id).GetProblem() == "":
+		case p.ReplicaReport(d, id).GetBroken() != "", p.isStalled(d, id):
+		case isSenderAtFault && p.takesRounds(d, id) && p.ReplicaReport(d, id).GetProblem() == "":
 		case s.Problem != "":
 			add("standby "+id, false, fmt.Sprintf("is not replicated to %s: %s", on, s.Problem), list)
 		case s.InSync && s.Unready != "" && s.Unready == report.GetMissingSnapshots()[id]:
@@ -49,7 +49,7 @@ func (p *Snapshot) memberProblems(d Dataset, standbys []api.Standby) (found []ap
 				"wait: the cluster sends the snapshots again, and replaces the standby if that keeps failing")
 		case s.Unready != "":
 			add("standby "+id, false, "has a standby that is not ready: "+on+" "+s.Unready, "remove that cause, or wait until a machine that fits has replaced it: "+list)
-		case d.ConfirmsAlways && !d.lacksConfirmed(id) && !p.CopyReport(d, id).WasSeenInThisBoot():
+		case d.ConfirmsAlways && !d.lacksConfirmed(id) && !p.ReplicaReport(d, id).WasSeenInThisBoot():
 			add("standby "+id, false, "has a standby that would not take over by itself: "+on+" was not compared with "+primary+" since its reboot",
 				"wait for the next round; if this lasts, see journalctl -u clusterd-copies on "+on)
 		case !s.InSync:

@@ -8,7 +8,7 @@ import (
 )
 
 func TestTheRightMemberIsBlamed(t *testing.T) {
-	type report = registry.DatasetCopy
+	type report = registry.DatasetReplica
 	well, broken := &report{InSync: []string{"m2"}}, &report{Broken: "bad disk", Problem: "bad disk"}
 	for _, tt := range []struct {
 		primary, standby *report
@@ -28,7 +28,7 @@ func TestTheRightMemberIsBlamed(t *testing.T) {
 			records = append(records,
 				registry.Op{Key: registry.MachineKey(m), Value: registry.Encode(&registry.Machine{Hostname: string(m)})},
 				registry.Op{Key: registry.AliveKey(m), Value: registry.Encode(&registry.Alive{})},
-				registry.Op{Key: registry.CopyReportsOf(m) + "db", Value: registry.Encode(r)})
+				registry.Op{Key: registry.ReplicaReportsOf(m) + "db", Value: registry.Encode(r)})
 		}
 		p := snapshotOf(t, records...)
 		var said []string

@@ -9,7 +9,7 @@ import (
 
 // Successors returns the standbys whose copies would be promoted without an operator, if the primary
 // died now. hasMaxLoss says whether a unit sets MaxLoss= itself.
-func Successors(d *registry.Dataset, reportOf func(id string) *registry.DatasetCopy, hasMaxLoss func() bool) []string {
+func Successors(d *registry.Dataset, reportOf func(id string) *registry.DatasetReplica, hasMaxLoss func() bool) []string {
 	if d.AwaitsSkippedBarrier() {
 		return nil
 	}
@@ -32,7 +32,7 @@ func Successors(d *registry.Dataset, reportOf func(id string) *registry.DatasetC
 }
 
 func (p *Snapshot) successors(d Dataset) []string {
-	reportOf := func(id string) *registry.DatasetCopy { return p.CopyReport(d, id) }
+	reportOf := func(id string) *registry.DatasetReplica { return p.ReplicaReport(d, id) }
 	return Successors(d.Dataset, reportOf, func() bool { return slices.ContainsFunc(d.UnitNames(), p.setsMaxLoss) })
 }
 

@@ -37,7 +37,7 @@ func BenchmarkCount(b *testing.B) {
 			}
 		}
 	}
-	copied := registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	copied := registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	done := make(chan struct{})
 	go func() { defer close(done); _ = copied.Run(ctx) }()
 	defer func() { cancel(); <-done }()

@@ -28,7 +28,7 @@ func (p *Snapshot) Backups(d Dataset) (Backups, bool) {
 	}
 	var all []*registry.BackupState
 	for _, id := range d.Machines() {
-		all = append(all, p.CopyReport(d, id).GetBackup())
+		all = append(all, p.ReplicaReport(d, id).GetBackup())
 	}
 	all = append(all, &registry.BackupState{LastUnixMs: lastOfAll(d, all)}) // the machine that made it may be gone
 	b := judgeBackups(all[0], all, p.Now)
@@ -53,7 +53,7 @@ func lastOfAll(d Dataset, reports []*registry.BackupState) int64 {
 
 // LastBackupOf is the time of one volume's last backup, given the state of its dataset.
 func (p *Snapshot) LastBackupOf(d Dataset, volume string, b Backups) time.Time {
-	if at := p.CopyReport(d, d.Primary).GetBackup().GetPartial()[volume]; at != 0 {
+	if at := p.ReplicaReport(d, d.Primary).GetBackup().GetPartial()[volume]; at != 0 {
 		return time.UnixMilli(at)
 	}
 	return b.Last
@@ -101,7 +101,7 @@ func judgeBackups(primary *registry.BackupState, all []*registry.BackupState, no
 func (p *Snapshot) backupProblems(d Dataset) []api.CopyProblem {
 	b, ordered := p.Backups(d)
 	found := api.CopyProblem{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Next: cmp.Or(b.Next, "clusterctl volume backup "+d.Volumes[0])}
-	switch expiry := p.CopyReport(d, d.Primary).GetBackup().GetExpiryFailure(); {
+	switch expiry := p.ReplicaReport(d, d.Primary).GetBackup().GetExpiryFailure(); {
 	case b.Problem != "":
 		found.Kind, found.What = "backup", b.Problem
 	case ordered && expiry != "":

@@ -18,7 +18,7 @@ func (p *Snapshot) historyProblems(d Dataset) (found []api.CopyProblem) {
 	}
 	volume := d.Volumes[0]
 	for _, id := range d.Machines() {
-		r, on := p.CopyReport(d, id), p.Called(registry.MachineID(id))
+		r, on := p.ReplicaReport(d, id), p.Called(registry.MachineID(id))
 		if id == d.Primary && r.GetDamage() != "" {
 			add("damage", true, fmt.Sprintf("is damaged on its holder %s: %s can't be read", on, r.Damage), p.repairOfPrimary(d))
 		}
@@ -48,8 +48,8 @@ func saveKept(volumes []string, snapshot string) string {
 
 func (p *Snapshot) repairOfPrimary(d Dataset) string {
 	for _, id := range d.Standbys {
-		m, inSync := registry.MachineID(id), slices.Contains(p.CopyReport(d, d.Primary).GetInSync(), id)
-		if inSync && p.Machine(m).Reachable() && p.CopyReport(d, id).GetDamage() == "" {
+		m, inSync := registry.MachineID(id), slices.Contains(p.ReplicaReport(d, d.Primary).GetInSync(), id)
+		if inSync && p.Machine(m).Reachable() && p.ReplicaReport(d, id).GetDamage() == "" {
 			return fmt.Sprintf("check that machine's disk, and use the standby's copy: clusterctl volume move %s %s", d.Volumes[0], p.Called(m))
 		}
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 func TestAdviceExportsAllKeptWritesBeforeItDeletesThem(t *testing.T) {
-	p := snapshotOf(t, registry.Op{Key: registry.CopyReportsOf("m2") + "rows", Value: registry.Encode(&registry.DatasetCopy{Kept: []string{"kept/1"}})})
+	p := snapshotOf(t, registry.Op{Key: registry.ReplicaReportsOf("m2") + "rows", Value: registry.Encode(&registry.DatasetReplica{Kept: []string{"kept/1"}})})
 	found := p.historyProblems(Dataset{Name: "rows", Dataset: &registry.Dataset{Volumes: []string{"rows", "wal"}, Primary: "m1", Standbys: []string{"m2"}}})
 	if len(found) != 1 {
 		t.Fatalf("got %+v, want one problem", found)

@@ -19,7 +19,7 @@ const checkEvery = 3 * time.Second
 // Source passes the probes from the registry's copy to the hook. One serves all roles of a machine.
 // Make it with NewSource.
 type Source struct {
-	cluster atomic.Pointer[registry.Copy]
+	cluster atomic.Pointer[registry.Cache]
 	changed chan struct{}
 }
 
@@ -27,7 +27,7 @@ type Source struct {
 func NewSource() *Source { return &Source{changed: make(chan struct{}, 1)} }
 
 // Follow takes the probes from a copy that includes cluster/. Call it before the copy runs.
-func (s *Source) Follow(cluster *registry.Copy) {
+func (s *Source) Follow(cluster *registry.Cache) {
 	read := false
 	concerns := func(e registry.Event) bool {
 		return e.Key == registry.ClusterKey || strings.HasPrefix(e.Key, registry.ProbesPrefix)

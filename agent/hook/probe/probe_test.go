@@ -75,7 +75,7 @@ func TestAnswersProbes(t *testing.T) {
 			}
 			return registry.Finding(plugged.Load())
 		}
-		cluster := registry.NewCopy(store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, quiet)
+		cluster := registry.NewCache(store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, quiet)
 		source.Follow(cluster)
 		h := New(hook.Env{Store: store, Machine: "m1", Log: quiet, Epoch: func() uint64 { return 1 }}, source, finder)
 		ctx, cancel := context.WithCancel(t.Context())

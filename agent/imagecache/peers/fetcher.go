@@ -32,7 +32,7 @@ const (
 type fetcher struct {
 	*Exchange
 	store  registry.Store
-	own    *registry.Copy // the orders and reports
+	own    *registry.Cache // the orders and reports
 	jobs   map[string]*job
 	held   map[string]string // what the tool was told last; nil: nothing yet
 	remove []string          // images whose orders were withdrawn
@@ -57,7 +57,7 @@ type result struct {
 
 // Follow returns the loop that keeps images. It must be called before cluster runs, which has the
 // records below registry.ClusterPrefix. The machine's orders are watched only once the cluster has had an image.
-func (x *Exchange) Follow(cluster *registry.Copy, store registry.Store) func(context.Context) {
+func (x *Exchange) Follow(cluster *registry.Cache, store registry.Store) func(context.Context) {
 	used := make(chan struct{}, 1)
 	cluster.Subscribe(func(news registry.Changes) {
 		if slices.ContainsFunc(news.Events, func(e registry.Event) bool { return e.Key == registry.ImagesInUseKey }) {
@@ -78,7 +78,7 @@ func (x *Exchange) Follow(cluster *registry.Copy, store registry.Store) func(con
 				return
 			case <-used:
 				k := &fetcher{Exchange: x, store: store, jobs: map[string]*job{}, done: make(chan result)}
-				k.own = registry.NewCopy(store, []registry.Range{registry.Prefix(registry.ImagesOf(x.Machine))}, x.Log)
+				k.own = registry.NewCache(store, []registry.Range{registry.Prefix(registry.ImagesOf(x.Machine))}, x.Log)
 				k.run(ctx)
 			}
 		}

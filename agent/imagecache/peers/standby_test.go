@@ -25,7 +25,7 @@ func TestStandbyPullsAndHoldsItsImages(t *testing.T) {
 			return nil
 		}
 		store := mem.New(mem.Options{})
-		k := &fetcher{Exchange: x, store: store, done: make(chan result), own: registry.NewCopy(store, []registry.Range{registry.Prefix(registry.ImagesOf("m1"))}, x.Log)}
+		k := &fetcher{Exchange: x, store: store, done: make(chan result), own: registry.NewCache(store, []registry.Range{registry.Prefix(registry.ImagesOf("m1"))}, x.Log)}
 		var running sync.WaitGroup
 		t.Cleanup(running.Wait)
 		running.Go(func() { k.run(t.Context()) })

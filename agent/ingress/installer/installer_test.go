@@ -69,7 +69,7 @@ func (m *machine) boot(connected bool) {
 	tasks.Go(func() { i.Run(ctx) })
 	if connected {
 		synctest.Wait() // it has acted on its file by then
-		cluster := registry.NewCopy(m.store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, log)
+		cluster := registry.NewCache(m.store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, log)
 		follow := i.Follow(cluster, m.store)
 		tasks.Go(func() { follow(ctx) })
 		tasks.Go(func() { _ = cluster.Run(ctx) }) // its error is the context's

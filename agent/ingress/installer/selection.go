@@ -43,7 +43,7 @@ func (held selection) after(s sighting) (next selection, lost bool) {
 
 // Follow returns a task that tells the installer what a copy of cluster/ says. Call it before the
 // copy runs.
-func (i *Installer) Follow(cluster *registry.Copy, store registry.Store) func(context.Context) {
+func (i *Installer) Follow(cluster *registry.Cache, store registry.Store) func(context.Context) {
 	changed := make(chan struct{}, 1)
 	cluster.Subscribe(func(news registry.Changes) {
 		if news.Revision > 0 && !i.read.Load() || slices.ContainsFunc(news.Events, func(e registry.Event) bool {
@@ -68,8 +68,8 @@ func (i *Installer) Follow(cluster *registry.Copy, store registry.Store) func(co
 }
 
 // followOwn also follows the machine's own records, for as long as its metadata counts.
-func (i *Installer) followOwn(ctx context.Context, cluster *registry.Copy, store registry.Store, changed <-chan struct{}) {
-	own := registry.NewCopy(store, []registry.Range{registry.Single(registry.MachineKey(i.Machine)), registry.Single(registry.SettingsKey(i.Machine))}, i.Log)
+func (i *Installer) followOwn(ctx context.Context, cluster *registry.Cache, store registry.Store, changed <-chan struct{}) {
+	own := registry.NewCache(store, []registry.Range{registry.Single(registry.MachineKey(i.Machine)), registry.Single(registry.SettingsKey(i.Machine))}, i.Log)
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {
@@ -92,7 +92,7 @@ func (i *Installer) followOwn(ctx context.Context, cluster *registry.Copy, store
 }
 
 // look acts on what the registry says, unless that can't be trusted. own may be nil.
-func (i *Installer) look(cluster, own *registry.Copy) (needsOwn bool) {
+func (i *Installer) look(cluster, own *registry.Cache) (needsOwn bool) {
 	if cluster.Revision() == 0 {
 		return false
 	}
@@ -140,7 +140,7 @@ func selectsOthers(settings *registry.Ingress, own registry.MachineID, worker bo
 }
 
 // metadata is the machine's, as the control machines see it; false: that is not known.
-func (i *Installer) metadata(own *registry.Copy) (map[string]string, bool) {
+func (i *Installer) metadata(own *registry.Cache) (map[string]string, bool) {
 	if own == nil || own.Revision() == 0 {
 		return nil, false
 	}

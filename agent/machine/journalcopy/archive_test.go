@@ -213,7 +213,7 @@ func TestEventsEndWithTheirRetention(t *testing.T) {
 	withArchive(t, t.TempDir(), func(a *archivist) {
 		a.restart()
 		copied := logged{time: time.Now()}.line(1)
-		if _, err := a.Copies.Keep(journals.Copy{Machine: "b"}, entries{journals.Audit: {copied}}); err != nil {
+		if _, err := a.Copies.Keep(journals.StoredJournal{Machine: "b"}, entries{journals.Audit: {copied}}); err != nil {
 			t.Fatal(err)
 		}
 		a.log("change", "admin", "first")
@@ -295,7 +295,7 @@ func TestALogHostHasAnEventOnceFromJournalAndArchive(t *testing.T) {
 			t.Fatal(found, err)
 		}
 		found[journals.Audit] = append(found[journals.Audit], shortened(fromJournal))
-		if _, err := a.Copies.Keep(journals.Copy{Machine: "a"}, found); err != nil {
+		if _, err := a.Copies.Keep(journals.StoredJournal{Machine: "a"}, found); err != nil {
 			t.Fatal(err)
 		}
 		if lines, _ := a.Copies.Lines("a", journals.Audit); len(lines) != 1 {

@@ -84,7 +84,7 @@ func (w *world) send(_ context.Context, k journals.LogHost, b journals.Batch) (j
 	for _, lines := range b.Entries {
 		w.sent += len(lines)
 	}
-	return w.stores[k.Machine].Keep(journals.Copy{Machine: "a", Hostname: b.Hostname}, b.Entries)
+	return w.stores[k.Machine].Keep(journals.StoredJournal{Machine: "a", Hostname: b.Hostname}, b.Entries)
 }
 
 // entries answers as journalctl does. An entry's cursor is its number.

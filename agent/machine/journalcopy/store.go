@@ -33,7 +33,7 @@ const (
 	// trimBytesMin is the size below which a file is not worth trimming.
 	trimBytesMin     = 64 << 10
 	hostnameBytesMax = 255
-	aboutFile        = "machine.json" // a journals.Copy
+	aboutFile        = "machine.json" // a journals.StoredJournal
 )
 
 // Store has the copies that this machine keeps: a directory for each machine, and in it a file of
@@ -49,7 +49,7 @@ type Store struct {
 }
 
 type machineCopy struct {
-	journals.Copy
+	journals.StoredJournal
 	files map[journals.Stream]*streamFile
 	bytes int64
 }
@@ -67,7 +67,7 @@ func NewStore(dir string) *Store {
 }
 
 // Keep adds entries to a machine's copy. It fails if the disk is nearly full, also without entries.
-func (s *Store) Keep(from journals.Copy, batch map[journals.Stream][]string) (journals.Receipt, error) {
+func (s *Store) Keep(from journals.StoredJournal, batch map[journals.Stream][]string) (journals.Receipt, error) {
 	if err := checkBatch(from, batch); err != nil {
 		return journals.Receipt{}, err
 	}
@@ -81,7 +81,7 @@ func (s *Store) Keep(from journals.Copy, batch map[journals.Stream][]string) (jo
 
 func isFileName(m registry.MachineID) bool { return m != "" && !strings.ContainsAny(string(m), "./") }
 
-func checkBatch(from journals.Copy, batch entries) error {
+func checkBatch(from journals.StoredJournal, batch entries) error {
 	if !isFileName(from.Machine) || len(from.Hostname) > hostnameBytesMax {
 		return api.BadRequest("keep lines: the machine's id or host name is not valid")
 	}
@@ -97,7 +97,7 @@ func checkBatch(from journals.Copy, batch entries) error {
 	return nil
 }
 
-func (s *Store) keep(from journals.Copy, batch entries) error {
+func (s *Store) keep(from journals.StoredJournal, batch entries) error {
 	if err := cmp.Or(s.load(), s.checkRoom()); err != nil || len(batch) == 0 {
 		return err
 	}
@@ -146,7 +146,7 @@ func (s *Store) load() error {
 		c := s.copyOf(registry.MachineID(machine))
 		if name == aboutFile {
 			text, _ := os.ReadFile(s.path(c.Machine, name))
-			_ = json.Unmarshal(text, &c.Copy) // if it is damaged, the next batch replaces it
+			_ = json.Unmarshal(text, &c.StoredJournal) // if it is damaged, the next batch replaces it
 			c.Machine = registry.MachineID(machine)
 		} else if info, err := os.Stat(s.path(c.Machine, name)); err == nil {
 			s.resize(c.file(journals.Stream(name)), info.Size()+blockBytes, info.ModTime())
@@ -157,7 +157,7 @@ func (s *Store) load() error {
 
 func (s *Store) copyOf(m registry.MachineID) *machineCopy {
 	if s.copies[m] == nil {
-		s.copies[m] = &machineCopy{Copy: journals.Copy{Machine: m}, files: map[journals.Stream]*streamFile{}}
+		s.copies[m] = &machineCopy{StoredJournal: journals.StoredJournal{Machine: m}, files: map[journals.Stream]*streamFile{}}
 	}
 	return s.copies[m]
 }
@@ -180,16 +180,16 @@ func (s *Store) path(m registry.MachineID, name string) string {
 }
 
 // describe saves whose copy c is. The events of a former control machine stay valid.
-func (s *Store) describe(c *machineCopy, from journals.Copy) error {
+func (s *Store) describe(c *machineCopy, from journals.StoredJournal) error {
 	from.Control = from.Control || c.Control
 	path := s.path(c.Machine, aboutFile)
-	if _, err := os.Stat(path); err == nil && from == c.Copy {
+	if _, err := os.Stat(path); err == nil && from == c.StoredJournal {
 		return nil
 	}
 	text, _ := json.Marshal(from) // it always has a JSON form
 	err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), atomicfile.WritePrivate(path, append(text, '\n')))
 	if err == nil {
-		c.Copy = from
+		c.StoredJournal = from
 	}
 	return err
 }
@@ -272,13 +272,13 @@ func (s *Store) free(bytes int64, among ...*machineCopy) error {
 }
 
 // List returns the copies, by machine.
-func (s *Store) List() ([]journals.Copy, error) {
+func (s *Store) List() ([]journals.StoredJournal, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.load()
-	all := []journals.Copy{}
+	all := []journals.StoredJournal{}
 	for _, m := range slices.Sorted(maps.Keys(s.copies)) {
-		all = append(all, s.copies[m].Copy)
+		all = append(all, s.copies[m].StoredJournal)
 	}
 	return all, err
 }

@@ -24,7 +24,7 @@ type Disk interface {
 //
 // Up to 0.4, a standby named the snapshot that it was receiving in its state, as Newest. Today that
 // name is part of the name of a file in the directory arrival, and Newest only says that this mark counts.
-func Convert(disk Disk, dir string, state *registry.DatasetCopy) (*registry.DatasetCopy, error) {
+func Convert(disk Disk, dir string, state *registry.DatasetReplica) (*registry.DatasetReplica, error) {
 	const seeArrival = "arrival"
 	if state.Newest == "" || state.Newest == seeArrival {
 		return state, nil

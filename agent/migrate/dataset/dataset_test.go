@@ -36,11 +36,11 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func stateIn(t *testing.T, dir string) *registry.DatasetCopy {
+func stateIn(t *testing.T, dir string) *registry.DatasetReplica {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, "state"))
 	must(t, err)
-	state, err := registry.Decode[registry.DatasetCopy](registry.Record{Value: text})
+	state, err := registry.Decode[registry.DatasetReplica](registry.Record{Value: text})
 	must(t, err)
 	return state
 }
@@ -50,7 +50,7 @@ const snapshot = "1.1.9"
 func standby(t *testing.T, newest, mark string) (dir string) {
 	dir = t.TempDir()
 	must(t, os.MkdirAll(filepath.Join(dir, "snapshots", snapshot), 0o700))
-	state := &registry.DatasetCopy{Newest: newest, CurrentUnixMs: 5}
+	state := &registry.DatasetReplica{Newest: newest, CurrentUnixMs: 5}
 	must(t, os.WriteFile(filepath.Join(dir, "state"), registry.Encode(state), 0o600))
 	if mark != "" {
 		must(t, os.Mkdir(filepath.Join(dir, "arrival"), 0o700))

@@ -82,7 +82,7 @@ func (d *dataset) tendAge() {
 
 // noteAge puts the age of the newest snapshot into the state with which a term begins. It is
 // stored, so that a restart during an election does not change it.
-func (d *dataset) noteAge(o order, next *registry.DatasetCopy) {
+func (d *dataset) noteAge(o order, next *registry.DatasetReplica) {
 	next.BehindMs, next.Restarted, next.UnheardMs = 0, false, 0
 	silentMs := o.SilentMs
 	if unheard, has := d.lastPromise(o).Age(time.Now()); has && o.InElection() {
@@ -105,7 +105,7 @@ func (d *dataset) noteAge(o order, next *registry.DatasetCopy) {
 
 // reportAge takes out of a report what changes with each snapshot. The primary adds a snapshot by
 // which the leader can tell that a standby was set back, and renews it only when it gets too old.
-func (d *dataset) reportAge(r *registry.DatasetCopy) {
+func (d *dataset) reportAge(r *registry.DatasetReplica) {
 	if !d.order.InElection() {
 		r.CurrentUnixMs, r.Overdue = 0, false
 	}

@@ -8,12 +8,12 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-func (r *rig) reportInElection(m *rigMachine, silent time.Duration) *registry.DatasetCopy {
+func (r *rig) reportInElection(m *rigMachine, silent time.Duration) *registry.DatasetReplica {
 	r.tell(func(o *registry.Dataset) {
 		o.Term.Count++
 		o.Phase, o.SilentMs = registry.DatasetPhase_DATASET_ELECTING, silent.Milliseconds()
 	})
-	return r.await(m, "it reports its snapshot", func(c *registry.DatasetCopy) bool { return c.Newest != "" })
+	return r.await(m, "it reports its snapshot", func(c *registry.DatasetReplica) bool { return c.Newest != "" })
 }
 
 func TestStandbyKnowsItsAgeAfterARestart(t *testing.T) {

@@ -44,7 +44,7 @@ const seeArrival = "arrival"
 
 // distrusts says that a snapshot may lack data, although it is read-only: "btrfs receive" sets that
 // flag before the data is on the disk.
-func (a arrival) distrusts(snapshot string, state *registry.DatasetCopy) bool {
+func (a arrival) distrusts(snapshot string, state *registry.DatasetReplica) bool {
 	return state.Newest == seeArrival && snapshot == a.incomplete
 }
 

@@ -158,7 +158,7 @@ func TestPrimaryReportsItsCopyWithoutAFlush(t *testing.T) {
 		<-r.b.Stop()
 		r.b.failAt("SyncDir", "arrival")
 		r.b.start()
-		r.await(r.b, "it reports its copy", func(c *registry.DatasetCopy) bool { return c.Live != nil })
+		r.await(r.b, "it reports its copy", func(c *registry.DatasetReplica) bool { return c.Live != nil })
 	})
 }
 

@@ -28,7 +28,7 @@ func failOverBeforeSecrets(r *rig) (deliver func()) {
 }
 
 func awaitBackupFailure(r *rig) string {
-	return r.await(r.b, "a backup is tried", func(c *registry.DatasetCopy) bool { return c.Backup.GetFailure() != "" }).Backup.Failure
+	return r.await(r.b, "a backup is tried", func(c *registry.DatasetReplica) bool { return c.Backup.GetFailure() != "" }).Backup.Failure
 }
 
 func TestADueBackupWaitsForItsSecret(t *testing.T) {

@@ -55,7 +55,7 @@ func (d *dataset) passBarrier() {
 
 // reportBarrier also takes the standbys that were left out off the list of those in sync, so that the
 // registry learns both with one write. The lock is held.
-func (d *dataset) reportBarrier(r *registry.DatasetCopy) {
+func (d *dataset) reportBarrier(r *registry.DatasetReplica) {
 	b := &d.barriers
 	r.BarrierPassed = b.Passed()
 	r.InSync = slices.DeleteFunc(r.InSync, func(id string) bool { return b.HasMissed(d.progressOf(id)) })

@@ -80,7 +80,7 @@ func TestBarrierLeavesOutADeadStandby(t *testing.T) {
 			r.Error("the next barrier waits for b again")
 		}
 		r.b.start()
-		r.await(r.a, "b is in sync", func(c *registry.DatasetCopy) bool { return slices.Contains(c.InSync, "b") })
+		r.await(r.a, "b is in sync", func(c *registry.DatasetReplica) bool { return slices.Contains(c.InSync, "b") })
 		if got := r.b.newest("data", "data"); got != "schema 3" {
 			r.Errorf("b has %q", got)
 		}
@@ -127,6 +127,6 @@ func TestFailingSnapshotsAreReported(t *testing.T) {
 			r.Errorf("the problem is %q", got)
 		}
 		r.a.Inject(nil)
-		r.await(r.a, "the problem ends", func(c *registry.DatasetCopy) bool { return c.Problem == "" })
+		r.await(r.a, "the problem ends", func(c *registry.DatasetReplica) bool { return c.Problem == "" })
 	})
 }

@@ -3,7 +3,7 @@ package replicator
 import "github.com/clusterd/clusterd/registry"
 
 // reportBroken says so if nothing here can write to the dataset. The lock is held.
-func (d *dataset) reportBroken(r *registry.DatasetCopy) {
+func (d *dataset) reportBroken(r *registry.DatasetReplica) {
 	if err := d.checkPool(); err != nil {
 		r.Broken, r.BrokenTerm, r.Problem = err.Error(), d.order.GetTerm(), err.Error()
 	}

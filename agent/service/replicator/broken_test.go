@@ -27,7 +27,7 @@ func TestBrokenPoolIsReportedInEachTerm(t *testing.T) {
 			r.a.inUse = false
 			r.a.start()
 			r.replicate("two")
-			r.await(r.a, "it is a sound standby", func(c *registry.DatasetCopy) bool { return c.Broken == "" })
+			r.await(r.a, "it is a sound standby", func(c *registry.DatasetReplica) bool { return c.Broken == "" })
 		})
 	}
 }

@@ -24,6 +24,6 @@ func TestUnitsRunUntilTheSuccessorHasALastBurst(t *testing.T) {
 			r.Error("the units are stopped while the burst is on its way")
 		}
 		close(arrive)
-		r.await(r.a, "the move goes on", func(c *registry.DatasetCopy) bool { return c.CaughtUp == "b" })
+		r.await(r.a, "the move goes on", func(c *registry.DatasetReplica) bool { return c.CaughtUp == "b" })
 	})
 }

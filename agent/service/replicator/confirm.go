@@ -206,7 +206,7 @@ func (d *dataset) considerReturn(s *standby, took time.Duration) {
 }
 
 // reportConfirmations calls only those standbys in sync that have all confirmed writes. The lock is held.
-func (d *dataset) reportConfirmations(r *registry.DatasetCopy) {
+func (d *dataset) reportConfirmations(r *registry.DatasetReplica) {
 	if len(d.order.GetConfirmsFor()) > 0 || d.order.GetConfirming() != nil {
 		r.Boot = d.host.BootID
 	} else {

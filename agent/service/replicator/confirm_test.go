@@ -123,13 +123,13 @@ func TestStandbyIsListedAgainOnlyWithAllWrites(t *testing.T) {
 		r.keepLease()
 		r.b.cut.Store(true)
 		result := r.ask(stretch)
-		r.await(r.a, "b is excused", func(c *registry.DatasetCopy) bool { return len(c.Confirming.Standbys) == 0 })
+		r.await(r.a, "b is excused", func(c *registry.DatasetReplica) bool { return len(c.Confirming.Standbys) == 0 })
 		r.record()
 		must(t, <-result)
 		r.a.write("data", "alone")
 		must(t, <-r.ask(stretch))
 		r.b.cut.Store(false)
-		r.await(r.a, "b is proposed", func(c *registry.DatasetCopy) bool { return len(c.Confirming.Standbys) == 1 })
+		r.await(r.a, "b is proposed", func(c *registry.DatasetReplica) bool { return len(c.Confirming.Standbys) == 1 })
 		if got := r.b.newest("data", "data"); got != "alone" {
 			t.Errorf("b is proposed with %q", got)
 		}

@@ -147,9 +147,9 @@ func untilRound() time.Duration {
 	return now.Truncate(roundEvery).Add(roundEvery).Sub(now)
 }
 
-// ownCopy describes the disk to package protocol. The lock is held.
-func (d *dataset) ownCopy() protocol.Copy {
-	return protocol.Copy{
+// ownReplica describes the disk to package protocol. The lock is held.
+func (d *dataset) ownReplica() protocol.Replica {
+	return protocol.Replica{
 		Machine:  d.replicator.machine,
 		Term:     d.state.GetTerm(),
 		HeldIn:   d.state.GetLive(),
@@ -214,7 +214,7 @@ func (d *dataset) carryOut(o order) error {
 	if o.Term.Compare(d.state.Term) > 0 {
 		d.final = registry.SnapshotID{}
 	}
-	switch d.ownCopy().RoleIn(o.Dataset) {
+	switch d.ownReplica().RoleIn(o.Dataset) {
 	case protocol.Refuse:
 		return fmt.Errorf("its copy is of term %d, which is later than the registry's %d",
 			d.state.Term.Count, o.Term.GetCount())
@@ -252,8 +252,8 @@ func (d *dataset) hold(o order, p host.Pool) error {
 		return err
 	}
 	var err error
-	switch d.ownCopy().SourceFor(o.Dataset) {
-	case protocol.WritableCopy:
+	switch d.ownReplica().SourceFor(o.Dataset) {
+	case protocol.WritableReplica:
 	case protocol.NewestSnapshot:
 		err = d.host.Clone(d.path(d.newest()), d.live())
 	case protocol.NewVolumes:
@@ -337,7 +337,7 @@ func (d *dataset) drop(o order) error {
 	}
 	newest := d.newest()
 	beganAnew := o.Origin == "" && d.state.Primary != "" && d.state.Primary != o.Primary // from backups, and not from a copy
-	isUnique := beganAnew || protocol.IsBeyondOrigin(newest, d.state.Live, o.Origin) || d.primaryLacksCopy(o)
+	isUnique := beganAnew || protocol.IsBeyondOrigin(newest, d.state.Live, o.Origin) || d.primaryLacksReplica(o)
 	if isUnique && !o.Removed {
 		if err := d.keep(newest); err != nil {
 			return err
@@ -351,14 +351,14 @@ func (d *dataset) drop(o order) error {
 	if err := d.eraseBackupDir(); err != nil {
 		return err
 	}
-	return d.erase(o.Removed, &registry.DatasetCopy{Term: o.Term, Volumes: o.Volumes})
+	return d.erase(o.Removed, &registry.DatasetReplica{Term: o.Term, Volumes: o.Volumes})
 }
 
 // report describes the copy, and says whether nothing of it is on the disk.
 func (d *dataset) report() (_ replica.Report, empty bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	r := &registry.DatasetCopy{}
+	r := &registry.DatasetReplica{}
 	if d.loaded {
 		r = proto.CloneOf(d.state)
 		r.Complete, r.Kept, r.Newest = len(d.snapshots) > 0, d.keptNow(), ""

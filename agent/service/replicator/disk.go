@@ -23,7 +23,7 @@ type disk struct {
 	loaded bool
 	// state has the volumes and terms of a report. Its Live is the last term in which this machine
 	// was the primary. Its BehindMs is the report's. For its Newest and CurrentUnixMs, see [arrival].
-	state     *registry.DatasetCopy
+	state     *registry.DatasetReplica
 	arrival   arrival
 	leftOut   leftOut
 	hasLive   bool
@@ -115,7 +115,7 @@ func (k *disk) createLive() error {
 }
 
 // save makes a state durable.
-func (k *disk) save(next *registry.DatasetCopy) error {
+func (k *disk) save(next *registry.DatasetReplica) error {
 	file := filepath.Join(k.dir, stateFile)
 	if proto.Equal(next, k.state) && exists(file) {
 		return nil
@@ -213,7 +213,7 @@ func (k *disk) keptNow() []string {
 }
 
 // erase deletes all snapshots, and with keptToo the kept ones and the history. Afterwards the state is rest.
-func (k *disk) erase(keptToo bool, rest *registry.DatasetCopy) error {
+func (k *disk) erase(keptToo bool, rest *registry.DatasetReplica) error {
 	paths, err := filepath.Glob(filepath.Join(k.snapshotDir(), "*"))
 	if keptToo {
 		paths = append(paths, k.keptNow()...)

@@ -105,9 +105,9 @@ func (k *replicator) hungReports() replica.Reports {
 	reports := replica.Reports{}
 	for name := range k.datasets {
 		report := k.reports[name]
-		r, err := registry.Decode[registry.DatasetCopy](registry.Record{Value: report.Record})
+		r, err := registry.Decode[registry.DatasetReplica](registry.Record{Value: report.Record})
 		if err != nil {
-			r = &registry.DatasetCopy{}
+			r = &registry.DatasetReplica{}
 		}
 		r.Stall = &registry.Stall{Cause: registry.StallCause_STALL_DISK}
 		report.Record = registry.Encode(r)

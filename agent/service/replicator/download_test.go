@@ -93,7 +93,7 @@ func TestFormerMembersKeepTheirDataAfterARescue(t *testing.T) {
 		r.c.bothHave("saved")
 		for _, m := range []*rigMachine{r.a, r.b} { // even before the primary has reported its line of descent
 			m.start()
-			kept := r.await(m, "it gives its copy up", func(c *registry.DatasetCopy) bool { return !c.HasData() }).Kept
+			kept := r.await(m, "it gives its copy up", func(c *registry.DatasetReplica) bool { return !c.HasData() }).Kept
 			if len(kept) != 1 || m.read("data") != "" {
 				r.Errorf("%s keeps %v, and serves %q", m.ID, kept, m.read("data"))
 			}

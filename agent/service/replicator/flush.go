@@ -27,7 +27,7 @@ func (f *flushState) ensure(p host.Pool) {
 }
 
 // reportFlush needs the lock.
-func (d *dataset) reportFlush(r *registry.DatasetCopy) {
+func (d *dataset) reportFlush(r *registry.DatasetReplica) {
 	if !d.serves {
 		return
 	}

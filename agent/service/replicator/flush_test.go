@@ -29,8 +29,8 @@ func TestPrimaryReportsAPoolThatDoesNotFlush(t *testing.T) {
 			return map[string]error{"FlushOnCommit": errors.New("refused")}[operation]
 		})
 		r.replicate("one")
-		r.await(r.a, "it says so", func(c *registry.DatasetCopy) bool { return c.FlushProblem == "refused" })
+		r.await(r.a, "it says so", func(c *registry.DatasetReplica) bool { return c.FlushProblem == "refused" })
 		r.a.Inject(nil)
-		r.await(r.a, "the problem ends", func(c *registry.DatasetCopy) bool { return c.FlushProblem == "" })
+		r.await(r.a, "the problem ends", func(c *registry.DatasetReplica) bool { return c.FlushProblem == "" })
 	})
 }

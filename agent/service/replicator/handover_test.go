@@ -15,7 +15,7 @@ func (r *rig) handOverToUnlisted(standbys []string) (origin string) {
 	r.record()
 	r.b.cut.Store(true)
 	result := r.ask(stretch)
-	r.await(r.a, "b is excused", func(c *registry.DatasetCopy) bool {
+	r.await(r.a, "b is excused", func(c *registry.DatasetReplica) bool {
 		return len(c.Confirming.Standbys) < len(standbys)
 	})
 	r.record()
@@ -32,7 +32,7 @@ func (r *rig) handOverToUnlisted(standbys []string) (origin string) {
 	})
 	r.pass(time.Minute)
 	r.b.cut.Store(false)
-	return r.await(r.a, "it has handed over", func(c *registry.DatasetCopy) bool { return c.HandedOver != "" }).HandedOver
+	return r.await(r.a, "it has handed over", func(c *registry.DatasetReplica) bool { return c.HandedOver != "" }).HandedOver
 }
 
 // A hand-over ends neither the stretch nor the former primary's lease. Here only the successor

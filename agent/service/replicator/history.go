@@ -148,7 +148,7 @@ func (d *dataset) expire() error {
 	if d.history.abortReceiving == nil { // a crash may have left a part of a snapshot
 		err = errors.Join(err, d.clearIncoming())
 	}
-	if err == nil && d.failed == nil && d.ownCopy().IsToDrop(d.order.Dataset) {
+	if err == nil && d.failed == nil && d.ownReplica().IsToDrop(d.order.Dataset) {
 		err = d.erase(false, d.state)
 	}
 	return err

@@ -37,7 +37,7 @@ func (s *site) takeManual(m *machine) string {
 // awaitSnapshots returns once a machine has snapshots, and fetches none again.
 func (s *site) awaitSnapshots(m *machine, names ...string) {
 	s.Helper()
-	s.await(m, "it has the snapshots", func(r *registry.DatasetCopy) bool {
+	s.await(m, "it has the snapshots", func(r *registry.DatasetReplica) bool {
 		d := m.find("data")
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -101,7 +101,7 @@ func TestReplicatedSnapshotsShareTheirExtents(t *testing.T) {
 	s, primary, standby := newSite(t)
 	s.write(primary, "one")
 	s.tell(func(o *registry.Dataset) { o.Standbys = nil })
-	s.await(primary, "it serves", (*registry.DatasetCopy).HasData)
+	s.await(primary, "it serves", (*registry.DatasetReplica).HasData)
 	s.putBlob(primary, "constant")
 	oldest := s.putBlob(primary, "changing")
 	names := []string{s.takeManual(primary), s.takeManual(primary)}
@@ -163,13 +163,13 @@ func TestChangedBytesInAPoolAreFoundAndRepaired(t *testing.T) {
 	}
 	before := renewals()
 	s.tell(func(o *registry.Dataset) { o.Term.Count++; o.Successor = standby.id })
-	s.await(standby, "a move finds the damage without a scrub", func(*registry.DatasetCopy) bool { return renewals() > before })
-	s.await(primary, "the move goes on", func(r *registry.DatasetCopy) bool { return r.CaughtUp == standby.id })
+	s.await(standby, "a move finds the damage without a scrub", func(*registry.DatasetReplica) bool { return renewals() > before })
+	s.await(primary, "the move goes on", func(r *registry.DatasetReplica) bool { return r.CaughtUp == standby.id })
 	isIntact(standby)
 
 	s.changeBytes(primary, blob)
 	s.scrub(primary)
-	s.await(primary, "a damaged holder is named", func(r *registry.DatasetCopy) bool { return r.Damage == `"data/blob"` })
+	s.await(primary, "a damaged holder is named", func(r *registry.DatasetReplica) bool { return r.Damage == `"data/blob"` })
 }
 
 // After a merge, the snapshots of two former datasets alternate, and there are more than one would keep.
@@ -179,7 +179,7 @@ func TestSnapshotsOfMergedDatasetsShareTheirExtents(t *testing.T) {
 	must(t, os.MkdirAll(primary.store.VolumeDir("wal"), 0o755))
 	blobs := map[string][]byte{"data": s.putBlob(primary, "blob"), "wal": s.putBlob(primary, "../wal/blob")}
 	s.tell(func(o *registry.Dataset) { o.Volumes, o.Standbys = []string{"data", "wal"}, nil })
-	s.await(primary, "it serves", (*registry.DatasetCopy).HasData)
+	s.await(primary, "it serves", (*registry.DatasetReplica).HasData)
 	d := primary.find("data")
 	for _, volume := range s.order.Volumes {
 		former := primary.store.Path("pool", "former-"+volume)

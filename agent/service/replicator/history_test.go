@@ -197,7 +197,7 @@ func TestSlowSnapshotHoldsUpAMoveButNoRound(t *testing.T) {
 		if report := r.a.report("data"); r.b.manualTexts() != "" || report.CaughtUp != "" || len(report.MissingSnapshots) > 0 {
 			r.Fatalf("the standby has %q, and the holder reports %v", r.b.manualTexts(), report)
 		}
-		r.await(r.a, "the move goes on", func(c *registry.DatasetCopy) bool { return c.CaughtUp == "b" })
+		r.await(r.a, "the move goes on", func(c *registry.DatasetReplica) bool { return c.CaughtUp == "b" })
 		if got := r.b.manualTexts(); got != "one" {
 			r.Errorf("the successor has the snapshots %q", got)
 		}
@@ -225,12 +225,12 @@ func TestSnapshotThatCannotBeSentIsReported(t *testing.T) {
 		r.a.failAt("Send", r.a.takeManual("two").String())
 		r.tell(addStandbyC, func(o *registry.Dataset) { o.Successor = "c" })
 		r.c.getsSnapshots("one")
-		r.await(r.a, "it is reported, and blocks no move", func(c *registry.DatasetCopy) bool {
+		r.await(r.a, "it is reported, and blocks no move", func(c *registry.DatasetReplica) bool {
 			return strings.HasPrefix(c.MissingSnapshots["c"], "lacks 1 of 3 snapshots: ") && c.CaughtUp == "c"
 		})
 		r.a.Inject(nil)
 		r.c.getsSnapshots("one two")
-		r.await(r.a, "the report ends", func(c *registry.DatasetCopy) bool { return len(c.MissingSnapshots) == 0 })
+		r.await(r.a, "the report ends", func(c *registry.DatasetReplica) bool { return len(c.MissingSnapshots) == 0 })
 	})
 }
 
@@ -315,7 +315,7 @@ func TestKeptWritesAreListedAndDeleted(t *testing.T) {
 		r.a.write("data", "unsent")
 		r.elect(r.b)
 		r.a.cut.Store(false)
-		name := history.KeptName(r.await(r.a, "it keeps its writes", func(c *registry.DatasetCopy) bool { return len(c.Kept) == 1 }).Kept[0])
+		name := history.KeptName(r.await(r.a, "it keeps its writes", func(c *registry.DatasetReplica) bool { return len(c.Kept) == 1 }).Kept[0])
 		if kept := r.a.listed().Kept; kept[name].IsZero() {
 			r.Errorf("%s is not among %v", name, kept)
 		}
@@ -328,6 +328,6 @@ func TestKeptWritesAreListedAndDeleted(t *testing.T) {
 		must(t, err)
 		r.a.PowerCut()
 		r.a.start()
-		r.await(r.a, "they stay deleted", func(c *registry.DatasetCopy) bool { return c.Complete && len(c.Kept) == 0 })
+		r.await(r.a, "they stay deleted", func(c *registry.DatasetReplica) bool { return c.Complete && len(c.Kept) == 0 })
 	})
 }

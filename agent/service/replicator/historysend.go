@@ -287,7 +287,7 @@ func (d *dataset) sendSnapshot(ctx context.Context, p *peer, name, older, newer 
 
 // reportFollowers adds missing snapshots to the primary's report, and holds a move back until the
 // successor has checked its copy and has the history. The lock is held.
-func (d *dataset) reportFollowers(r *registry.DatasetCopy) {
+func (d *dataset) reportFollowers(r *registry.DatasetReplica) {
 	for _, id := range d.order.Standbys {
 		f := d.history.followers[id]
 		if f == nil || f.lacksSince.IsZero() || time.Since(f.lacksSince) < offerEvery {

@@ -71,7 +71,7 @@ func (r *rig) orderBackups(known ...string) (secretFile string) {
 
 func (r *rig) awaitHeld(m *rigMachine, volume string, want bool) {
 	r.Helper()
-	r.await(m, "the hold of "+volume+" is as wanted", func(c *registry.DatasetCopy) bool {
+	r.await(m, "the hold of "+volume+" is as wanted", func(c *registry.DatasetReplica) bool {
 		return c.Holds != nil && c.Holds.Held[volume] != 0 == want && m.Store.IsHeld(volume) == want
 	})
 }
@@ -86,7 +86,7 @@ func TestAHoldLastsUntilAChoice(t *testing.T) {
 		r.awaitHeld(r.a, "data", true)
 
 		r.tell(func(o *registry.Dataset) { o.Accepted = []string{"data"} })
-		r.await(r.a, "the choice is noted", func(c *registry.DatasetCopy) bool { return len(c.Holds.GetAccepted()) == 1 })
+		r.await(r.a, "the choice is noted", func(c *registry.DatasetReplica) bool { return len(c.Holds.GetAccepted()) == 1 })
 		r.a.PowerCut()
 		r.orders["data"].Accepted = nil
 		r.withBackups("data")
@@ -122,7 +122,7 @@ func TestAVolumeWaitsWhileItsRepositoryIsUnreadable(t *testing.T) {
 			r.Fatal("a container can start before the secret could arrive")
 		}
 		waits := func(words string) {
-			r.await(r.a, "it waits: "+words, func(c *registry.DatasetCopy) bool {
+			r.await(r.a, "it waits: "+words, func(c *registry.DatasetReplica) bool {
 				_, isHeld := c.Holds.GetHeld()["data"]
 				return strings.Contains(c.Holds.GetUnchecked()["data"], words) && isHeld && r.a.Store.IsHeld("data")
 			})

@@ -132,7 +132,7 @@ func (d *dataset) notYetKept(source *disk) ([]string, error) {
 		return nil, nil
 	}
 	text, readErr := os.ReadFile(file)
-	state, decodeErr := registry.Decode[registry.DatasetCopy](registry.Record{Key: file, Value: text})
+	state, decodeErr := registry.Decode[registry.DatasetReplica](registry.Record{Key: file, Value: text})
 	paths, err := filepath.Glob(filepath.Join(source.snapshotDir(), "*"))
 	last, arrivalErr := readArrival(source.dir)
 	if err = errors.Join(readErr, decodeErr, arrivalErr, err); err != nil {

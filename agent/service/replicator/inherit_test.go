@@ -20,7 +20,7 @@ func TestMergeKeepsAFormerPrimariesWrites(t *testing.T) {
 		r.elect(r.b)
 		r.until("a stands by", func() bool { return r.a.report("wal").Live == nil })
 		r.tell(orderJoin)
-		r.await(r.b, "the volumes are staged", func(c *registry.DatasetCopy) bool { return len(c.Staged) == 2 })
+		r.await(r.b, "the volumes are staged", func(c *registry.DatasetReplica) bool { return len(c.Staged) == 2 })
 		must(r.T, r.a.Store.RemoveVolume("notes"))
 		r.tell(r.commitJoin)
 		r.a.cut.Store(false)

@@ -209,7 +209,7 @@ func (d *dataset) eraseVolume(volume, dir string) error {
 }
 
 // reportJoins needs the lock.
-func (d *dataset) reportJoins(r *registry.DatasetCopy) {
+func (d *dataset) reportJoins(r *registry.DatasetReplica) {
 	o, j := d.order, d.joins
 	if o.Dataset == nil || !d.loaded {
 		return

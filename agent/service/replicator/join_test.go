@@ -35,7 +35,7 @@ func callOffJoin(o *registry.Dataset) { o.Joining = nil }
 
 func (r *rig) stages(volumes ...string) {
 	r.Helper()
-	r.await(r.a, "the volumes are staged", func(c *registry.DatasetCopy) bool { return slices.Equal(c.Staged, volumes) })
+	r.await(r.a, "the volumes are staged", func(c *registry.DatasetReplica) bool { return slices.Equal(c.Staged, volumes) })
 }
 
 func (r *rig) commitJoin(o *registry.Dataset) {
@@ -47,7 +47,7 @@ func (r *rig) commitJoin(o *registry.Dataset) {
 func (r *rig) finishJoin() {
 	r.Helper()
 	for _, m := range []*rigMachine{r.a, r.b} {
-		r.await(m, "it has all", func(c *registry.DatasetCopy) bool { return len(c.Inherited) == 1 && len(c.Missing) == 0 })
+		r.await(m, "it has all", func(c *registry.DatasetReplica) bool { return len(c.Inherited) == 1 && len(c.Missing) == 0 })
 	}
 	r.tell(func(o *registry.Dataset) { o.Sources, r.orders["wal"].Removed = nil, true })
 	r.until("the source is gone", func() bool { return !exists(r.a.Store.Path("pool", "wal")) && !exists(r.b.Store.Path("pool", "wal")) })
@@ -147,7 +147,7 @@ func TestFailoverInAJoinTakesTheFormerCopy(t *testing.T) {
 		r.tell(r.commitJoin)
 		r.a.PowerCut()
 		r.tell(func(o *registry.Dataset) { o.Term.Count++; o.Phase = registry.DatasetPhase_DATASET_ELECTING })
-		r.await(r.b, "it says what it lacks", func(c *registry.DatasetCopy) bool { return c.Partial && len(c.Missing) == 2 })
+		r.await(r.b, "it says what it lacks", func(c *registry.DatasetReplica) bool { return c.Partial && len(c.Missing) == 2 })
 		r.elect(r.b)
 		r.b.offers("data", "wal")
 	})
@@ -167,7 +167,9 @@ func TestFailedStagingLeavesAllInService(t *testing.T) {
 				return nil
 			})
 			r.tell(orderJoin)
-			r.await(r.a, why, func(c *registry.DatasetCopy) bool { return strings.Contains(c.JoinProblem, why) && len(c.Staged) == 1 })
+			r.await(r.a, why, func(c *registry.DatasetReplica) bool {
+				return strings.Contains(c.JoinProblem, why) && len(c.Staged) == 1
+			})
 			r.a.offers("wal")
 			if !r.a.serves("data") || !r.a.serves("wal") {
 				r.Error("its units could not start")
@@ -223,7 +225,7 @@ func TestVolumeSplitsOff(t *testing.T) {
 		r.a.runContainer("side")
 		r.until("its new standby has it", func() bool { return r.c.newest("side", "side") == "side" })
 		r.tell(func(o *registry.Dataset) { o.Erased, side.Sources = []string{"side"}, nil })
-		r.await(r.b, "the old standby has lost it", func(c *registry.DatasetCopy) bool { return len(c.Missing) == 1 })
+		r.await(r.b, "the old standby has lost it", func(c *registry.DatasetReplica) bool { return len(c.Missing) == 1 })
 		r.a.offers("data", "side")
 		if exists(r.b.Store.VolumeEntry("side")) {
 			r.Error("the old standby still has its name")
@@ -247,7 +249,7 @@ func TestErasedVolumeStartsEmptyWithNewBackups(t *testing.T) {
 		r.a.offers("media")
 		r.a.runContainer("media")
 		r.tell(func(o *registry.Dataset) { o.Erased = []string{"media", ".."} })
-		r.await(r.a, "a container is in the way", func(c *registry.DatasetCopy) bool { return c.JoinProblem != "" })
+		r.await(r.a, "a container is in the way", func(c *registry.DatasetReplica) bool { return c.JoinProblem != "" })
 		r.a.runContainer("data")
 		r.until("it is gone", func() bool { return !exists(filepath.Join(d.live(), "media")) })
 		r.tell(both)

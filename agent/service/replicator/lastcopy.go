@@ -8,10 +8,10 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// verifyLastCopy reads the primary's data if it is to become the only copy: after a move without
+// verifyLastReplica reads the primary's data if it is to become the only copy: after a move without
 // standbys, or when Copies= is taken out. A standby that replaces another needs no such check,
 // since sending all data to it is one. The lock is held.
-func (d *dataset) verifyLastCopy(ctx context.Context) {
+func (d *dataset) verifyLastReplica(ctx context.Context) {
 	s, o := &d.history.scrub, d.order
 	settled := o.GetPhase() == registry.DatasetPhase_DATASET_SERVING && o.GetSuccessor() == ""
 	losesStandbys := len(o.GetStandbys()) > 0 && o.Copies < 2

@@ -9,7 +9,7 @@ import (
 
 func wantOneCopy(o *registry.Dataset) { o.Copies = 1 }
 
-func isVerified(c *registry.DatasetCopy) bool { return !c.Unverified }
+func isVerified(c *registry.DatasetReplica) bool { return !c.Unverified }
 
 func TestPrimaryReadsItsDataBeforeItIsTheOnlyCopy(t *testing.T) {
 	for _, damaged := range []bool{false, true} {
@@ -34,7 +34,7 @@ func TestFailedReadingOfTheOnlyCopyIsReportedAndRepeated(t *testing.T) {
 		r.replicate("one")
 		r.a.failAt("Verify", "")
 		r.tell(wantOneCopy)
-		r.await(r.a, "it is reported", func(c *registry.DatasetCopy) bool { return c.ScrubProblem != "" && c.Unverified })
+		r.await(r.a, "it is reported", func(c *registry.DatasetReplica) bool { return c.ScrubProblem != "" && c.Unverified })
 		r.a.Inject(nil)
 		r.a.scrubNow()
 		r.await(r.a, "it has read its data", isVerified)

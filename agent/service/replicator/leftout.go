@@ -95,7 +95,7 @@ func (d *dataset) flatten() error {
 }
 
 // reportLeftOut also holds back a move that would leave files behind. The lock is held.
-func (d *dataset) reportLeftOut(r *registry.DatasetCopy) {
+func (d *dataset) reportLeftOut(r *registry.DatasetReplica) {
 	if !d.serves {
 		return
 	}

@@ -32,7 +32,7 @@ func TestALimitFollowsTheData(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.tell(limitTo(100))
 		r.replicate(hostsim.Bulk(100))
-		r.await(r.a, "the limit is reported", (*registry.DatasetCopy).GetAtLimit)
+		r.await(r.a, "the limit is reported", (*registry.DatasetReplica).GetAtLimit)
 		r.a.refusesWrites("at first")
 
 		line := readLine(r.a.Store.Path("pool", "data", "live"))
@@ -46,10 +46,10 @@ func TestALimitFollowsTheData(t *testing.T) {
 
 		r.elect(r.b)
 		r.b.refusesWrites("after a failover")
-		r.await(r.a, "a standby reports no limit", func(c *registry.DatasetCopy) bool { return !c.AtLimit })
+		r.await(r.a, "a standby reports no limit", func(c *registry.DatasetReplica) bool { return !c.AtLimit })
 
 		must(t, os.Remove(r.b.file("data")))
-		r.await(r.b, "a deletion ends the report", func(c *registry.DatasetCopy) bool { return !c.AtLimit })
+		r.await(r.b, "a deletion ends the report", func(c *registry.DatasetReplica) bool { return !c.AtLimit })
 		for _, mib := range []int64{200, 100_000, 50, 0} {
 			if r.tell(limitTo(mib)); r.b.quota()>>20 != mib%100_000 {
 				t.Errorf("DataMax=%dM: the quota is %d", mib, r.b.quota())
@@ -106,9 +106,9 @@ func TestALimitThatIsNotEnforcedIsReported(t *testing.T) {
 			return nil
 		})
 		r.tell(limitTo(100))
-		r.await(r.a, "the cause is named", func(c *registry.DatasetCopy) bool { return strings.Contains(c.LimitProblem, "no quotas here") })
+		r.await(r.a, "the cause is named", func(c *registry.DatasetReplica) bool { return strings.Contains(c.LimitProblem, "no quotas here") })
 		r.a.Inject(nil)
-		r.await(r.a, "it is tried again", func(c *registry.DatasetCopy) bool { return c.LimitProblem == "" && r.a.quota() > 0 })
+		r.await(r.a, "it is tried again", func(c *registry.DatasetReplica) bool { return c.LimitProblem == "" && r.a.quota() > 0 })
 	})
 }
 

@@ -32,15 +32,15 @@ var errSetBack = errors.New("its copy lacks writes that it once had, as after it
 // descent is what a dataset remembers of its line. The dataset's lock guards it.
 type descent struct {
 	looked   bool                // only run uses this
-	seen     []theirCopy         // what look found, until the machine serves
+	seen     []theirReplica      // what look found, until the machine serves
 	marked   *registry.Term      // in which this process drew a mark
 	markedAt time.Time           // when it drew its first
 	stored   string              // the line in the writable copy
 	answered registry.SnapshotID // on a standby: the newest snapshot that the primary has heard of
 }
 
-// theirCopy is a standby's answer.
-type theirCopy struct {
+// theirReplica is a standby's answer.
+type theirReplica struct {
 	machine   string
 	snapshots []registry.SnapshotID
 	newest    registry.SnapshotID
@@ -105,7 +105,7 @@ func (d *dataset) look(ctx context.Context, o order) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookMax)
 	defer cancel()
-	seen := make([]theirCopy, len(o.Standbys))
+	seen := make([]theirReplica, len(o.Standbys))
 	var asking sync.WaitGroup
 	for i, id := range o.Standbys {
 		asking.Go(func() { seen[i] = d.awaitAnswer(ctx, id, o.Term) })
@@ -116,7 +116,7 @@ func (d *dataset) look(ctx context.Context, o order) {
 	d.descent.seen = seen
 }
 
-func (d *dataset) awaitAnswer(ctx context.Context, id string, term *registry.Term) theirCopy {
+func (d *dataset) awaitAnswer(ctx context.Context, id string, term *registry.Term) theirReplica {
 	p := d.replicator.newPeer(id, d.name, term, func() string { return d.next.Load().GetAddresses()[id] })
 	defer p.close()
 	for {
@@ -134,7 +134,7 @@ func (d *dataset) awaitAnswer(ctx context.Context, id string, term *registry.Ter
 
 // checkNotSetBack returns errSetBack if the primary lacks writes that nobody has given up. That is
 // stored until the leader has decided, since the standby may not answer again. The lock is held.
-func (d *dataset) checkNotSetBack(o order, copies ...theirCopy) error {
+func (d *dataset) checkNotSetBack(o order, copies ...theirReplica) error {
 	if d.state.SetBack != nil && d.state.Term.Compare(o.Term) == 0 {
 		return errSetBack
 	}
@@ -151,11 +151,11 @@ func (d *dataset) checkNotSetBack(o order, copies ...theirCopy) error {
 	return errSetBack
 }
 
-func (d *dataset) findSetBack(o order, copies []theirCopy) *registry.SetBack {
+func (d *dataset) findSetBack(o order, copies []theirReplica) *registry.SetBack {
 	if !d.hasLive && len(d.snapshots) == 0 {
 		return nil // the leader sees that it has no data
 	}
-	if d.ownCopy().LacksOrigin(o.Dataset) {
+	if d.ownReplica().LacksOrigin(o.Dataset) {
 		return &registry.SetBack{}
 	}
 	for _, theirs := range copies {
@@ -177,7 +177,7 @@ func (d *dataset) findSetBack(o order, copies []theirCopy) *registry.SetBack {
 
 // compareWithWitness notes whether the primary has all writes of a witness. A witness whose pool is
 // full or read-only fails the round, but its answer still has its line.
-func (d *dataset) compareWithWitness(s *standby, theirs theirCopy) {
+func (d *dataset) compareWithWitness(s *standby, theirs theirReplica) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if s.isCompared || !slices.Contains(d.order.Witnesses, theirs.machine) {
@@ -207,14 +207,14 @@ func (d *dataset) keepUnlessAncestor(former, arrived, known registry.SnapshotID)
 	return d.keep(former)
 }
 
-// primaryLacksCopy says that the primary has gone on from an older state than this copy's.
-func (d *dataset) primaryLacksCopy(o order) bool {
+// primaryLacksReplica says that the primary has gone on from an older state than this copy's.
+func (d *dataset) primaryLacksReplica(o order) bool {
 	primary, own := lineage.Parse(o.Line), d.line()
 	return own.Marked() && primary.Marked() && primary.Lacks(own, nil) && !own.Contains(primary)
 }
 
 // reportLine adds the descent to a report. It must not change with each snapshot. The lock is held.
-func (d *dataset) reportLine(r *registry.DatasetCopy) {
+func (d *dataset) reportLine(r *registry.DatasetReplica) {
 	if d.order.InElection() {
 		r.Line = d.line().String()
 	} else if d.hasLive {

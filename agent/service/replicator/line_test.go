@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-func isSetBack(c *registry.DatasetCopy) bool { return c.SetBack != nil }
+func isSetBack(c *registry.DatasetReplica) bool { return c.SetBack != nil }
 
 // revertPrimary leaves a turned off with "old", and its standbys with "new".
 func (r *rig) revertPrimary() {

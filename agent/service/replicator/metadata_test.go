@@ -116,7 +116,7 @@ func TestSpoiledLedgerHidesNoDamage(t *testing.T) {
 			return // as after an upgrade: the weekly scrub finds it
 		}
 		r.b.start()
-		r.await(r.b, "the damage is found again", func(c *registry.DatasetCopy) bool { return c.Damage != "" })
+		r.await(r.b, "the damage is found again", func(c *registry.DatasetReplica) bool { return c.Damage != "" })
 	})
 }
 

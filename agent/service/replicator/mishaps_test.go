@@ -39,7 +39,7 @@ func TestPrimaryWhoseParentWasDeletedSendsAll(t *testing.T) {
 		r.replicate("one")
 		r.a.loseSnapshots()
 		r.replicate("two")
-		r.await(r.a, "no problem stays", func(c *registry.DatasetCopy) bool { return len(c.StandbyProblems) == 0 && c.SetBack == nil })
+		r.await(r.a, "no problem stays", func(c *registry.DatasetReplica) bool { return len(c.StandbyProblems) == 0 && c.SetBack == nil })
 	})
 }
 
@@ -58,7 +58,7 @@ func TestDroppedCopyStaysDuringAnElection(t *testing.T) {
 		}
 		r.c.start()
 		r.elect(r.c)
-		r.await(r.b, "it is deleted once there is a holder", func(c *registry.DatasetCopy) bool { return !c.HasData() })
+		r.await(r.b, "it is deleted once there is a holder", func(c *registry.DatasetReplica) bool { return !c.HasData() })
 	})
 }
 
@@ -77,7 +77,7 @@ func TestRequestThatWaitedInAStalledStandbyIsNoNews(t *testing.T) {
 		d.answer(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/?current="+d.newest().String(), nil))
 		d.mu.Unlock()
 		r.tell(beginNextElection)
-		if c := r.await(r.b, "it votes", (*registry.DatasetCopy).HasData); c.BehindMs < stall.Milliseconds() {
+		if c := r.await(r.b, "it votes", (*registry.DatasetReplica).HasData); c.BehindMs < stall.Milliseconds() {
 			r.Errorf("its copy counts as %d ms old", c.BehindMs)
 		}
 	})
@@ -132,7 +132,7 @@ func TestStandbyThatWasShutDownIsInSyncOnlyWithWhatItMissed(t *testing.T) {
 		r.a.write("data", "two")
 		r.pass(2 * time.Minute)
 		r.b.start()
-		r.await(r.a, "it is in sync", func(c *registry.DatasetCopy) bool { return len(c.InSync) == 1 })
+		r.await(r.a, "it is in sync", func(c *registry.DatasetReplica) bool { return len(c.InSync) == 1 })
 		if got := r.b.newest("data", "data"); got != "two" {
 			r.Errorf("it has %q", got)
 		}

@@ -59,11 +59,11 @@ func (k *replicator) newPeer(machine, dataset string, term *registry.Term, addre
 func (p *peer) close() { p.client.CloseIdleConnections() }
 
 // ask returns the standby's snapshots, and tells it which one is current, if one is.
-func (p *peer) ask(ctx context.Context, current registry.SnapshotID) (theirCopy, error) {
+func (p *peer) ask(ctx context.Context, current registry.SnapshotID) (theirReplica, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()
 	text, header, err := p.exchange(ctx, http.MethodPost, url.Values{"current": {current.String()}}, nil)
-	theirs := theirCopy{machine: p.machine}
+	theirs := theirReplica{machine: p.machine}
 	for word := range strings.FieldsSeq(text) {
 		theirs.newest = registry.ParseSnapshotID(word)
 		theirs.snapshots = append(theirs.snapshots, theirs.newest)

@@ -68,6 +68,6 @@ func TestInterruptedFormerPrimaryKeepsItsWrites(t *testing.T) {
 		interrupt(r.a, r.a.start)
 		r.a.start()
 		r.until("it follows the new holder", func() bool { return r.a.newest("data", "data") == "two" })
-		r.await(r.a, "it keeps its writes", func(c *registry.DatasetCopy) bool { return len(c.Kept) == 1 })
+		r.await(r.a, "it keeps its writes", func(c *registry.DatasetReplica) bool { return len(c.Kept) == 1 })
 	})
 }

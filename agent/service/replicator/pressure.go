@@ -222,7 +222,7 @@ func (d *dataset) lacksRoomFor(s history.Snapshot, all []history.Snapshot) bool 
 }
 
 // reportSpace needs the lock.
-func (d *dataset) reportSpace(r *registry.DatasetCopy) {
+func (d *dataset) reportSpace(r *registry.DatasetReplica) {
 	if r.AtLimit = d.limit.reached; d.limit.failed != nil && d.limit.bytes > 0 {
 		r.LimitProblem = oneLine(d.limit.failed)
 	}

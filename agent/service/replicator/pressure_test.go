@@ -140,8 +140,8 @@ func TestALostStandbyDoesNotKeepThePoolFull(t *testing.T) {
 		r.b.cut.Store(true)
 		r.a.Resize(1000 << 20)
 		r.a.write("data", "emptied")
-		r.await(r.a, "it is full", func(c *registry.DatasetCopy) bool { return c.Problem != "" })
-		r.await(r.a, "it has room", func(c *registry.DatasetCopy) bool { return c.Problem == "" })
+		r.await(r.a, "it is full", func(c *registry.DatasetReplica) bool { return c.Problem != "" })
+		r.await(r.a, "it has room", func(c *registry.DatasetReplica) bool { return c.Problem == "" })
 		r.b.cut.Store(false)
 		r.replicate("again")
 		if r.pass(5 * time.Second); len(r.b.report("data").Kept) > 0 {
@@ -156,7 +156,7 @@ func TestReplicationGoesOnWithoutALongPath(t *testing.T) {
 		long := r.a.Store.VolumeDir("data") + "/" + hostsim.LongName
 		must(t, r.a.Write(long, "deep", true))
 		r.replicate("two")
-		r.await(r.a, "it is named", func(c *registry.DatasetCopy) bool {
+		r.await(r.a, "it is named", func(c *registry.DatasetReplica) bool {
 			return len(c.LeftOut) == 1 && strings.Contains(c.LeftOut[0], "data/"+hostsim.LongName)
 		})
 		r.replicate("three")
@@ -173,7 +173,7 @@ func TestReplicationGoesOnWithoutALongPath(t *testing.T) {
 		}
 		r.a.Inject(nil)
 		must(t, os.Rename(long, r.a.file("data")))
-		r.await(r.a, "it may move", func(c *registry.DatasetCopy) bool { return c.CaughtUp == "b" && len(c.LeftOut) == 0 })
+		r.await(r.a, "it may move", func(c *registry.DatasetReplica) bool { return c.CaughtUp == "b" && len(c.LeftOut) == 0 })
 		r.until("the file is replicated", func() bool { return r.b.newest("data", "data") == "deep" })
 	})
 }
@@ -185,7 +185,7 @@ func TestAFormerPrimaryKeepsItsLongPaths(t *testing.T) {
 		r.replicate("two")
 		r.pass(5 * time.Second)
 		r.elect(r.b)
-		r.await(r.a, "the file is kept", func(c *registry.DatasetCopy) bool {
+		r.await(r.a, "the file is kept", func(c *registry.DatasetReplica) bool {
 			return len(c.Kept) == 1 && exists(c.Kept[0]+"/data/"+hostsim.LongName)
 		})
 	})

@@ -13,7 +13,7 @@ import (
 
 // reportRelease is for a leader of 0.5. Without the number, that leader would give the primary no
 // grantors, and pass its barriers unanswered.
-func reportRelease(r *registry.DatasetCopy) { r.Release = uint32(version.Current) }
+func reportRelease(r *registry.DatasetReplica) { r.Release = uint32(version.Current) }
 
 // restoreBackupForCaller is swapForCaller for a control machine of 0.5, which makes this call without
 // an operation. The secret is the unit's.

@@ -73,7 +73,7 @@ func (d *dataset) lastPromise(o order) protocol.Promise {
 	p := &d.promise
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.state.Inherit(o.Dataset, d.ownCopy(), d.replicator.started)
+	p.state.Inherit(o.Dataset, d.ownReplica(), d.replicator.started)
 	return p.state
 }
 
@@ -88,7 +88,7 @@ func (d *dataset) noteStoredTerm() {
 }
 
 // reportPromise tells the leader whether the primary is heard, or may still run. The dataset's lock is held.
-func (d *dataset) reportPromise(r *registry.DatasetCopy) {
+func (d *dataset) reportPromise(r *registry.DatasetReplica) {
 	reportRelease(r)
 	if !d.order.InElection() {
 		getsRounds := d.abortReceiving != nil || time.Since(d.askedAt) < roundsSilentMax

@@ -17,7 +17,7 @@ func withGrant(t *testing.T, test func(*rig)) {
 		r.tell(func(o *registry.Dataset) {
 			o.Grant = &registry.StandbyGrant{Primary: "a", Term: o.Term, Number: 3, Grantors: []string{"b", "c"}, Open: true}
 		})
-		r.await(r.a, "it follows the grant", func(c *registry.DatasetCopy) bool { return c.GrantNumber == 3 })
+		r.await(r.a, "it follows the grant", func(c *registry.DatasetReplica) bool { return c.GrantNumber == 3 })
 		test(r)
 	})
 }
@@ -112,7 +112,7 @@ func TestStandbyIsFreeOnlyAfterThePrimariesDeadline(t *testing.T) {
 				r.c.deaf = true // it goes on promising
 				r.closeTerm()
 				then(r)
-				r.await(r.b, "b may be promoted", func(c *registry.DatasetCopy) bool { return !c.Promised })
+				r.await(r.b, "b may be promoted", func(c *registry.DatasetReplica) bool { return !c.Promised })
 				r.wantPrimaryFrozen()
 			})
 		})
@@ -150,9 +150,9 @@ func TestStandbyDoesNotVouchForAPrimaryThatDoesNoWork(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withGrant(t, func(r *rig) {
-				r.await(r.b, "b hears the holder", (*registry.DatasetCopy).GetHearsPrimary)
+				r.await(r.b, "b hears the holder", (*registry.DatasetReplica).GetHearsPrimary)
 				happens(r)
-				r.await(r.b, "b no longer does", func(c *registry.DatasetCopy) bool { return !c.HearsPrimary })
+				r.await(r.b, "b no longer does", func(c *registry.DatasetReplica) bool { return !c.HearsPrimary })
 				if !r.mayRun() {
 					t.Error("its units can't start again")
 				}
@@ -170,9 +170,9 @@ func TestStandbyDoesNotVouchForAFrozenUnit(t *testing.T) {
 			Grant: &registry.StandbyGrant{Primary: "a", Term: term, Grantors: []string{"c"}}, Addresses: r.orders["data"].Addresses,
 		}
 		r.tell(func(o *registry.Dataset) { o.Standbys, o.Grant.Grantors = []string{"b"}, []string{"b"} })
-		r.await(r.b, "b hears the holder", (*registry.DatasetCopy).GetHearsPrimary)
+		r.await(r.b, "b hears the holder", (*registry.DatasetReplica).GetHearsPrimary)
 		r.c.cut.Store(true)
-		r.await(r.b, "b no longer does", func(c *registry.DatasetCopy) bool { return !c.HearsPrimary })
+		r.await(r.b, "b no longer does", func(c *registry.DatasetReplica) bool { return !c.HearsPrimary })
 	})
 }
 
@@ -187,7 +187,7 @@ func TestFormerPrimaryKeepsItsPromiseAcrossARestart(t *testing.T) {
 		r.b.deaf = true
 		r.tell(func(o *registry.Dataset) { o.Term.Count++; o.Phase = registry.DatasetPhase_DATASET_ELECTING })
 		r.a.start()
-		r.await(r.a, "a has closed the term", func(c *registry.DatasetCopy) bool { return !c.Promised })
+		r.await(r.a, "a has closed the term", func(c *registry.DatasetReplica) bool { return !c.Promised })
 		if r.b.Leases.Holds(rigUnit) {
 			t.Error("b still has a lease")
 		}
@@ -203,8 +203,8 @@ func TestPromisesBindWithoutThePrimariesAddress(t *testing.T) {
 			t.Error("the holder has no lease")
 		}
 		r.closeTerm()
-		r.await(r.b, "b reports its promise", (*registry.DatasetCopy).GetPromised)
-		r.await(r.b, "b may be promoted", func(c *registry.DatasetCopy) bool { return !c.Promised })
+		r.await(r.b, "b reports its promise", (*registry.DatasetReplica).GetPromised)
+		r.await(r.b, "b may be promoted", func(c *registry.DatasetReplica) bool { return !c.Promised })
 		r.wantPrimaryFrozen()
 	})
 }

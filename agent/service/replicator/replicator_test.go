@@ -88,11 +88,11 @@ func (s *site) tell(change func(o *registry.Dataset)) {
 	}
 }
 
-func (s *site) await(m *machine, what string, holds func(*registry.DatasetCopy) bool) (r *registry.DatasetCopy) {
+func (s *site) await(m *machine, what string, holds func(*registry.DatasetReplica) bool) (r *registry.DatasetReplica) {
 	s.Helper()
 	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end) && backoff.Sleep(s.ctx, 20*time.Millisecond); {
 		reports, _ := m.allReports()
-		if r, _ = registry.Decode[registry.DatasetCopy](registry.Record{Value: reports["data"].Record}); r != nil && r.Term.Compare(s.order.Term) == 0 && holds(r) {
+		if r, _ = registry.Decode[registry.DatasetReplica](registry.Record{Value: reports["data"].Record}); r != nil && r.Term.Compare(s.order.Term) == 0 && holds(r) {
 			return r
 		}
 	}
@@ -100,7 +100,7 @@ func (s *site) await(m *machine, what string, holds func(*registry.DatasetCopy) 
 	return nil
 }
 
-func inSync(r *registry.DatasetCopy) bool { return len(r.InSync) == 1 }
+func inSync(r *registry.DatasetReplica) bool { return len(r.InSync) == 1 }
 
 func (s *site) write(m *machine, text string) {
 	s.Helper()
@@ -112,7 +112,7 @@ func (s *site) write(m *machine, text string) {
 func (s *site) elect(m *machine) (text string) {
 	s.Helper()
 	s.tell(func(o *registry.Dataset) { o.Term.Count++; o.Phase = registry.DatasetPhase_DATASET_ELECTING })
-	origin := s.await(m, "it reports its snapshot", func(r *registry.DatasetCopy) bool { return r.Newest != "" }).Newest
+	origin := s.await(m, "it reports its snapshot", func(r *registry.DatasetReplica) bool { return r.Newest != "" }).Newest
 	s.tell(func(o *registry.Dataset) {
 		o.Term.Count++
 		o.Phase, o.Primary, o.Standbys, o.Origin, o.Started = registry.DatasetPhase_DATASET_SERVING, m.id, []string{o.Primary}, origin, true
@@ -172,7 +172,7 @@ func TestBadStreamsChangeNothing(t *testing.T) {
 	if got := s.elect(standby); got != "good" {
 		t.Errorf("the standby has %.20q", got)
 	}
-	kept := s.await(primary, "the former holder keeps its writes", func(r *registry.DatasetCopy) bool { return len(r.Kept) == 1 && r.Live == nil }).Kept[0]
+	kept := s.await(primary, "the former holder keeps its writes", func(r *registry.DatasetReplica) bool { return len(r.Kept) == 1 && r.Live == nil }).Kept[0]
 	if got, _ := os.ReadFile(kept + "/data/file"); !bytes.HasPrefix(got, []byte("bad")) {
 		t.Errorf("the kept snapshot has %.20q", got)
 	}
@@ -186,7 +186,7 @@ func TestAnotherVolumeOfTheNameIsLeftAlone(t *testing.T) {
 	s.write(primary, "ours")
 	s.write(standby, "theirs")
 	s.tell(func(*registry.Dataset) {})
-	s.await(primary, "the holder names the cause", func(r *registry.DatasetCopy) bool {
+	s.await(primary, "the holder names the cause", func(r *registry.DatasetReplica) bool {
 		return strings.Contains(r.StandbyProblems[standby.id], "another volume of that name") && len(r.InSync) == 0
 	})
 	if got, _ := os.ReadFile(standby.store.VolumeDir("data") + "/file"); string(got) != "theirs" {
@@ -203,7 +203,7 @@ func TestAnotherVolumeOfTheNameIsLeftAlone(t *testing.T) {
 func TestPrimaryWithoutDataDoesNotBeginEmpty(t *testing.T) {
 	s, primary, _ := newSite(t)
 	s.tell(func(o *registry.Dataset) { o.Started = true })
-	s.await(primary, "it says so", func(r *registry.DatasetCopy) bool {
+	s.await(primary, "it says so", func(r *registry.DatasetReplica) bool {
 		return strings.Contains(r.Problem, "lacks the data") && !r.HasData()
 	})
 	if reports, _ := primary.allReports(); reports["data"].Serves {
@@ -216,7 +216,7 @@ func TestUnwantedVolumeStaysPlain(t *testing.T) {
 	s, primary, _ := newSite(t)
 	s.write(primary, "plain")
 	s.tell(func(o *registry.Dataset) { o.Unwanted = true })
-	r := s.await(primary, "it says so", func(r *registry.DatasetCopy) bool { return strings.Contains(r.Problem, "stays a plain directory") })
+	r := s.await(primary, "it says so", func(r *registry.DatasetReplica) bool { return strings.Contains(r.Problem, "stays a plain directory") })
 	reports, _ := primary.allReports()
 	if _, pooled := primary.store.Pooled("data"); pooled || !reports["data"].Serves || len(r.InSync) > 0 {
 		t.Errorf("in the pool: %v; units may start: %v; in sync: %v", pooled, reports["data"].Serves, r.InSync)
@@ -230,12 +230,12 @@ func TestAgeOfCopySurvivesRestartDuringElection(t *testing.T) {
 	s.tell(func(*registry.Dataset) {})
 	s.await(primary, "the volume is replicated", inSync)
 	s.tell(func(o *registry.Dataset) { o.Term.Count++; o.Phase = registry.DatasetPhase_DATASET_ELECTING })
-	before := s.await(standby, "it reports its age", func(r *registry.DatasetCopy) bool { return r.BehindMs > 0 })
+	before := s.await(standby, "it reports its age", func(r *registry.DatasetReplica) bool { return r.BehindMs > 0 })
 
 	restarted := newDataset(standby.replicator, "data")
 	restarted.follow(s.ctx, order{Dataset: s.order})
 	report, _ := restarted.report()
-	after, err := registry.Decode[registry.DatasetCopy](registry.Record{Value: report.Record})
+	after, err := registry.Decode[registry.DatasetReplica](registry.Record{Value: report.Record})
 	must(t, err)
 	if after.BehindMs != before.BehindMs {
 		t.Errorf("the copy was %d ms behind, and is %d ms behind after a restart", before.BehindMs, after.BehindMs)

@@ -137,7 +137,7 @@ func (r *rig) until(what string, holds func() bool) {
 }
 
 // await returns a machine's report of "data", once that is of the order's term and as wanted.
-func (r *rig) await(m *rigMachine, what string, holds func(*registry.DatasetCopy) bool) (report *registry.DatasetCopy) {
+func (r *rig) await(m *rigMachine, what string, holds func(*registry.DatasetReplica) bool) (report *registry.DatasetReplica) {
 	r.Helper()
 	r.until(what, func() bool {
 		report = m.report("data")
@@ -158,29 +158,29 @@ func (r *rig) replicate(text string) {
 	for _, id := range o.Standbys {
 		r.until(id+" has "+text, func() bool { return byID[id].newest("data", "data") == text })
 	}
-	r.await(primary, "all are in sync", func(c *registry.DatasetCopy) bool { return len(c.InSync) == len(o.Standbys) })
+	r.await(primary, "all are in sync", func(c *registry.DatasetReplica) bool { return len(c.InSync) == len(o.Standbys) })
 }
 
 // elect begins an election for "data", and returns once a machine serves its newest snapshot.
 func (r *rig) elect(m *rigMachine) {
 	r.Helper()
 	r.tell(func(o *registry.Dataset) { o.Term.Count++; o.Phase = registry.DatasetPhase_DATASET_ELECTING })
-	origin := r.await(m, "it reports its snapshot", func(c *registry.DatasetCopy) bool { return c.Newest != "" }).Newest
+	origin := r.await(m, "it reports its snapshot", func(c *registry.DatasetReplica) bool { return c.Newest != "" }).Newest
 	r.tell(func(o *registry.Dataset) {
 		o.Term.Count++
 		o.Standbys = slices.DeleteFunc(append(o.Standbys, o.Primary), func(id string) bool { return id == m.ID })
 		o.Phase, o.Primary, o.Origin, o.Started = registry.DatasetPhase_DATASET_SERVING, m.ID, origin, true
 	})
-	r.await(m, "the new holder serves", func(*registry.DatasetCopy) bool { return m.serves("data") })
+	r.await(m, "the new holder serves", func(*registry.DatasetReplica) bool { return m.serves("data") })
 }
 
 // report is empty if there is none.
-func (m *rigMachine) report(dataset string) *registry.DatasetCopy {
+func (m *rigMachine) report(dataset string) *registry.DatasetReplica {
 	reports, _ := m.replicator.allReports()
-	if report, err := registry.Decode[registry.DatasetCopy](registry.Record{Value: reports[dataset].Record}); err == nil {
+	if report, err := registry.Decode[registry.DatasetReplica](registry.Record{Value: reports[dataset].Record}); err == nil {
 		return report
 	}
-	return &registry.DatasetCopy{}
+	return &registry.DatasetReplica{}
 }
 
 func (m *rigMachine) serves(dataset string) bool {

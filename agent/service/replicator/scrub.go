@@ -40,7 +40,7 @@ type scrubState struct {
 	checkedUnder *streams // as the successor
 	endCheck     func()
 
-	endVerifying func() // nil: verifyLastCopy has not begun
+	endVerifying func() // nil: verifyLastReplica has not begun
 	verified     bool
 }
 
@@ -57,7 +57,7 @@ func (d *dataset) tendScrub(ctx context.Context) {
 	if d.order.GetPhase() != registry.DatasetPhase_DATASET_SERVING {
 		d.checkAsSuccessor(false) // the last increment needs the disk
 	}
-	d.verifyLastCopy(ctx)
+	d.verifyLastReplica(ctx)
 	s, now := &d.history.scrub, time.Now()
 	week := scrubWeek(d.replicator.machine, now)
 	switch {
@@ -214,7 +214,7 @@ func (d *dataset) noteRenewed() {
 }
 
 // reportScrub needs the lock.
-func (d *dataset) reportScrub(r *registry.DatasetCopy) {
+func (d *dataset) reportScrub(r *registry.DatasetReplica) {
 	r.Damage, r.DamagedSnapshots = d.ledger.Damage, slices.Sorted(slices.Values(d.ledger.Damaged))
 	r.Unverified = d.hasLive && len(d.order.GetStandbys()) > 0 && !d.history.scrub.verified
 	if err := d.history.scrub.failed; err != nil {

@@ -37,7 +37,9 @@ func (m *rigMachine) mustBeIntact() {
 	}
 }
 
-func isUndamaged(c *registry.DatasetCopy) bool { return c.Damage == "" && len(c.DamagedSnapshots) == 0 }
+func isUndamaged(c *registry.DatasetReplica) bool {
+	return c.Damage == "" && len(c.DamagedSnapshots) == 0
+}
 
 func TestDamagedStandbyGetsANewCopy(t *testing.T) {
 	withRig(t, func(r *rig) {
@@ -62,7 +64,7 @@ func TestDamagedCopyStaysUntilTheNewOneIsWhole(t *testing.T) {
 		r.b.damageData()
 		r.b.failAt("Received", "")
 		r.b.scrubNow()
-		r.await(r.a, "the new copy fails", func(c *registry.DatasetCopy) bool { return c.StandbyProblems["b"] != "" })
+		r.await(r.a, "the new copy fails", func(c *registry.DatasetReplica) bool { return c.StandbyProblems["b"] != "" })
 		r.a.PowerCut()
 		r.b.PowerCut()
 		r.b.start()
@@ -95,7 +97,7 @@ func TestDamagedPrimaryIsNamedAndRenewedAsAStandby(t *testing.T) {
 		r.a.takeManual("one")
 		r.a.damageData()
 		r.a.scrubNow()
-		r.await(r.a, "it is named", func(c *registry.DatasetCopy) bool { return c.Damage != "" })
+		r.await(r.a, "it is named", func(c *registry.DatasetReplica) bool { return c.Damage != "" })
 		r.b.keepsSnapshots("one")
 		r.elect(r.b)
 		r.await(r.a, "it gets a new copy", isUndamaged)
@@ -120,7 +122,7 @@ func TestMoveWaitsUntilADamagedSuccessorIsRenewed(t *testing.T) {
 		r.replicate("one")
 		r.b.damageData()
 		r.tell(func(o *registry.Dataset) { o.Successor = "b" })
-		r.await(r.a, "the move goes on", func(c *registry.DatasetCopy) bool { return c.CaughtUp == "b" })
+		r.await(r.a, "the move goes on", func(c *registry.DatasetReplica) bool { return c.CaughtUp == "b" })
 		r.b.mustBeIntact()
 	})
 }
@@ -177,9 +179,9 @@ func TestFailedScrubIsReportedAndRepeated(t *testing.T) {
 		if _, err := r.b.data().scrubForCaller(r.b.ctx, api.ScrubRequest{ID: "1"}); err == nil {
 			r.Fatal("the caller is not told")
 		}
-		r.await(r.b, "it is reported", func(c *registry.DatasetCopy) bool { return c.ScrubProblem != "" && isUndamaged(c) })
+		r.await(r.b, "it is reported", func(c *registry.DatasetReplica) bool { return c.ScrubProblem != "" && isUndamaged(c) })
 		r.b.Inject(nil)
 		r.pass(scrubRetry)
-		r.await(r.b, "it is repeated", func(c *registry.DatasetCopy) bool { return c.ScrubProblem == "" })
+		r.await(r.b, "it is repeated", func(c *registry.DatasetReplica) bool { return c.ScrubProblem == "" })
 	})
 }

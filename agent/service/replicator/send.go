@@ -268,7 +268,7 @@ type transfer struct {
 }
 
 // prepare takes a snapshot if there is news, and finds what a standby has of it.
-func (d *dataset) prepare(s *standby, theirs theirCopy) (t transfer, err error) {
+func (d *dataset) prepare(s *standby, theirs theirReplica) (t transfer, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.serves {
@@ -345,7 +345,7 @@ func (d *dataset) sendLast(ctx context.Context) {
 }
 
 // reportStandbys adds what the primary knows of the standbys. The lock is held.
-func (d *dataset) reportStandbys(r *registry.DatasetCopy) {
+func (d *dataset) reportStandbys(r *registry.DatasetReplica) {
 	if err := d.sendProblem(); err != nil {
 		r.SendProblem = err.Error()
 	}
@@ -376,7 +376,7 @@ func (d *dataset) reportStandbys(r *registry.DatasetCopy) {
 		} else if s.hasCaughtUp() {
 			r.CaughtUp = id
 		}
-		if d.ownCopy().HasHandedOver(d.final, s.has) {
+		if d.ownReplica().HasHandedOver(d.final, s.has) {
 			r.HandedOver = s.has.String()
 		}
 	}

@@ -70,7 +70,7 @@ func (d *dataset) tendShare() {
 }
 
 // reportShare needs the lock.
-func (d *dataset) reportShare(r *registry.DatasetCopy) {
+func (d *dataset) reportShare(r *registry.DatasetReplica) {
 	r.DataFreeBytes = d.share.freeBytes
 	r.LacksFree = d.replicator.freeBytes.Load() < d.share.freeBytes
 }

@@ -15,15 +15,15 @@ func TestRoomIsReservedOnPrimaryAndStandby(t *testing.T) {
 		want := space.Demand{Share: true, FreeBytes: []int64{20 << 30}}
 		r.tell(func(o *registry.Dataset) { o.DataFreeBytes = want.FreeBytes[0] })
 		for _, m := range []*rigMachine{r.a, r.b} {
-			r.await(m, "it has the room", func(c *registry.DatasetCopy) bool { return c.DataFreeBytes > 0 })
+			r.await(m, "it has the room", func(c *registry.DatasetReplica) bool { return c.DataFreeBytes > 0 })
 			if got := *m.Demand.Load(); !reflect.DeepEqual(got, want) {
 				t.Errorf("at its report, %s has asked its pool for %+v", m.ID, got)
 			}
 		}
 		r.b.Resize(10 << 30)
-		r.await(r.b, "a lack is reported", (*registry.DatasetCopy).GetLacksFree)
+		r.await(r.b, "a lack is reported", (*registry.DatasetReplica).GetLacksFree)
 		r.b.Resize(30 << 30)
-		r.await(r.b, "and ends", func(c *registry.DatasetCopy) bool { return !c.LacksFree })
+		r.await(r.b, "and ends", func(c *registry.DatasetReplica) bool { return !c.LacksFree })
 		r.tell(func(o *registry.Dataset) {
 			o.Standbys = nil
 			o.Dropped = []string{"b"}

@@ -27,7 +27,7 @@ func (s *stallState) noteCall(err error) {
 
 // reportStall says that the primary's own errors fail the calls of the ingress. Until a call has met
 // them, the units serve well, and a failover would only lose writes. The lock is held.
-func (d *dataset) reportStall(r *registry.DatasetCopy) {
+func (d *dataset) reportStall(r *registry.DatasetReplica) {
 	s := &d.stall
 	isOwed := s.refused.Swap(false) || d.confirmations.waiting > 0
 	hasConfirmed := s.confirmed.Swap(false)

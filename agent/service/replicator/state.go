@@ -14,10 +14,10 @@ import (
 
 // readState returns false if the file is missing or damaged. One of a later release is an error.
 func (k *disk) readState() (found bool, err error) {
-	k.state = &registry.DatasetCopy{}
+	k.state = &registry.DatasetReplica{}
 	file := filepath.Join(k.dir, stateFile)
 	text, err := os.ReadFile(file)
-	var stored registry.DatasetCopy
+	var stored registry.DatasetReplica
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.EIO): // the latter is a wrong checksum
 		return false, nil
@@ -26,7 +26,7 @@ func (k *disk) readState() (found bool, err error) {
 	case proto.Unmarshal(text, &stored) != nil, stored.Version == 0:
 		return false, nil
 	}
-	if _, err := registry.Decode[registry.DatasetCopy](registry.Record{Key: file, Value: text}); err != nil {
+	if _, err := registry.Decode[registry.DatasetReplica](registry.Record{Key: file, Value: text}); err != nil {
 		return false, err
 	}
 	k.state = &stored

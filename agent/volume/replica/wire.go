@@ -56,7 +56,7 @@ type Reports map[string]Report
 
 // Report is the state of one dataset.
 type Report struct {
-	Record []byte `json:"record"` // a registry.DatasetCopy
+	Record []byte `json:"record"` // a registry.DatasetReplica
 	Serves bool   `json:"serves"` // the record's volumes are writable here, in the record's term
 	// Attempt is that of the order which was carried out last.
 	Attempt int64 `json:"attempt,omitempty"`

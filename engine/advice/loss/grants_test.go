@@ -37,7 +37,7 @@ func TestAGrantOutlastsTheQuorum(t *testing.T) {
 			if _, err := store.Commit(t.Context(), nil, append(d.Puts("rows"), observed)); err != nil {
 				t.Fatal(err)
 			}
-			copied := registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+			copied := registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 			go func() { _ = copied.Run(t.Context()) }() // its only error is the context's
 			synctest.Wait()
 			facts := Read(status.New(copied.View(), nil, status.Health{}, time.Now()), 1)

@@ -17,12 +17,12 @@ func (rs *Controller) ConditionOf(u *state.Unit) steps.Condition {
 	c.NeverFinishes = rs.Cluster.IsGlobal(u.Name) || u.Record != nil && !rs.Files.IsJob(u)
 	c.Started = rs.Machines.HoldsAnywhere(u, hasStarted)
 	pending := u.Pending != nil && u.Pending.Generation >= u.Record.GetGeneration()
-	launched, copies := u.Record.GetTarget() == registry.Target_LAUNCHED && !u.Finished(), 0
+	launched, instances := u.Record.GetTarget() == registry.Target_LAUNCHED && !u.Finished(), 0
 	for id, a := range u.Assigned.All() {
 		if a.Assignment == nil || a.ForIngress || launched && !a.Live() {
 			continue
 		}
-		copies++
+		instances++
 		if rs.isDead(id) && (!launched || is.OnSeveral() || u.Pending != nil) {
 			isFenced := a.Fenced || is.Options.Fencing == unit.FencingLease
 			c.FailsOver = launched && !is.OnSeveral() && isFenced
@@ -31,7 +31,7 @@ func (rs *Controller) ConditionOf(u *state.Unit) steps.Condition {
 		c.Told = c.Told && (!a.Live() || a.Generation >= u.Record.GetGeneration())
 		c.Confirmed = c.Confirmed && confirmsStart(u.Observed.At(id).Observed)
 		c.Restarts += u.Observed.At(id).GetRestarts()
-		if judged, why := rs.ofCopy(u, id, launched); judged > c.State {
+		if judged, why := rs.ofInstance(u, id, launched); judged > c.State {
 			c.State, c.Why, c.Machine = judged, why, id
 		}
 		if judged, why := rs.installOn(u, id); judged > c.Install {
@@ -46,13 +46,13 @@ func (rs *Controller) ConditionOf(u *state.Unit) steps.Condition {
 		c.Why = rs.rollouts.Stalled(u.Name)
 	case u.Finished() && u.Record.Failure != "":
 		c.State, c.Why = steps.Failed, u.Record.Failure
-	case launched && copies == 0 && len(rs.Cluster.PlacedOn(u.Name)) > 0: // in this pass; its pending record is out of date
+	case launched && instances == 0 && len(rs.Cluster.PlacedOn(u.Name)) > 0: // in this pass; its pending record is out of date
 		c.State = steps.Busy
-	case is.Overlay && copies == 0: // no member is placed
+	case is.Overlay && instances == 0: // no member is placed
 		c.State = steps.Done
-	case pending && !u.Finished() && (u.Pending.KeepsVersion || launched && copies == 0) && !rs.roomIsComing(u.Pending):
+	case pending && !u.Finished() && (u.Pending.KeepsVersion || launched && instances == 0) && !rs.roomIsComing(u.Pending):
 		c.State, c.Why = steps.Unplaced, u.Pending.Text
-	case launched && copies == 0:
+	case launched && instances == 0:
 		c.State = steps.Busy
 	case u.Finished() && u.Record.Rollout.GetFailed() == "", !launched && c.State == steps.Stranded:
 		c.State = steps.Done
@@ -93,8 +93,8 @@ func confirmsStart(o *registry.Observed) bool {
 	return o.GetRestarts() == 0 && (o.GetHealth() == "healthy" || o.GetSub() == "exited")
 }
 
-// ofCopy returns the state of a unit on one machine. A unit that is not launched only has to stop.
-func (rs *Controller) ofCopy(u *state.Unit, id registry.MachineID, launched bool) (steps.State, string) {
+// ofInstance returns the state of a unit on one machine. A unit that is not launched only has to stop.
+func (rs *Controller) ofInstance(u *state.Unit, id registry.MachineID, launched bool) (steps.State, string) {
 	m, a, o := rs.Machines.ByID[id], u.Assigned.At(id), u.Observed.At(id)
 	switch {
 	case m == nil || m.Known.State != placement.Ready || !rs.Machines.IsCurrent(id, o) || !a.Live() || a.Generation < u.Record.GetGeneration():

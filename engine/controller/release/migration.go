@@ -10,8 +10,8 @@ import (
 // Clients fail while their database migrates; see [rolling.Excuse]. Only the units that a client comes
 // after count: a worker often has the image and the volume of a web server, and never listens.
 
-// copyJudge judges copies alike for rollouts and releases.
-type copyJudge interface {
+// instanceJudge judges copies alike for rollouts and releases.
+type instanceJudge interface {
 	Judge(u *state.Unit, id registry.MachineID, watched, ends bool) (rolling.State, string)
 	JudgeAgain(name unit.Name)
 	Allow(migration func(*state.Unit) rolling.Migration, retries func(*state.Unit) uint32)

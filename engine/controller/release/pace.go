@@ -9,7 +9,7 @@ import (
 
 // Rollouts is what releases need of the controller that replaces running copies.
 type Rollouts interface {
-	copyJudge
+	instanceJudge
 	Hold(name unit.Name, held bool)
 	StartsFirst(u *state.Unit) bool
 	HasTrustedStandIn(u *state.Unit) bool
@@ -29,13 +29,13 @@ func (rs *Controller) paceOf(m *steps.Member, u *state.Unit) (p steps.Pace) {
 	p.ReplicaOf = rs.Cluster.Unit(m.Name).ReplicaOf
 	p.NewText = !files.Alike(m.Before.GetVersion().GetFile(), file)
 	p.Known = u.Record.File == file && registry.ComesBack(u.Record)
-	copies, trusted := 0, 0
+	instances, trusted := 0, 0
 	for id, a := range u.Assigned.All() {
 		if !a.Live() || a.ForIngress || rs.isDead(id) {
 			continue
 		}
-		copies++
-		judged, _ := rs.ofCopy(u, id, true)
+		instances++
+		judged, _ := rs.ofInstance(u, id, true)
 		if judged != steps.Done && isDown(u.Observed.At(id).Observed) {
 			p.Down = true
 		}
@@ -43,9 +43,9 @@ func (rs *Controller) paceOf(m *steps.Member, u *state.Unit) (p steps.Pace) {
 			trusted++
 		}
 	}
-	p.Trusted = trusted > 0 && trusted == copies
+	p.Trusted = trusted > 0 && trusted == instances
 	p.Tried = trusted > 0 || rs.rollouts.HasTrustedStandIn(u)
-	p.Spare = p.Trusted && (copies > 1 || rs.rollouts.StartsFirst(u))
+	p.Spare = p.Trusted && (instances > 1 || rs.rollouts.StartsFirst(u))
 	return p
 }
 

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Controller gives new versions to units one copy after the other, and takes back those that
-// fail. Package rolling decides; the controller gathers its input, remembers since when copies are
+// Controller gives new versions to units one instance after the other, and takes back those that
+// fail. Package rolling decides; the controller gathers its input, remembers since when instances are
 // as they are, and turns its steps into changes.
 type Controller struct {
 	*state.State
@@ -53,28 +53,28 @@ type familyState struct {
 	units   map[unit.Name]bool // whose version it is
 	changed bool               // something changed since it was last looked at
 	due     time.Time          // when time alone changes the answer; zero: it doesn't
-	seen    map[unitCopy]sample
-	may     map[unitCopy]bool // the copies that may take the new version, as last decided
+	seen    map[unitInstance]sample
+	may     map[unitInstance]bool // the instances that may take the new version, as last decided
 	// obstacles are the units whose turn it is, and whose new version no machine takes.
 	obstacles map[unit.Name]obstacle
 	stalls    map[unit.Name]stall
-	// withheld are the units that get no machine until their version has settled on another copy.
+	// withheld are the units that get no machine until their version has settled on another instance.
 	withheld map[unit.Name]bool
 }
 
-// unitCopy is a unit on a machine.
-type unitCopy struct {
+// unitInstance is a unit on a machine.
+type unitInstance struct {
 	unit    unit.Name
 	machine registry.MachineID
 }
 
-// sample is since when a copy is seen to be as it is.
+// sample is since when an instance is seen to be as it is.
 type sample struct {
 	state rolling.State
 	settle.Timer
 }
 
-// after returns the sample after another look. A copy that is not well may fail in one run after the other.
+// after returns the sample after another look. An instance that is not well may fail in one run after the other.
 func (s sample) after(is rolling.State, run settle.Run, now time.Time) sample {
 	if is != rolling.Well {
 		run = settle.Run{Generation: run.Generation}
@@ -96,7 +96,7 @@ func (ro *Controller) note(u *state.Unit, _ *placement.Unit) {
 		return
 	}
 	if r == nil {
-		r = &familyState{units: map[unit.Name]bool{}, seen: map[unitCopy]sample{}, may: map[unitCopy]bool{},
+		r = &familyState{units: map[unit.Name]bool{}, seen: map[unitInstance]sample{}, may: map[unitInstance]bool{},
 			obstacles: map[unit.Name]obstacle{}}
 		ro.byFamily[family] = r
 	}
@@ -137,7 +137,7 @@ func (ro *Controller) deadline() time.Time {
 // UnderWay is the number of rollouts that have not ended.
 func (ro *Controller) UnderWay() int { return len(ro.byFamily) }
 
-// Decide gives copies their turns, and returns the versions and secrets that settle or are taken back.
+// Decide gives instances their turns, and returns the versions and secrets that settle or are taken back.
 func (ro *Controller) Decide(now time.Time) []state.Change {
 	turns, changes := ro.advance(now)
 	if len(turns) > 0 { // what their new versions ask for counts from now on
@@ -164,7 +164,7 @@ func (ro *Controller) advance(now time.Time) (may []unit.Name, changes []state.C
 		wereWithheld := r.withheld
 		r.withheld = map[unit.Name]bool{}
 		stalls := map[unit.Name]stall{}
-		taken := 0 // how many healthy copies were taken
+		taken := 0 // how many healthy instances were taken
 		for _, g := range ro.groupsOf(r, now) {
 			g.Others.Well -= taken
 			next := rolling.Next(g.Group, now)
@@ -186,20 +186,20 @@ func (ro *Controller) advance(now time.Time) (may []unit.Name, changes []state.C
 				}
 			}
 			for _, i := range g.begun {
-				state.SetMember(ro.standIns.follows, g.copies[i].unit, next.Proven)
+				state.SetMember(ro.standIns.follows, g.instances[i].unit, next.Proven)
 			}
 			r.noteWithheld(g, next)
 			if !next.Alarmed {
 				next.Take = append(next.Take, g.begun...)
 			}
 			for _, i := range next.Take {
-				if ro.awaitsQuorum(g, g.copies[i], stalls, now) {
+				if ro.awaitsQuorum(g, g.instances[i], stalls, now) {
 					r.due = state.Earlier(r.due, now.Add(doubtRecheck))
 					continue
 				}
-				r.may[g.copies[i]] = true
-				may = append(may, g.copies[i].unit)
-				if g.Copies[i].State == rolling.Well {
+				r.may[g.instances[i]] = true
+				may = append(may, g.instances[i].unit)
+				if g.Instances[i].State == rolling.Well {
 					taken++
 				}
 			}
@@ -216,9 +216,9 @@ func (ro *Controller) advance(now time.Time) (may []unit.Name, changes []state.C
 // group is what gets the same version.
 type group struct {
 	rolling.Group
-	copies []unitCopy // as Copies
-	units  []*state.Unit
-	begun  []int // the copies that keep their turn, since their stand-ins have the new version
+	instances []unitInstance // as Copies
+	units     []*state.Unit
+	begun     []int // the instances that keep their turn, since their stand-ins have the new version
 	// verdict is what was found already, when not all records could be written at once.
 	verdict *rolling.Step
 	// unplaceable says which unit finds no machine with the new version, and why.
@@ -229,7 +229,7 @@ type group struct {
 // groupsOf are the groups of a family. Most have one.
 func (ro *Controller) groupsOf(r *familyState, now time.Time) []*group {
 	var groups []*group
-	seen := map[unitCopy]sample{}
+	seen := map[unitInstance]sample{}
 	for _, name := range slices.SortedFunc(maps.Keys(r.units), inOrder) {
 		u := ro.Records.Unit(name)
 		to := rolling.PhaseOf(u.Record)
@@ -249,15 +249,15 @@ func (ro *Controller) groupsOf(r *familyState, now time.Time) []*group {
 		g.Known = g.Known && registry.ComesBack(u.Record)
 		g.Settle = max(g.Settle, ro.SettleOf(u))
 		g.units, g.Held = append(g.units, u), g.Held || ro.standIns.held[name]
-		copies := len(g.Copies)
+		instances := len(g.Instances)
 		for id, a := range u.Assigned.All() {
 			if !a.Live() || a.ForIngress {
 				continue
 			}
-			at := unitCopy{name, id}
+			at := unitInstance{name, id}
 			c := ro.stateOf(u, id, a, g)
 			if s := ro.standIns.current(u, id); s != nil && !c.New && c.State > rolling.Unplaced {
-				c, g.begun = ro.standIns.asCopy(c, s, id), append(g.begun, len(g.Copies))
+				c, g.begun = ro.standIns.asInstance(c, s, id), append(g.begun, len(g.Instances))
 			}
 			run := settle.RunOf(id, u.Observed.At(id).Observed)
 			run.Generation = a.Generation
@@ -272,16 +272,16 @@ func (ro *Controller) groupsOf(r *familyState, now time.Time) []*group {
 				c.Watch = u.WatchOn(id)
 				r.due = state.Earlier(r.due, now.Add(doubtRecheck))
 			}
-			g.Copies, g.copies = append(g.Copies, c), append(g.copies, at)
+			g.Instances, g.instances = append(g.Instances, c), append(g.instances, at)
 		}
-		if len(g.Copies) == copies && !u.Finished() { // it is missing, which MinAvailable= must know
-			c := rolling.Copy{Name: string(name), New: true, State: rolling.Changing, Unassigned: true}
+		if len(g.Instances) == instances && !u.Finished() { // it is missing, which MinAvailable= must know
+			c := rolling.Instance{Name: string(name), New: true, State: rolling.Changing, Unassigned: true}
 			if ro.Cluster.IsOverlay(name) { // without members, there is nothing to watch
 				c.State = rolling.Finished
 			} else if u.Pended != 0 && len(u.Assigned) == 0 {
 				c.State = rolling.Unplaced
 			}
-			g.Copies, g.copies = append(g.Copies, c), append(g.copies, unitCopy{unit: name})
+			g.Instances, g.instances = append(g.Instances, c), append(g.instances, unitInstance{unit: name})
 		}
 	}
 	r.seen = seen
@@ -316,9 +316,9 @@ func (ro *Controller) countOthers(g *group) {
 	}
 }
 
-// stateOf returns the state of a copy.
-func (ro *Controller) stateOf(u *state.Unit, id registry.MachineID, a state.Assignment, g *group) rolling.Copy {
-	c := rolling.Copy{Name: string(u.Name), New: rolling.Took(u.Record, a.Assignment)}
+// stateOf returns the state of an instance.
+func (ro *Controller) stateOf(u *state.Unit, id registry.MachineID, a state.Assignment, g *group) rolling.Instance {
+	c := rolling.Instance{Name: string(u.Name), New: rolling.Took(u.Record, a.Assignment)}
 	global := ro.Cluster.Unit(u.Name).OnSeveral()
 	if global {
 		c.Hostname = ro.Machines.Entry(id).Name()
@@ -413,7 +413,7 @@ func (ro *Controller) concluded(u *state.Unit, verdict rolling.Step, now time.Ti
 // Waiting returns what a machine is told about a unit that waits for its turn: the
 // previous version. It is nil if the machine gets the new one.
 func (ro *Controller) Waiting(u *state.Unit, id registry.MachineID) *registry.Assignment {
-	if u.Record.GetRollout() == nil || rolling.PhaseOf(u.Record) == rolling.Settled || ro.mayTake(unitCopy{u.Name, id}) {
+	if u.Record.GetRollout() == nil || rolling.PhaseOf(u.Record) == rolling.Settled || ro.mayTake(unitInstance{u.Name, id}) {
 		return nil
 	}
 	has := u.Assigned.At(id)
@@ -433,7 +433,7 @@ func (ro *Controller) Waiting(u *state.Unit, id registry.MachineID) *registry.As
 // machine where it is so far; nil if it need not wait, or is nowhere.
 func (ro *Controller) before(u *state.Unit) *registry.Assignment {
 	for id, a := range u.Assigned.All() {
-		if a.Live() && !rolling.Took(u.Record, a.Assignment) && !ro.mayTake(unitCopy{u.Name, id}) {
+		if a.Live() && !rolling.Took(u.Record, a.Assignment) && !ro.mayTake(unitInstance{u.Name, id}) {
 			return a.Assignment
 		}
 	}
@@ -465,17 +465,17 @@ func (ro *Controller) GenerationNow(u *state.Unit) uint64 {
 	return u.Record.GetGeneration()
 }
 
-// GuardDown updates a copy that doesn't serve only if that is still so. Such copies take a new
+// GuardDown updates an instance that doesn't serve only if that is still so. Such instances take a new
 // version together, so a late write could stop all of them after they have come up.
 func (ro *Controller) GuardDown(u *state.Unit, id registry.MachineID, c *state.Change) {
 	o := u.Observed.At(id)
 	serves := ro.Machines.IsCurrent(id, o) && ro.Files.Report(u, id).Serves() && o.Generation >= u.Assigned.At(id).GetGeneration()
-	if ro.mayTake(unitCopy{u.Name, id}) && !serves {
+	if ro.mayTake(unitInstance{u.Name, id}) && !serves {
 		c.Guard(registry.ObservedKey(id, u.Name), o.Modified)
 	}
 }
 
-func (ro *Controller) mayTake(c unitCopy) bool {
+func (ro *Controller) mayTake(c unitInstance) bool {
 	r := ro.byFamily[rolling.FamilyOf(c.unit)]
 	return r != nil && r.may[c]
 }

@@ -1,5 +1,5 @@
-// Package rollout replaces the running version of a unit. [Controller] gives the copies their turns,
-// and takes back versions and secrets that fail. [StandIns] keeps one copy serving during a restart or
+// Package rollout replaces the running version of a unit. [Controller] gives the instances their turns,
+// and takes back versions and secrets that fail. [StandIns] keeps one instance serving during a restart or
 // a move. Package rolling is their pure planner.
 //
 // An instance that moves or goes down before the version has settled comes back with its old version. It

@@ -12,13 +12,13 @@ import (
 )
 
 // Between a machine's failure and the move of its units, their last reports still say that they
-// serve. A rollout waits for such a copy as for one that starts. The wait is limited, since gossip
+// serve. A rollout waits for such an instance as for one that starts. The wait is limited, since gossip
 // may be wrong for good, and the brake may keep units on a dead machine.
 
 // doubtRecheck is how often a doubt is looked at again: it may end without any event.
 const doubtRecheck = 250 * time.Millisecond
 
-// IsInDoubt says that a copy may have gone down with its machine, and will soon be heard of or moved.
+// IsInDoubt says that an instance may have gone down with its machine, and will soon be heard of or moved.
 func (ro *Controller) IsInDoubt(u *state.Unit, id registry.MachineID, now time.Time) bool {
 	switch m := ro.Machines.ByID[id]; {
 	case m == nil:
@@ -38,9 +38,9 @@ func (ro *Controller) IsInDoubt(u *state.Unit, id registry.MachineID, now time.T
 	return now.Sub(ro.suspected[id]) < ro.Timing.Grace
 }
 
-// isUnjudged says that a copy runs the new version while its machine's clusterd is stopped, and had not
+// isUnjudged says that an instance runs the new version while its machine's clusterd is stopped, and had not
 // passed its checks by then. It may be failing, so it keeps its place in the update.
-func (ro *Controller) isUnjudged(u *state.Unit, id registry.MachineID, c rolling.Copy) bool {
+func (ro *Controller) isUnjudged(u *state.Unit, id registry.MachineID, c rolling.Instance) bool {
 	if c.State != rolling.Away || !c.New || c.Untouched {
 		return false
 	}
@@ -59,30 +59,30 @@ func (ro *Controller) isUnjudged(u *state.Unit, id registry.MachineID, c rolling
 // gossip suspects a machine that has failed, so only the pings are lost.
 const confirmRecheck, confirmMax = 10 * time.Millisecond, 5 * time.Second
 
-// extendWatch keeps the first copy from settling until its machine has answered a ping. The machine
+// extendWatch keeps the first instance from settling until its machine has answered a ping. The machine
 // may have failed so late in the watch that nobody suspects it yet.
 func (ro *Controller) extendWatch(g *group, now time.Time) {
-	othersWait := slices.ContainsFunc(g.Copies, func(c rolling.Copy) bool { return !c.New })
+	othersWait := slices.ContainsFunc(g.Instances, func(c rolling.Instance) bool { return !c.New })
 	if g.Back || !othersWait {
 		return
 	}
 	var unconfirmed []int
-	for i, c := range g.Copies {
+	for i, c := range g.Instances {
 		end := c.Since.Add(g.Settle)
 		isWatched := c.New && !c.Untouched && c.State == rolling.Well
 		if !isWatched || now.Before(end) {
 			continue
 		}
-		id := g.copies[i].machine
+		id := g.instances[i].machine
 		wasWaitedFor := !ro.suspected[id].IsZero() // by IsInDoubt, for all of its time
 		needsPing := !wasWaitedFor && now.Sub(end) < confirmMax && ro.Machines.Gossip.Liveness(id) != state.Unknown
 		if !needsPing || ro.Machines.Gossip.Confirm(id, end) {
-			return // this copy proves the version
+			return // this instance proves the version
 		}
 		unconfirmed = append(unconfirmed, i)
 	}
 	for _, i := range unconfirmed {
-		g.Copies[i].Since = now.Add(confirmRecheck - g.Settle) // its sample keeps the true time
+		g.Instances[i].Since = now.Add(confirmRecheck - g.Settle) // its sample keeps the true time
 	}
 }
 

@@ -11,9 +11,9 @@ import (
 
 // A unit that starts first moves in two steps. Its old assignment is only marked as lingering, so
 // the machine sees no change, while placement counts the unit as leaving. The assignment becomes
-// GONE when the new copy serves, or the old one no longer does.
+// GONE when the new instance serves, or the old one no longer does.
 
-// startsFirst says whether a unit's new copy is to serve before its old one stops.
+// startsFirst says whether a unit's new instance is to serve before its old one stops.
 func (ss *standIns) startsFirst(u *state.Unit) bool { return ss.startsFirstIf(u, ss.isAlone) }
 
 func (ss *standIns) startsFirstIf(u *state.Unit, isAlone func(unit.Name) bool) bool {

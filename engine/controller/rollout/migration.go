@@ -26,13 +26,13 @@ func (ro *Controller) JudgeAgain(name unit.Name) {
 	}
 }
 
-// Judge is [rolling.Judge] for a copy with a current report, with all that its release allows it.
+// Judge is [rolling.Judge] for an instance with a current report, with all that its release allows it.
 func (ro *Controller) Judge(u *state.Unit, id registry.MachineID, watched, ends bool) (rolling.State, string) {
-	return ro.standIns.judgeCopy(u, id, watched, ends)
+	return ro.standIns.judgeInstance(u, id, watched, ends)
 }
 
-// judgeCopy is [Controller.Judge], also for a stand-in.
-func (ss *standIns) judgeCopy(u *state.Unit, id registry.MachineID, watched, ends bool) (rolling.State, string) {
+// judgeInstance is [Controller.Judge], also for a stand-in.
+func (ss *standIns) judgeInstance(u *state.Unit, id registry.MachineID, watched, ends bool) (rolling.State, string) {
 	migration := func() rolling.Migration { return ss.allowances.migration(u) }
 	return rolling.Excuse(ss.Files.Report(u, id), migration, func(o *registry.Observed) (rolling.State, string) {
 		return rolling.JudgeRetrying(u.Assigned.At(id).Assignment, o, watched, ends, ss.allowances.retries(u))

@@ -15,7 +15,7 @@ import (
 )
 
 // The members of a store may be separate units, each with a rollout of its own. Two things connect
-// these rollouts: a copy whose restart would stop a member needs the store's consent for its turn,
+// these rollouts: an instance whose restart would stop a member needs the store's consent for its turn,
 // and a version that fails on one member ends the rollouts of the others.
 
 // settlingPatience is how long, beyond its settle time, a member may keep others waiting unreported.
@@ -29,13 +29,13 @@ type stall struct {
 	isShown  bool          // that time is over
 }
 
-// awaitsQuorum says whether a copy must leave out its turn for now. It adds the reason to stalls.
-func (ro *Controller) awaitsQuorum(g *group, c unitCopy, stalls map[unit.Name]stall, now time.Time) bool {
+// awaitsQuorum says whether an instance must leave out its turn for now. It adds the reason to stalls.
+func (ro *Controller) awaitsQuorum(g *group, c unitInstance, stalls map[unit.Name]stall, now time.Time) bool {
 	members := ro.membersStoppedBy(c)
 	if len(members) == 0 {
 		return false
 	}
-	// A held rollout may try its first copy, but each member may be the first copy of a rollout.
+	// A held rollout may try its first instance, but each member may be the first instance of a rollout.
 	if g.Held && !g.Back && ro.Cluster.Unit(c.unit).Active {
 		return true
 	}
@@ -89,8 +89,8 @@ func (ro *Controller) hasRestartAhead(u *state.Unit, now time.Time) bool {
 	return false
 }
 
-// membersStoppedBy returns the members of stores that stop when a copy takes its new version.
-func (ro *Controller) membersStoppedBy(c unitCopy) []unit.Name {
+// membersStoppedBy returns the members of stores that stop when an instance takes its new version.
+func (ro *Controller) membersStoppedBy(c unitInstance) []unit.Name {
 	if len(ro.Cluster.MembersRestartedBy(c.unit, c.machine, true)) == 0 {
 		return nil // without reading any file
 	}
@@ -141,9 +141,9 @@ func (ro *Controller) Stalled(name unit.Name) string {
 	return ""
 }
 
-// IsChanging says that it is a copy's turn, or that the version which it took has not settled there.
+// IsChanging says that it is an instance's turn, or that the version which it took has not settled there.
 func (ro *Controller) IsChanging(u *state.Unit, id registry.MachineID, now time.Time) bool {
-	c := unitCopy{u.Name, id}
+	c := unitInstance{u.Name, id}
 	a := u.Assigned.At(id)
 	phase := rolling.PhaseOf(u.Record)
 	switch {

@@ -14,18 +14,18 @@ import (
 	"github.com/clusterd/clusterd/unit/app/surge"
 )
 
-// StandIns keeps a copy serving while a unit that starts first is restarted on its machine; see
+// StandIns keeps an instance serving while a unit that starts first is restarted on its machine; see
 // [rolling.Handover]. A stand-in is only an assignment and a file, from which any leader can
 // continue. The maps hold only the units that have a stand-in now.
 type standIns struct {
 	*state.State
 
-	now      time.Time                   // of this pass
-	of       map[unit.Name]bool          // the units whose stand-ins have records
-	held     map[unit.Name]bool          // see [Controller.Hold]
-	follows  map[unit.Name]bool          // their stand-ins have a version that another instance has proven
-	serving  map[unitCopy]servingRun     // of these units, and of their stand-ins
-	reserved map[unitCopy]unit.Resources // for the stand-ins of this pass, which placement doesn't know yet
+	now      time.Time                       // of this pass
+	of       map[unit.Name]bool              // the units whose stand-ins have records
+	held     map[unit.Name]bool              // see [Controller.Hold]
+	follows  map[unit.Name]bool              // their stand-ins have a version that another instance has proven
+	serving  map[unitInstance]servingRun     // of these units, and of their stand-ins
+	reserved map[unitInstance]unit.Resources // for the stand-ins of this pass, which placement doesn't know yet
 
 	allowances allowances
 }
@@ -46,7 +46,7 @@ const followerSettleMax = time.Second
 func NewStandIns(s *state.State) *standIns {
 	return &standIns{
 		State: s, held: map[unit.Name]bool{}, follows: map[unit.Name]bool{},
-		of: map[unit.Name]bool{}, serving: map[unitCopy]servingRun{}, reserved: map[unitCopy]unit.Resources{},
+		of: map[unit.Name]bool{}, serving: map[unitInstance]servingRun{}, reserved: map[unitInstance]unit.Resources{},
 	}
 }
 
@@ -81,7 +81,7 @@ func (ss *standIns) note(u *state.Unit, to *placement.Unit) {
 	ss.Queue.Mark(name)
 	if state.SetMember(ss.of, name, !u.Nothing()); u.Nothing() {
 		delete(ss.follows, name)
-		maps.DeleteFunc(ss.serving, func(c unitCopy, _ servingRun) bool { return c.unit == name || c.unit == u.Name })
+		maps.DeleteFunc(ss.serving, func(c unitInstance, _ servingRun) bool { return c.unit == name || c.unit == u.Name })
 	}
 	for _, a := range u.Assigned.All() {
 		if asks, err := ss.Files.DemandsOf(u, unit.Hash(a.GetFile()), placement.Unit{}); err == nil {
@@ -90,7 +90,7 @@ func (ss *standIns) note(u *state.Unit, to *placement.Unit) {
 	}
 }
 
-// wake begins a pass. It marks the copies that are proven by now.
+// wake begins a pass. It marks the instances that are proven by now.
 func (ss *standIns) wake(now time.Time) {
 	ss.now = now
 	clear(ss.reserved)
@@ -103,7 +103,7 @@ func (ss *standIns) wake(now time.Time) {
 	}
 }
 
-// deadline is when the next copy is proven; zero: none is waited for.
+// deadline is when the next instance is proven; zero: none is waited for.
 func (ss *standIns) deadline() (next time.Time) {
 	for _, run := range ss.serving {
 		next = state.Earlier(next, run.due)
@@ -111,7 +111,7 @@ func (ss *standIns) deadline() (next time.Time) {
 	return next
 }
 
-// resume is called when this engine is elected. It watches all copies anew.
+// resume is called when this engine is elected. It watches all instances anew.
 func (ss *standIns) resume() {
 	clear(ss.serving)
 	maps.Copy(ss.Queue.Dirty, ss.of)
@@ -153,7 +153,7 @@ func (ss *standIns) judge(s *state.Unit, id registry.MachineID) (rolling.State, 
 	if !ss.Machines.IsCurrent(id, s.Observed.At(id)) {
 		return rolling.Changing, ""
 	}
-	return ss.judgeCopy(s, id, true, false)
+	return ss.judgeInstance(s, id, true, false)
 }
 
 // vouchesFor says that a trusted stand-in has served a unit's newest generation for a time, and still does.
@@ -162,14 +162,14 @@ func (ss *standIns) vouchesFor(u *state.Unit, id registry.MachineID, length time
 		return false
 	}
 	s := ss.Records.Unit(u.Name.StandIn())
-	run, serves := ss.serving[unitCopy{s.Name, id}]
+	run, serves := ss.serving[unitInstance{s.Name, id}]
 	isNewest := serves && run.Run.Generation == u.Record.GetGeneration()
 	settled := isNewest && settle.HasSettled(run.Since, length, s.WatchOn(id), ss.now)
 	return settled && s.Assigned.At(id).Live() && ss.Files.IsTrusted(s, id)
 }
 
-// asCopy returns what a rollout sees of a copy whose stand-in is trying the new version.
-func (ss *standIns) asCopy(c rolling.Copy, s *state.Unit, id registry.MachineID) rolling.Copy {
+// asInstance returns what a rollout sees of an instance whose stand-in is trying the new version.
+func (ss *standIns) asInstance(c rolling.Instance, s *state.Unit, id registry.MachineID) rolling.Instance {
 	c.New, c.StandIn, c.Unconfirmed = true, true, false
 	c.Watch = s.WatchOn(id)
 	if c.State, c.Why = ss.judge(s, id); c.State == rolling.Well {
@@ -208,9 +208,9 @@ func (ss *standIns) handover(u *state.Unit, id registry.MachineID) rolling.Hando
 	return h
 }
 
-// standing says whether a copy serves, and remembers since when.
+// standing says whether an instance serves, and remembers since when.
 func (ss *standIns) standing(u *state.Unit, id registry.MachineID, length time.Duration) rolling.Standing {
-	at, o := unitCopy{u.Name, id}, u.Observed.At(id)
+	at, o := unitInstance{u.Name, id}, u.Observed.At(id)
 	name, _ := u.Name.StandsInFor()
 	serves := func(_ *registry.Assignment, o *registry.Observed) bool {
 		isHeldBack := o.Withdrawn || o.Untried && o.Generation >= ss.Records.Unit(name).Record.GetGeneration()
@@ -297,7 +297,7 @@ func (ss *standIns) HoldBack(u *state.Unit, id registry.MachineID, want *registr
 		c.Reason = "it stops first: " + why
 		return false
 	}
-	ss.reserved[unitCopy{name, id}] = needs
+	ss.reserved[unitInstance{name, id}] = needs
 	file := unit.HashOf(src)
 	c.Machine, c.Note, c.Reason = id, "stand-in assigned", "it starts first, as a stand-in beside the running copy"
 	c.Event = registry.EventUpdated

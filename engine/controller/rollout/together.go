@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// restartsWithDatabase says that a unit's copies get a new secret together; see Rollout.database in the record.
+// restartsWithDatabase says that a unit's instances get a new secret together; see Rollout.database in the record.
 func restartsWithDatabase(u *state.Unit) bool {
 	return rolling.PhaseOf(u.Record) == rolling.Forward && u.Record.Rollout.Database != ""
 }

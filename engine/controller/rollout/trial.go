@@ -8,11 +8,11 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// A release lets a unit try its new version on one copy, or on a stand-in, while the units that it
-// comes after try theirs. It holds the other copies until those units are updated. A hold is in no
+// A release lets a unit try its new version on one instance, or on a stand-in, while the units that it
+// comes after try theirs. It holds the other instances until those units are updated. A hold is in no
 // record: a new leader holds all units of a release until it has looked at that release.
 
-// Hold keeps a unit's new version on its first copy, or lets it go on.
+// Hold keeps a unit's new version on its first instance, or lets it go on.
 func (ro *Controller) Hold(name unit.Name, held bool) {
 	if ro.standIns.held[name] == held {
 		return

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/unit/container"
 )
 
-// keepsRunning says that a copy has taken a unit's new version without a restart.
+// keepsRunning says that an instance has taken a unit's new version without a restart.
 func (ro *Controller) keepsRunning(u *state.Unit, a state.Assignment) bool {
 	before := u.Record.Rollout.GetBefore()
 	keptText := a.File != u.Record.File && ro.Files.Alike(before.GetFile(), u.Record.File) // see textFor in package assign

@@ -6,7 +6,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// An instance without a machine has no version either. It waits while another copy tries the new one.
+// An instance without a machine has no version either. It waits while another instance tries the new one.
 // The old version is no way out: the instance may have migrated its data before it lost its machine.
 
 // Withholds says that a unit is not to be given to a machine yet.
@@ -19,9 +19,9 @@ func (ro *Controller) Withholds(u *state.Unit) bool {
 }
 
 func (r *familyState) noteWithheld(g *group, next rolling.Step) {
-	for i, c := range g.Copies {
+	for i, c := range g.Instances {
 		if c.Unassigned && (next.Withholds || next.Why != "") {
-			r.withheld[g.copies[i].unit] = true
+			r.withheld[g.instances[i].unit] = true
 		}
 	}
 }

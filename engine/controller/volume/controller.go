@@ -51,7 +51,7 @@ type datasetEntry struct {
 	name      string
 	rec       *registry.Dataset
 	modified  registry.Revision
-	reports   map[string]*registry.DatasetCopy
+	reports   map[string]*registry.DatasetReplica
 	readiness readiness
 	barrier   uint64 // the highest that AskBarrier was given
 
@@ -99,7 +99,7 @@ func (ds *Controller) Attach(h *controller.Hooks) {
 func (ds *Controller) entry(name string) *datasetEntry {
 	d := ds.byName[name]
 	if d == nil {
-		d = &datasetEntry{name: strings.Clone(name), reports: map[string]*registry.DatasetCopy{}}
+		d = &datasetEntry{name: strings.Clone(name), reports: map[string]*registry.DatasetReplica{}}
 		ds.byName[d.name] = d
 	}
 	ds.dirty[d.name] = true
@@ -172,12 +172,12 @@ func (ds *Controller) index(d *datasetEntry, by int) {
 }
 
 func (ds *Controller) applyReport(rest string, e registry.Event) {
-	id, name, ok := registry.CutCopyReport(rest)
+	id, name, ok := registry.CutReplicaReport(rest)
 	if !ok {
 		return
 	}
 	d := ds.entry(name)
-	if r := state.ReadEvent[registry.DatasetCopy](ds.Records, e); r != nil {
+	if r := state.ReadEvent[registry.DatasetReplica](ds.Records, e); r != nil {
 		d.reports[strings.Clone(string(id))] = r
 	} else {
 		delete(d.reports, string(id))
@@ -251,7 +251,7 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 	for _, id := range slices.Sorted(maps.Keys(d.reports)) {
 		if m := ds.Machines.ByID[registry.MachineID(id)]; m == nil || !m.Registered() && !m.Living {
 			c.Guard(registry.MachineKey(registry.MachineID(id)), 0)
-			c.Ops = append(c.Ops, registry.Op{Delete: registry.Single(registry.CopyReportsOf(registry.MachineID(id)) + d.name)})
+			c.Ops = append(c.Ops, registry.Op{Delete: registry.Single(registry.ReplicaReportsOf(registry.MachineID(id)) + d.name)})
 		}
 	}
 	rec := draft.Dataset
@@ -315,7 +315,7 @@ func (ds *Controller) write(d *datasetEntry, next *registry.Dataset, c *state.Ch
 	}
 	for _, id := range d.rec.Machines() {
 		if !slices.Contains(next.Machines(), id) {
-			c.Ops = append(c.Ops, registry.Op{Delete: registry.Single(registry.CopyOrdersOf(registry.MachineID(id)) + d.name)})
+			c.Ops = append(c.Ops, registry.Op{Delete: registry.Single(registry.ReplicaOrdersOf(registry.MachineID(id)) + d.name)})
 		}
 	}
 	// A primary that has just returned may be writing again.

@@ -18,7 +18,7 @@ func (ds *Controller) hasMaxLoss(rec *registry.Dataset) bool {
 
 // successors returns the standbys that a simulation may promote.
 func (ds *Controller) successors(d *datasetEntry) []string {
-	reportOf := func(id string) *registry.DatasetCopy { return d.reports[id] }
+	reportOf := func(id string) *registry.DatasetReplica { return d.reports[id] }
 	return status.Successors(d.rec, reportOf, func() bool { return ds.hasMaxLoss(d.rec) })
 }
 

@@ -63,7 +63,7 @@ func (ds *Controller) markUsers(volume string) {
 
 func (ds *Controller) isSpare(machine, volume string) bool {
 	for _, o := range ds.moves {
-		if slices.ContainsFunc(o.Spares, func(s *registry.SpareCopy) bool { return s.Machine == machine && s.Volume == volume }) {
+		if slices.ContainsFunc(o.Spares, func(s *registry.SpareReplica) bool { return s.Machine == machine && s.Volume == volume }) {
 			return true
 		}
 	}

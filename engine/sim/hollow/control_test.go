@@ -110,8 +110,8 @@ func (c *control) lead() (resign func()) {
 // engine runs an engine, with a copy of its own, until stop is called.
 func (c *control) engine(machine registry.MachineID, store registry.Store, timing engine.Timing) (e *engine.Engine, stop func()) {
 	c.Helper()
-	mirror := registry.NewCopy(store, []registry.Range{registry.Everything()}, c.log)
-	e, err := engine.New(engine.Config{Store: store, Copy: mirror, Machine: machine, Incarnation: "boot", Log: c.log, Timing: timing})
+	mirror := registry.NewCache(store, []registry.Range{registry.Everything()}, c.log)
+	e, err := engine.New(engine.Config{Store: store, Cache: mirror, Machine: machine, Incarnation: "boot", Log: c.log, Timing: timing})
 	check(c, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var both errgroup.Group

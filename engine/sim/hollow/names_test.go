@@ -177,20 +177,20 @@ func (d *directory) serve() {
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
 	s, err := server.New(server.Config{Version: "hollow", Cluster: clusterID, Machine: machineID(0), Credentials: credentials, Log: log})
 	check(d, err)
-	c := &server.Control{Store: d.store, Copy: registry.NewCopy(d.store, server.CopyRanges(), log), Authority: authority, PeerAuthority: authority}
+	c := &server.Control{Store: d.store, Cache: registry.NewCache(d.store, server.CacheRanges(), log), Authority: authority, PeerAuthority: authority}
 	check(d, s.SetControl(c))
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(d, err)
 	d.address = l.Addr().String()
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { _ = c.Copy.Run(ctx) }) // its only error is ctx's
+	running.Go(func() { _ = c.Cache.Run(ctx) }) // its only error is ctx's
 	running.Go(func() { s.Run(ctx) })
 	running.Go(func() { idle.ReleaseMemory(ctx) })
 	running.Go(func() { idle.ReleaseMemory(ctx) })
 	running.Go(func() { check(d, s.ServeTLS(ctx, l)) })
 	d.Cleanup(func() { cancel(); running.Wait() })
-	waitFor(d, "registry copied", 1, 10*time.Minute, func() int { return int(min(c.Copy.Revision(), 1)) })
+	waitFor(d, "registry copied", 1, 10*time.Minute, func() int { return int(min(c.Cache.Revision(), 1)) })
 }
 
 // nameAsked returns the k-th unit that a machine asks for: first the one that all ask for,

@@ -90,12 +90,12 @@ func (c *control) register(machines int) {
 
 // serveAPI runs an engine and the API on one copy of the registry, and returns a local client.
 func (c *control) serveAPI() *http.Client {
-	mirror := registry.NewCopy(c.store, server.CopyRanges(), c.log)
-	e, err := engine.New(engine.Config{Store: c.store, Copy: mirror, Machine: "c", Log: c.log})
+	mirror := registry.NewCache(c.store, server.CacheRanges(), c.log)
+	e, err := engine.New(engine.Config{Store: c.store, Cache: mirror, Machine: "c", Log: c.log})
 	check(c, err)
 	s, err := server.New(server.Config{Cluster: clusterID, Machine: "c", Log: c.log})
 	check(c, err)
-	check(c, s.SetControl(&server.Control{Store: c.store, Copy: mirror, Authority: c.authority,
+	check(c, s.SetControl(&server.Control{Store: c.store, Cache: mirror, Authority: c.authority,
 		Foresee: func(ctx context.Context, f api.Foreseen) (api.Prospect, error) { return advice.Foresee(ctx, e, f) }}))
 	socket := &net.UnixAddr{Name: filepath.Join(c.TempDir(), "s"), Net: "unix"}
 	l, err := net.ListenUnix("unix", socket)

@@ -101,8 +101,8 @@ func (c *cluster) lead() {
 	if c.resign != nil {
 		c.resign()
 	}
-	mirror := registry.NewCopy(c.store, []registry.Range{registry.Everything()}, c.log)
-	e, err := engine.New(engine.Config{Store: c.store, Copy: mirror, Machine: "m0", Incarnation: "boot", Log: c.log})
+	mirror := registry.NewCache(c.store, []registry.Range{registry.Everything()}, c.log)
+	e, err := engine.New(engine.Config{Store: c.store, Cache: mirror, Machine: "m0", Incarnation: "boot", Log: c.log})
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -1046,21 +1046,21 @@ var mutants = []mutant{
 	},
 	{
 		what: "a machine follows an order of a closed term",
-		file: "agent/service/replicator/protocol/copy.go",
+		file: "agent/service/replicator/protocol/replica.go",
 		old:  "order.Term.Compare(c.Term) < 0 && c.hasData()",
 		new:  "false",
 		test: "TestPrimaryIsFrozenOnceAGrantorReportsNoPromise",
 	},
 	{
 		what: "an election's term is not stored",
-		file: "agent/service/replicator/protocol/copy.go",
+		file: "agent/service/replicator/protocol/replica.go",
 		old:  "\t\treturn next\n",
 		new:  "\t\treturn stored\n",
 		test: "TestPrimaryIsFrozenOnceAGrantorReportsNoPromise",
 	},
 	{
 		what: "a holder starts from a snapshot before its origin",
-		file: "agent/service/replicator/protocol/copy.go",
+		file: "agent/service/replicator/protocol/replica.go",
 		old:  "order.Origin != \"\" && c.hasReachedOrigin(order)",
 		new:  "c.hasSnapshot()",
 		test: "TestPrimaryStartsFromTheOrigin",
@@ -1103,7 +1103,7 @@ var mutants = []mutant{
 	},
 	{
 		what: "a holder hands over while its units write",
-		file: "agent/service/replicator/protocol/copy.go",
+		file: "agent/service/replicator/protocol/replica.go",
 		old:  "final != registry.SnapshotID{} && ",
 		new:  "",
 		test: "TestHandOverNeedsTheFinalSnapshot",

@@ -49,7 +49,7 @@ func cluster(t *testing.T, image *registry.Image, machines string, more ...regis
 		}
 	}
 	store := mem.New(mem.Options{})
-	copied := registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	copied := registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- copied.Run(ctx) }()

@@ -23,7 +23,7 @@ const (
 )
 
 // Run carries out plans until ctx ends. Each write has the leader's guard.
-func Run(ctx context.Context, copied *registry.Copy, store registry.Records, leads registry.Guard, log *slog.Logger) {
+func Run(ctx context.Context, copied *registry.Cache, store registry.Records, leads registry.Guard, log *slog.Logger) {
 	files, missing := status.NewFiles(), map[registry.MachineID]time.Time{}
 	var searchAt time.Time
 	for pause := time.Duration(0); backoff.Sleep(ctx, pause); {

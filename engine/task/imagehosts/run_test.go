@@ -26,7 +26,7 @@ func TestNoImageExpiresBeforeTheUnitsAreRead(t *testing.T) {
 		}
 		resume := make(chan struct{})
 		paused := storetest.PausedList{Store: store, Before: registry.UnitsPrefix, Resume: resume}
-		copied := registry.NewCopy(paused, []registry.Range{registry.Everything()}, log)
+		copied := registry.NewCache(paused, []registry.Range{registry.Everything()}, log)
 		go copied.Run(t.Context())
 		go Run(t.Context(), copied, store, registry.Guard{Key: registry.LeaderKey}, log)
 		aMinuteLater := func() []registry.Record {

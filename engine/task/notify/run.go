@@ -28,7 +28,7 @@ const (
 // Config is what [Run] needs.
 type Config struct {
 	Cluster string // its id
-	Copy    *registry.Copy
+	Cache   *registry.Cache
 	Store   registry.Records
 	Leader  registry.Guard // holds while this machine leads
 	// Find returns the cluster's problems as they are now, or an error.
@@ -46,8 +46,8 @@ func Run(ctx context.Context, c Config) {
 	var seen tracker
 	var seenAt registry.Revision
 	for {
-		changed := c.Copy.Changed()
-		view := c.Copy.View()
+		changed := c.Cache.Changed()
+		view := c.Cache.View()
 		c.updateCouriers(view, couriers)
 		pause := lookEvery
 		if len(couriers) == 0 && len(problems.Read(view).ByID) == 0 {

@@ -63,11 +63,11 @@ func (w *world) elect() {
 	w.resign()
 	ctx, cancel := context.WithCancel(w.t.Context())
 	log := slog.New(slog.DiscardHandler)
-	copied := registry.NewCopy(w.store, []registry.Range{registry.Everything()}, log)
+	copied := registry.NewCache(w.store, []registry.Range{registry.Everything()}, log)
 	var running sync.WaitGroup
 	running.Go(func() { _ = copied.Run(ctx) })
 	running.Go(func() {
-		Run(ctx, Config{Copy: copied, Store: w.store, Leader: registry.Guard{Key: registry.LeaderKey}, Send: w.send, Log: log,
+		Run(ctx, Config{Cache: copied, Store: w.store, Leader: registry.Guard{Key: registry.LeaderKey}, Send: w.send, Log: log,
 			Find: func(context.Context) ([]attention.Problem, error) {
 				w.mu.Lock()
 				defer w.mu.Unlock()

@@ -12,13 +12,13 @@ import (
 
 // Place is where the cluster has a volume, or a directory with a unit's data.
 type Place struct {
-	Copies  []Copy         // that machines report
+	Copies  []Location     // that machines report
 	Dataset status.Dataset // zero unless it has standbys, snapshots or backups
 	users   []unit.Name    // as far as they are recorded
 }
 
-// Copy is a volume on one machine.
-type Copy struct {
+// Location is a volume on one machine.
+type Location struct {
 	Machine registry.MachineID
 	Name    string // a partial copy has another than its volume
 }
@@ -30,7 +30,7 @@ func Stored(p *status.Snapshot) map[string]Place {
 		machine, name, _ := strings.Cut(rest, "/")
 		volume, _ := api.Volume{Name: name}.PartialOf()
 		place := all[volume]
-		place.Copies = append(place.Copies, Copy{registry.MachineID(machine), name})
+		place.Copies = append(place.Copies, Location{registry.MachineID(machine), name})
 		report, _ := registry.Decode[registry.Volume](rec) // one that can't be read names no users
 		for _, user := range report.GetUnits() {
 			place.users = append(place.users, unit.Name(user))

@@ -14,7 +14,7 @@ var (
 	KeepCall = api.Call[Batch, Receipt]{Method: "POST", Path: "/local/journal-copies", Allow: api.ForMachines, Scope: api.EachMachine,
 		Summary: "Add to this machine's copy of the caller's last lines"}
 	// ListCall lists a log host's copies.
-	ListCall = api.Call[api.None, Copies]{Method: "GET", Path: "/local/journal-copies", Allow: api.ForControl, Scope: api.EachMachine,
+	ListCall = api.Call[api.None, StoredJournals]{Method: "GET", Path: "/local/journal-copies", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Machines whose last lines this machine keeps"}
 	// ReadCall reads a copy as if it was the machine's journal. It does not follow.
 	ReadCall = api.Call[api.JournalRequest, api.None]{Method: "POST", Path: "/local/journal-copies/{machine}", Allow: api.ForControl, Scope: api.EachMachine,
@@ -78,13 +78,13 @@ type Receipt struct {
 	Run string `json:"run"`
 }
 
-// Copies is the answer of [ListCall].
-type Copies struct {
-	Copies []Copy `json:"copies"`
+// StoredJournals is the answer of [ListCall].
+type StoredJournals struct {
+	Copies []StoredJournal `json:"copies"`
 }
 
-// Copy says whose lines a log host has.
-type Copy struct {
+// StoredJournal says whose lines a log host has.
+type StoredJournal struct {
 	Machine  registry.MachineID `json:"machine"`
 	Hostname string             `json:"hostname"`
 	Control  bool               `json:"control,omitempty"` // it has sent lines with a control machine's certificate

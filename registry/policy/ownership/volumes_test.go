@@ -20,7 +20,7 @@ func viewOf(t *testing.T, records []registry.Op) registry.View {
 	if _, err := store.Commit(ctx, nil, append(records, registry.Op{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{})})); err != nil {
 		t.Fatal(err)
 	}
-	c := registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	c := registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	running.Go(func() { _ = c.Run(ctx) })
 	if err := c.Fresh(ctx); err != nil {
 		t.Fatal(err)

@@ -36,7 +36,7 @@ func (s stored) view(t *testing.T) registry.View {
 		}
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	c, ended := registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler)), make(chan error)
+	c, ended := registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler)), make(chan error)
 	go func() { ended <- c.Run(ctx) }()
 	defer func() { cancel(); <-ended }()
 	if err := c.Fresh(ctx); err != nil {

@@ -24,7 +24,7 @@ const testCluster = "c1"
 type world struct {
 	*testing.T
 	store       *mem.Store
-	copied      *registry.Copy
+	copied      *registry.Cache
 	now         time.Time
 	old, next   *pki.Authority
 	holdings    map[registry.MachineID]pki.Holding
@@ -45,7 +45,7 @@ func newWorld(t *testing.T, machines, controls int) *world {
 	w := &world{T: t, store: mem.New(mem.Options{}), now: time.Now()}
 	w.holdings = map[registry.MachineID]pki.Holding{}
 	w.isOff = map[registry.MachineID]bool{}
-	w.copied = registry.NewCopy(w.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	w.copied = registry.NewCache(w.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
 	go func() { _ = w.copied.Run(ctx) }()

@@ -50,7 +50,7 @@ func snapshot(t *testing.T, ops []registry.Op) *status.Snapshot {
 			t.Fatal(err)
 		}
 	}
-	c := registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	c := registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	running.Go(func() { _ = c.Run(ctx) })
 	if err := c.Fresh(ctx); err != nil {
 		t.Fatal(err)

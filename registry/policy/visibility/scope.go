@@ -221,7 +221,7 @@ func (s *Scope) show(rec registry.Record) (registry.Record, bool) {
 // showGrant shows only so much of a holder's order as says whether the own units run on a grant.
 func (s *Scope) showGrant(rec registry.Record) (registry.Record, bool) {
 	machine, _, _ := strings.Cut(strings.TrimPrefix(rec.Key, registry.CopiesPrefix), "/")
-	if !strings.HasPrefix(rec.Key, registry.CopyOrdersOf(registry.MachineID(machine))) {
+	if !strings.HasPrefix(rec.Key, registry.ReplicaOrdersOf(registry.MachineID(machine))) {
 		return rec, false
 	}
 	d, err := registry.Decode[registry.Dataset](rec)

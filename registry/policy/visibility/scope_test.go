@@ -19,7 +19,7 @@ func viewOf(t *testing.T, records []registry.Op) registry.View {
 	if _, err := store.Commit(ctx, nil, records); err != nil {
 		t.Fatal(err)
 	}
-	copied := registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	copied := registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	done := make(chan struct{})
 	go func() { defer close(done); _ = copied.Run(ctx) }() // its only error is ctx's
 	defer func() { cancel(); <-done }()
@@ -43,7 +43,7 @@ func TestDeployerSeesThatItsUnitRunsOnAGrant(t *testing.T) {
 	} {
 		records = append(records, registry.Op{Key: key, Value: registry.Encode(m)})
 	}
-	whole, order := viewOf(t, records), registry.CopyOrdersOf("m1")+"rows"
+	whole, order := viewOf(t, records), registry.ReplicaOrdersOf("m1")+"rows"
 	seen := New(whole, []string{"shop"}).View()
 	u, _ := status.New(seen, status.NewFiles(), status.Health{}, time.Now().Add(time.Minute)).Unit("db.service")
 	if s := u.States[0]; !s.OnGrant || s.Active != "active" {

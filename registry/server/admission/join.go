@@ -107,7 +107,7 @@ func (h handlers) keepToken(ctx context.Context, key string, expires time.Time, 
 // firstContacts are the contacts, once there are some: the first control machine of a new
 // cluster writes down its address a moment after it has begun to answer.
 func (h handlers) firstContacts(ctx context.Context) (api.Joined, error) {
-	changed := h.Copy.Changed()
+	changed := h.Cache.Changed()
 	p, err := h.Fresh(ctx)
 	if err != nil {
 		return api.Joined{}, err
@@ -120,7 +120,7 @@ func (h handlers) firstContacts(ctx context.Context) (api.Joined, error) {
 		}
 		select {
 		case <-changed:
-			changed, p = h.Copy.Changed(), h.Cached()
+			changed, p = h.Cache.Changed(), h.Cached()
 		case <-ctx.Done():
 			return api.Joined{}, api.Conflict("make token: no control machine has registered its address yet; try again when clusterctl list-machines shows one")
 		}
@@ -191,7 +191,7 @@ func (h handlers) join(r *handler.Request, request api.JoinRequest) (*api.Joined
 	if asWorker && request.Replace {
 		return nil, api.Refused("join: a worker token replaces no machine; join without --replace")
 	}
-	if _, away := h.Copy.Get(registry.AwayKey(request.Machine)); away { // its lease outlasts its clusterd by some seconds
+	if _, away := h.Cache.Get(registry.AwayKey(request.Machine)); away { // its lease outlasts its clusterd by some seconds
 		h.Await(r.Context(), registry.AliveKey(request.Machine), false, h.Wait)
 	}
 	from, _, _ := net.SplitHostPort(r.RemoteAddr)

@@ -29,7 +29,7 @@ func planShop(t *testing.T, from registry.Target, to string) (*changeSet, regist
 	for i := range 200 {
 		add(unit.Name(fmt.Sprintf("web@%d.service", i)), "[Unit]\nAfter=db.service\n")
 	}
-	copied := registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	copied := registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	go func() { _ = copied.Run(t.Context()) }()
 	synctest.Wait()
 	c, err := checkApply(request, api.ChangesMax)

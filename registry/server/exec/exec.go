@@ -212,7 +212,7 @@ func (h handlers) unitOrder(r *handler.Request, o api.Order) error {
 	}
 	m := u.On[0].Machine
 	for _, other := range o.Also { // the machine's own units are not the caller's business
-		if _, there := h.Copy.Get(registry.ObservedKey(m, other)); !there {
+		if _, there := h.Cache.Get(registry.ObservedKey(m, other)); !there {
 			return api.NotFound("%s %s: it is not on machine %s", o.Verb, other, u.On[0].Called())
 		}
 	}

@@ -43,7 +43,7 @@ type Env struct {
 
 	// The rest is not for calls with api.EachMachine: only control machines have it.
 	Registry
-	Copy   *registry.Copy
+	Cache  *registry.Cache
 	Notice func() string // what operators should know of etcd; may be nil
 }
 
@@ -109,8 +109,8 @@ func (e *Env) Await(ctx context.Context, key string, present bool, timeout time.
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
-		changed := e.Copy.Changed()
-		if _, there := e.Copy.Get(key); there == present {
+		changed := e.Cache.Changed()
+		if _, there := e.Cache.Get(key); there == present {
 			return true
 		}
 		select {

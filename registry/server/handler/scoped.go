@@ -17,7 +17,7 @@ func (e *Env) Within(sets []string) *Env {
 // Scope is for answers that don't come from a snapshot. It is nil unless e is a deployer's.
 func (e *Env) Scope() *visibility.Scope {
 	if r, ok := e.Registry.(scoped); ok {
-		return visibility.New(e.Copy.View(), r.sets)
+		return visibility.New(e.Cache.View(), r.sets)
 	}
 	return nil
 }

@@ -75,7 +75,7 @@ type ownedSince struct {
 }
 
 func (o *ownedSince) at(name unit.Name, t time.Time) bool {
-	if now := o.Copy.Revision(); now != o.revision || o.since == nil {
+	if now := o.Cache.Revision(); now != o.revision || o.since == nil {
 		o.revision, o.since = now, map[unit.Name]time.Time{}
 	}
 	since, known := o.since[name]

@@ -116,7 +116,7 @@ func (f *journalFollower) enqueue(ctx context.Context, e api.JournalEntry) {
 func (f *journalFollower) trackUnits(ctx context.Context) error {
 	var last time.Time // when anything was last there, once nothing is left
 	for first := true; ; first = false {
-		changed := f.Copy.Changed()
+		changed := f.Cache.Changed()
 		p := f.Cached()
 		there, err := f.startReaders(ctx, p, first)
 		switch {

@@ -18,8 +18,8 @@ import (
 
 // Copies has the last lines that this machine keeps for others.
 type Copies interface {
-	Keep(from journals.Copy, batch map[journals.Stream][]string) (journals.Receipt, error)
-	List() ([]journals.Copy, error)
+	Keep(from journals.StoredJournal, batch map[journals.Stream][]string) (journals.Receipt, error)
+	List() ([]journals.StoredJournal, error)
 	// Lines returns a stream's entries, the newest first.
 	Lines(m registry.MachineID, stream journals.Stream) ([][]byte, error)
 }
@@ -43,7 +43,7 @@ func CopyRoutes(e *handler.Env, copies Copies) []handler.Route {
 			return logHostsOf(e.Cached(), registry.MachineID(r.Caller.ID.Name)), nil
 		}),
 		handler.JSON(journals.KeepCall, k.keep),
-		handler.JSON(journals.ListCall, func(*handler.Request, api.None) (*journals.Copies, error) {
+		handler.JSON(journals.ListCall, func(*handler.Request, api.None) (*journals.StoredJournals, error) {
 			list, err := k.list()
 			return &list, err
 		}),
@@ -97,17 +97,17 @@ func (k logHost) keep(r *handler.Request, batch journals.Batch) (*journals.Recei
 	if k.copies == nil {
 		return nil, handler.RunsNothing()
 	}
-	from := journals.Copy{Machine: registry.MachineID(r.Caller.ID.Name), Hostname: batch.Hostname, Control: r.Caller.ID.Role == pki.Control}
+	from := journals.StoredJournal{Machine: registry.MachineID(r.Caller.ID.Name), Hostname: batch.Hostname, Control: r.Caller.ID.Role == pki.Control}
 	receipt, err := k.copies.Keep(from, batch.Entries)
 	return &receipt, err
 }
 
-func (k logHost) list() (journals.Copies, error) {
+func (k logHost) list() (journals.StoredJournals, error) {
 	if k.copies == nil {
-		return journals.Copies{}, handler.RunsNothing()
+		return journals.StoredJournals{}, handler.RunsNothing()
 	}
 	all, err := k.copies.List()
-	return journals.Copies{Copies: all}, err
+	return journals.StoredJournals{Copies: all}, err
 }
 
 // read writes what m's own journal would answer, as far as the copy has it.

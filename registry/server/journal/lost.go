@@ -22,7 +22,7 @@ const listTimeout = 3 * time.Second
 
 // foundCopy is the copy of a machine's journal, with the machines that have some of it.
 type foundCopy struct {
-	journals.Copy
+	journals.StoredJournal
 	logHosts []registry.MachineID
 }
 
@@ -129,7 +129,7 @@ func (q *journalQuery) sourceOf(p *status.Snapshot, m registry.MachineID) source
 // findCopies returns the copies that the query needs. A log host that fails counts as having none.
 func (q *journalQuery) findCopies(ctx context.Context, p *status.Snapshot, answers map[registry.MachineID]bool) map[registry.MachineID]*foundCopy {
 	logHosts := q.logHostsToAsk(p, answers)
-	lists := make([]journals.Copies, len(logHosts))
+	lists := make([]journals.StoredJournals, len(logHosts))
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -148,7 +148,7 @@ func (q *journalQuery) findCopies(ctx context.Context, p *status.Snapshot, answe
 				continue
 			}
 			if found[c.Machine] == nil {
-				found[c.Machine] = &foundCopy{Copy: c}
+				found[c.Machine] = &foundCopy{StoredJournal: c}
 			}
 			found[c.Machine].logHosts = append(found[c.Machine].logHosts, logHosts[i])
 		}
@@ -157,25 +157,25 @@ func (q *journalQuery) findCopies(ctx context.Context, p *status.Snapshot, answe
 }
 
 // needs reports whether a copy belongs to the answer.
-func (q *journalQuery) needs(c journals.Copy, answers map[registry.MachineID]bool) bool {
+func (q *journalQuery) needs(c journals.StoredJournal, answers map[registry.MachineID]bool) bool {
 	if q.Control && !c.Control {
 		return false
 	}
 	if answered, asked := answers[c.Machine]; asked {
 		return !answered
 	}
-	_, registered := q.Copy.Get(registry.MachineKey(c.Machine)) // a dead control machine is replaced
+	_, registered := q.Cache.Get(registry.MachineKey(c.Machine)) // a dead control machine is replaced
 	return len(q.everywhere) > 0 && (registered || q.wasRemoved(c.Machine))
 }
 
 func (q *journalQuery) wasRemoved(m registry.MachineID) bool {
-	_, removed := q.Copy.Get(registry.RemovedKey(m))
+	_, removed := q.Cache.Get(registry.RemovedKey(m))
 	return removed
 }
 
 // logHostsToAsk returns the machines that may have a copy which the query needs; see logHostsOf.
 func (q *journalQuery) logHostsToAsk(p *status.Snapshot, answers map[registry.MachineID]bool) []registry.MachineID {
-	view := q.Copy.View()
+	view := q.Cache.View()
 	var logHosts, lost []registry.MachineID
 	for m, answered := range answers {
 		if !answered {

@@ -456,7 +456,7 @@ func (q *journalQuery) startHeartbeat(each time.Duration) (stop func()) {
 
 // hostname is what people call a machine.
 func (q *journalQuery) hostname(m registry.MachineID) string {
-	rec, _ := q.Copy.Get(registry.MachineKey(m))
+	rec, _ := q.Cache.Get(registry.MachineKey(m))
 	record, _ := registry.Decode[registry.Machine](rec) // nil without one
 	return api.NameOfMachine(m, record.GetHostname())
 }

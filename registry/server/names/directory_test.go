@@ -17,17 +17,17 @@ type cluster struct {
 	*testing.T
 	*Directory
 	store *mem.Store
-	copy  *registry.Copy
+	cache *registry.Cache
 }
 
 func following(t *testing.T, name string) cluster {
 	c := cluster{T: t, Directory: NewDirectory(), store: mem.New(mem.Options{})}
-	c.copy = registry.NewCopy(c.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
-	c.copy.Subscribe(func(news registry.Changes) { c.Update(news, c.copy.View()) })
-	go func() { _ = c.copy.Run(t.Context()) }()
+	c.cache = registry.NewCache(c.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	c.cache.Subscribe(func(news registry.Changes) { c.Update(news, c.cache.View()) })
+	go func() { _ = c.cache.Run(t.Context()) }()
 	synctest.Wait()
 	c.follow(newFollower(), []string{name}, func() *status.Snapshot {
-		return status.New(c.copy.View(), status.NewFiles(), status.Health{}, time.Now())
+		return status.New(c.cache.View(), status.NewFiles(), status.Health{}, time.Now())
 	})
 	return c
 }

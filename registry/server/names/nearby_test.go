@@ -29,7 +29,7 @@ func (c cluster) assign(m registry.MachineID, name unit.Name) {
 
 // followNearby returns a function that checks the next news of machine a's list; "-" is none.
 func (c cluster) followNearby() (f *follower, expect func(string)) {
-	see := func() *status.Snapshot { return status.New(c.copy.View(), nil, status.Health{}, time.Now()) }
+	see := func() *status.Snapshot { return status.New(c.cache.View(), nil, status.Health{}, time.Now()) }
 	f = newFollower()
 	c.follow(f, []string{nearbyKey("a")}, see)
 	return f, func(want string) {
@@ -129,7 +129,7 @@ func TestAFullListKeepsTheMachinesOwnNames(t *testing.T) {
 		c.submitIn("wiki", "wiki-web.service", "[X-Cluster]\nAfter=wiki-db.service\n")
 		c.assign("a", "wiki-web.service")
 		found := api.NamedUnits{Name: nearbyKey("a")}
-		c.findNearby(&found, status.New(c.copy.View(), nil, status.Health{}, time.Now()))
+		c.findNearby(&found, status.New(c.cache.View(), nil, status.Health{}, time.Now()))
 		for name, want := range map[string]bool{"wiki-web": true, "wiki-db": true, "set:wiki": true, "app0": true, "app1": false} {
 			if slices.Contains(found.Aliases, name) != want {
 				t.Errorf("%s is listed: %t", name, !want)
@@ -148,12 +148,12 @@ func TestMachinesShareTheWorkForAnApplication(t *testing.T) {
 		for i := range applicationMax {
 			c.submitIn("shop", unit.Name(fmt.Sprintf("app%d.service", i)), "")
 		}
-		p := status.New(c.copy.View(), status.NewFiles(), status.Health{}, time.Now())
+		p := status.New(c.cache.View(), status.NewFiles(), status.Health{}, time.Now())
 		if allocations := testing.AllocsPerRun(10, func() { c.namesOfSet("shop", p) }); allocations >= applicationMax {
 			t.Errorf("each machine decodes all units again: %v allocations", allocations)
 		}
 		c.submitIn("shop", "app0.service", "[X-Cluster]\nGlobal=yes\n")
-		if slices.Contains(c.namesOfSet("shop", status.New(c.copy.View(), nil, status.Health{}, time.Now())), "app0") {
+		if slices.Contains(c.namesOfSet("shop", status.New(c.cache.View(), nil, status.Health{}, time.Now())), "app0") {
 			t.Error("a unit that has become global is still listed")
 		}
 	})

@@ -29,7 +29,7 @@ func listening(t *testing.T, name string) *listener {
 }
 
 func (l *listener) see() *status.Snapshot {
-	return status.New(l.copy.View(), status.NewFiles(), status.Health{
+	return status.New(l.cache.View(), status.NewFiles(), status.Health{
 		Suspected: func(m registry.MachineID) bool { return m == l.suspect },
 	}, time.Now())
 }
@@ -117,7 +117,7 @@ func (l *listener) release(set, more string, short []string, names ...unit.Name)
 		l.put(registry.UnitKey(name), &registry.Unit{File: string(unit.HashOf(text)), Set: set, Target: registry.Target_LAUNCHED})
 	}
 	record := &registry.Set{ShortNames: short, Releases: []*registry.Release{{Number: 1}}}
-	if before := registry.Lookup[registry.Set](l.copy.View(), registry.SetKey(set)); before != nil {
+	if before := registry.Lookup[registry.Set](l.cache.View(), registry.SetKey(set)); before != nil {
 		record.Releases[0].Number += before.Releases[0].Number
 	}
 	l.put(registry.SetKey(set), record)

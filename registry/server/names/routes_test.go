@@ -23,7 +23,7 @@ import (
 // gossiping is a registry with gossip, which may suspect machine "a".
 type gossiping struct {
 	handler.Registry
-	copy     *registry.Copy
+	cache    *registry.Cache
 	suspects atomic.Bool
 }
 
@@ -31,7 +31,7 @@ func (g *gossiping) Fresh(context.Context) (*status.Snapshot, error) { return g.
 
 func (g *gossiping) Cached() *status.Snapshot {
 	health := status.Health{Suspected: func(m registry.MachineID) bool { return m == "a" && g.suspects.Load() }}
-	return status.New(g.copy.View(), status.NewFiles(), health, time.Now())
+	return status.New(g.cache.View(), status.NewFiles(), health, time.Now())
 }
 
 // timeline records when each line is sent, and how many of its places are usable.
@@ -59,7 +59,7 @@ func TestAFollowerGetsBurstsOnceAndGossipAtABeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const text = "[Service]\nExecStart=/bin/api\n"
 		c := following(t, "api")
-		g := &gossiping{copy: c.copy}
+		g := &gossiping{cache: c.cache}
 		go func() {
 			time.Sleep(time.Millisecond)
 			for _, m := range []registry.MachineID{"a", "b"} {
@@ -105,7 +105,7 @@ func TestAFollowerIsAnsweredSoonWithoutQuorum(t *testing.T) {
 		defer cancel()
 		w := &timeline{ResponseRecorder: httptest.NewRecorder(), began: time.Now()}
 		r := &handler.Request{Request: httptest.NewRequestWithContext(ctx, "POST", "/", nil), Writer: w}
-		h := handlers{&handler.Env{Registry: withoutQuorum{&gossiping{copy: c.copy}}}, c.Directory}
+		h := handlers{&handler.Env{Registry: withoutQuorum{&gossiping{cache: c.cache}}}, c.Directory}
 		err := h.names(r, api.NamesRequest{Names: []string{"api"}, Follow: true})
 		if got := strings.Join(w.lines, "; "); err != nil || got != "500ms: 0 usable" {
 			t.Errorf("got %q, %v", got, err)

@@ -22,7 +22,7 @@ func (c *cluster) populate(networks, machinesEach int) (members []member) {
 			put(registry.ServiceAddressKey(n, "web"), &registry.ServiceAddress{Address: "10.255.0.2"}))
 		for j := range machinesEach {
 			slice := netip.AddrFrom4([4]byte{10, byte(len(members) >> 8), byte(len(members)), 0})
-			on := unitCopy{registry.MachineID(fmt.Sprintf("%032x", len(members))), unit.Name(fmt.Sprintf("app%d@%d.service", i, j))}
+			on := unitInstance{registry.MachineID(fmt.Sprintf("%032x", len(members))), unit.Name(fmt.Sprintf("app%d@%d.service", i, j))}
 			m := member{on, n, text, slice.Next().Next().String()}
 			c.write(slices.Concat(machine(m.machine, n, slice.String()+"/24"), m.running())...)
 			members = append(members, m)

@@ -22,7 +22,7 @@ type cluster struct {
 	testing.TB
 	*Directory
 	store   *mem.Store
-	copy    *registry.Copy
+	cache   *registry.Cache
 	running sync.WaitGroup
 
 	lock    sync.Mutex
@@ -33,7 +33,7 @@ type cluster struct {
 
 func newCluster(t testing.TB) *cluster {
 	c := &cluster{TB: t, store: mem.New(mem.Options{}), unheard: map[registry.MachineID]bool{}, missing: map[registry.MachineID]time.Time{}}
-	c.copy = registry.NewCopy(c.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	c.cache = registry.NewCache(c.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	files, health := status.NewFiles(), status.Health{
 		Timeouts:  status.Timeouts{Grace: status.DeadAfter, Settle: status.Settle, AwayLimit: status.AwayLimit},
 		Suspected: c.suspected, Seen: c.seen,
@@ -45,8 +45,8 @@ func newCluster(t testing.TB) *cluster {
 		},
 	}
 	c.Directory = NewDirectory(func(v registry.View) *status.Snapshot { return status.New(v, files, health, time.Now()) }, c.fresh)
-	c.copy.Subscribe(func(news registry.Changes) { c.Update(news, c.copy.View()) })
-	c.running.Go(func() { _ = c.copy.Run(t.Context()) })
+	c.cache.Subscribe(func(news registry.Changes) { c.Update(news, c.cache.View()) })
+	c.running.Go(func() { _ = c.cache.Run(t.Context()) })
 	c.running.Go(func() { c.Run(t.Context()) })
 	t.Cleanup(c.running.Wait)
 	c.write(put(registry.ClusterKey, &registry.Cluster{Epoch: 1}))
@@ -75,7 +75,7 @@ func (c *cluster) fresh(ctx context.Context) error {
 	if cutOff {
 		return registry.ErrNoAnswer
 	}
-	return c.copy.Fresh(ctx)
+	return c.cache.Fresh(ctx)
 }
 
 func (c *cluster) write(ops ...registry.Op) {
@@ -88,10 +88,10 @@ func (c *cluster) write(ops ...registry.Op) {
 
 // join follows networks as the handler does.
 func (c *cluster) join(m registry.MachineID, networks ...unit.Network) *follower {
-	if err := c.copy.Fresh(c.Context()); err != nil {
+	if err := c.cache.Fresh(c.Context()); err != nil {
 		c.Fatal(err)
 	}
-	return c.follow(m, c.copy.Revision(), networks)
+	return c.follow(m, c.cache.Revision(), networks)
 }
 
 func put(key string, m registry.Message) registry.Op {
@@ -117,7 +117,7 @@ func machine(m registry.MachineID, n unit.Network, slice string) []registry.Op {
 
 // member is a unit's copy that is active and healthy.
 type member struct {
-	unitCopy
+	unitInstance
 	network unit.Network
 	text    string
 	address string

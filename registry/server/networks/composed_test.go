@@ -20,7 +20,7 @@ const (
 // The first apply after an upgrade marks a service, and changes none of its names.
 func TestUnitBecomesComposeService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, db := shopCluster(t), member{unitCopy{"a", "shop-db.service"}, shop, dbText, "10.48.1.3"}
+		c, db := shopCluster(t), member{unitInstance{"a", "shop-db.service"}, shop, dbText, "10.48.1.3"}
 		c.write(db.running()...)
 		f := c.join("c", shop)
 		c.received(f)
@@ -34,8 +34,8 @@ func TestUnitBecomesComposeService(t *testing.T) {
 }
 
 func TestNamesOfComposeServices(t *testing.T) {
-	a := member{unitCopy{"a", "shop-db@1.service"}, shop, composedText, "10.48.1.3"}
-	b := member{unitCopy{"b", "shop-db@2.service"}, shop, composedText, "10.48.2.3"}
+	a := member{unitInstance{"a", "shop-db@1.service"}, shop, composedText, "10.48.1.3"}
+	b := member{unitInstance{"b", "shop-db@2.service"}, shop, composedText, "10.48.2.3"}
 	type ops = []registry.Op
 	starting := func(o *registry.Observed) { o.Active, o.Health = "activating", "starting" }
 	called := func(name string) func(*registry.Observed) { return func(o *registry.Observed) { o.HostName = name } }
@@ -86,8 +86,8 @@ func TestNamesOfComposeServices(t *testing.T) {
 func TestEndpointModeAndPodsInAView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := shopCluster(t)
-		db := member{unitCopy{"a", "shop-db.service"}, shop, composedText, "10.48.1.3"}
-		pod := member{unitCopy{"a", "front-pod.service"}, shop, "[Pod]\nNetwork=shop.network\n", "10.48.1.4"}
+		db := member{unitInstance{"a", "shop-db.service"}, shop, composedText, "10.48.1.3"}
+		pod := member{unitInstance{"a", "front-pod.service"}, shop, "[Pod]\nNetwork=shop.network\n", "10.48.1.4"}
 		c.write(db.running()...)
 		c.write(pod.running()...)
 		f := c.join("c", shop)

@@ -58,7 +58,7 @@ func NewDirectory(see func(registry.View) *status.Snapshot, confirm func(context
 	return &Directory{
 		see: see, confirm: confirm, loop: feed.NewLoop(),
 		slices:    relation[registry.MachineID, unit.Network]{},
-		addresses: addressIndex{map[unitCopy][]unit.Network{}, relation[site, unit.Name]{}, relation[unit.Name, registry.MachineID]{}},
+		addresses: addressIndex{map[unitInstance][]unit.Network{}, relation[site, unit.Name]{}, relation[unit.Name, registry.MachineID]{}},
 		members:   newMemberIndex(),
 		keys:      keyIndex{map[registry.MachineID]claim{}, relation[string, registry.MachineID]{}},
 		machines:  machineAddresses{},
@@ -95,11 +95,11 @@ func (d *Directory) note(e registry.Event) {
 	case registry.NetworksPrefix:
 		d.noteNetwork(rest, e.Deleted)
 	case registry.ObservedPrefix:
-		for _, n := range d.addresses.update(unitCopy{machine, name}, e) {
+		for _, n := range d.addresses.update(unitInstance{machine, name}, e) {
 			d.siteChanged(site{n, machine})
 		}
 	case registry.AssignmentsPrefix:
-		d.copyChanged(unitCopy{machine, name})
+		d.instanceChanged(unitInstance{machine, name})
 		if n, ok := name.Network(); ok { // it says whether the machine is a guest
 			d.siteChanged(site{n, machine})
 		}
@@ -151,11 +151,11 @@ func (d *Directory) noteNetwork(key string, deleted bool) {
 // unitChanged marks the sites of a unit's copies, whose rank depends on its target.
 func (d *Directory) unitChanged(name unit.Name) {
 	for m := range d.addresses.machines[name] {
-		d.copyChanged(unitCopy{m, name})
+		d.instanceChanged(unitInstance{m, name})
 	}
 }
 
-func (d *Directory) copyChanged(c unitCopy) {
+func (d *Directory) instanceChanged(c unitInstance) {
 	for _, n := range d.addresses.networks[c] {
 		d.siteChanged(site{n, c.machine})
 	}

@@ -24,8 +24,8 @@ const (
 )
 
 var (
-	webA = member{unitCopy{"a", "web@1.service"}, shop, webText, "10.48.1.2"}
-	webB = member{unitCopy{"b", "web@2.service"}, shop, webText, "10.48.2.2"}
+	webA = member{unitInstance{"a", "web@1.service"}, shop, webText, "10.48.1.2"}
+	webB = member{unitInstance{"b", "web@2.service"}, shop, webText, "10.48.2.2"}
 )
 
 // shopCluster has machines a, b and c, and an instance of web on the first two.
@@ -250,7 +250,7 @@ func TestFirstViewIsNotOlderThanAnyOther(t *testing.T) {
 		c.received(c.join("a", shop))
 		c.write(put(registry.PendingKey("other.service"), &registry.Pending{}))
 		f := c.join("c", shop)
-		elsewhere, first := overlay.View{Epoch: 1, Revision: int64(c.copy.Revision())}, c.received(f)[0]
+		elsewhere, first := overlay.View{Epoch: 1, Revision: int64(c.cache.Revision())}, c.received(f)[0]
 		if first.OlderThan(elsewhere) {
 			t.Errorf("the first view has revision %d, the registry %d", first.Revision, elsewhere.Revision)
 		}

@@ -17,7 +17,7 @@ func TestAnInstanceOnAGrantIsInEveryView(t *testing.T) {
 		d := &registry.Dataset{Primary: "a", Standbys: []string{"b"}, Users: []string{string(webA.unit)},
 			Grant: &registry.StandbyGrant{Primary: "a", Grantors: []string{"b"}, Open: true}}
 		c.write(append(d.Puts("rows"), webA.reported(func(o *registry.Observed) { o.Granted = true }),
-			put(registry.CopyReportsOf("b")+"rows", &registry.DatasetCopy{HearsPrimary: true}))...)
+			put(registry.ReplicaReportsOf("b")+"rows", &registry.DatasetReplica{HearsPrimary: true}))...)
 		f, runs := c.join("c", shop), false
 		expect := func(when string, want bool) {
 			t.Helper()

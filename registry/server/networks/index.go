@@ -29,8 +29,8 @@ func (r relation[K, V]) set(k K, v V, present bool) {
 	r[k][v] = true
 }
 
-// unitCopy is a unit on a machine.
-type unitCopy struct {
+// unitInstance is a unit on a machine.
+type unitInstance struct {
 	machine registry.MachineID
 	unit    unit.Name
 }
@@ -43,13 +43,13 @@ type site struct {
 
 // addressIndex knows which units have reported an address on which network.
 type addressIndex struct {
-	networks map[unitCopy][]unit.Network
+	networks map[unitInstance][]unit.Network
 	units    relation[site, unit.Name]
 	machines relation[unit.Name, registry.MachineID]
 }
 
 // update records a changed observation, and returns the networks that it has or had.
-func (x addressIndex) update(c unitCopy, e registry.Event) []unit.Network {
+func (x addressIndex) update(c unitInstance, e registry.Event) []unit.Network {
 	before := x.networks[c]
 	for _, n := range before {
 		x.units.set(site{n, c.machine}, c.unit, false)

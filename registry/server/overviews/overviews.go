@@ -56,8 +56,8 @@ func sendChanges(ctx context.Context, e *handler.Env, out io.Writer) error {
 	beat := time.NewTicker(e.Heartbeat)
 	defer beat.Stop()
 	for stale := false; ; {
-		changed := e.Copy.Changed()
-		err := json.NewEncoder(out).Encode(overview.Change{Revision: e.Copy.Revision(), Stale: stale})
+		changed := e.Cache.Changed()
+		err := json.NewEncoder(out).Encode(overview.Change{Revision: e.Cache.Revision(), Stale: stale})
 		backoff.Sleep(ctx, changesPause)
 		for quiet := true; quiet && err == nil; {
 			select {

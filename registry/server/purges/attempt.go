@@ -38,7 +38,7 @@ func (h Purger) drive(ctx context.Context, set string) {
 	since := time.Now()
 	var begun registry.Revision
 	for {
-		view := h.Copy.View()
+		view := h.Cache.View()
 		rec, exists := view.Get(registry.PurgeKey(set))
 		if !exists {
 			return
@@ -261,7 +261,7 @@ func (a *attempt) deleteFromDataset(ctx context.Context, volume string, d status
 	a.did("delete the volume "+volume, err)
 }
 
-func (a *attempt) deleteCopies(ctx context.Context, volume string, copies []purge.Copy) {
+func (a *attempt) deleteCopies(ctx context.Context, volume string, copies []purge.Location) {
 	for _, c := range copies {
 		if !a.reaches(c.Machine) {
 			continue

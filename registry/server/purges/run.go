@@ -33,8 +33,8 @@ func (h Purger) Run(ctx context.Context) {
 	var driven sync.Map // the names of sets
 	w := watcher{Purger: h}
 	for backoff.Sleep(ctx, coalesce) {
-		changed := h.Copy.Changed()
-		view := h.Copy.View()
+		changed := h.Cache.Changed()
+		view := h.Cache.View()
 		for set := range registry.Under[string](view, registry.PurgesPrefix) {
 			if _, hasDriver := driven.LoadOrStore(set, true); !hasDriver {
 				drivers.Go(func() {

@@ -38,8 +38,8 @@ func (q Queues) Run(ctx context.Context) {
 	var driven sync.Map // the IDs of releases
 	var seen registry.Revision
 	for backoff.Sleep(ctx, coalesce) {
-		changed := q.Copy.Changed()
-		view := q.Copy.View()
+		changed := q.Cache.Changed()
+		view := q.Cache.View()
 		for set, rec := range registry.Under[string](view, registry.SetsPrefix) {
 			if rec.Modified <= seen && seen <= view.Revision() {
 				continue

@@ -131,8 +131,8 @@ func (h handlers) awaitChange(ctx context.Context, key string, known registry.Re
 	ctx, cancel := context.WithTimeout(ctx, changeWait)
 	defer cancel()
 	for ctx.Err() == nil {
-		changed := h.Copy.Changed()
-		if rec, _ := h.Copy.Get(key); rec.Modified != known {
+		changed := h.Cache.Changed()
+		if rec, _ := h.Cache.Get(key); rec.Modified != known {
 			return
 		}
 		select {

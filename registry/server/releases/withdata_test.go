@@ -23,7 +23,7 @@ func TestRollbackStartsNoUnitThatSomebodyHasStoppedMeanwhile(t *testing.T) {
 			{Key: registry.UnitKey("db@1.service"), Value: registry.Encode(&registry.Unit{File: "f", Target: loaded, StoppedFor: "op-1"})},
 			{Key: registry.UnitKey("db@2.service"), Value: registry.Encode(&registry.Unit{File: "f", Target: loaded})},
 		})
-		mirror := registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+		mirror := registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 		go func() { _ = mirror.Run(t.Context()) }()
 		if err := errors.Join(err, mirror.Fresh(t.Context())); err != nil {
 			t.Fatal(err)

@@ -18,8 +18,8 @@ const lookEach = 500 * time.Millisecond
 func (h Handlers) Run(ctx context.Context) {
 	logged := ""
 	for ctx.Err() == nil {
-		changed := h.Copy.Changed()
-		if _, isUnderWay := h.Copy.Get(registry.RotationKey); !isUnderWay {
+		changed := h.Cache.Changed()
+		if _, isUnderWay := h.Cache.Get(registry.RotationKey); !isUnderWay {
 			select {
 			case <-ctx.Done():
 			case <-changed:

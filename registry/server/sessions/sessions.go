@@ -159,7 +159,7 @@ func keyOf(prefix string, r *handler.Request) string {
 
 // AsCaller calls answer with the person whose token a request presents. Its context ends when the session does.
 func (h Handlers) AsCaller(r *handler.Request, answer func(context.Context, handler.Caller)) error {
-	key, changed := keyOf(registry.WebSessionsPrefix, r), h.Copy.Changed()
+	key, changed := keyOf(registry.WebSessionsPrefix, r), h.Cache.Changed()
 	p := h.Cached()
 	if _, there := p.View.Get(key); !there && r.Header.Get("Authorization") != "" { // another control machine may just have made it
 		var err error
@@ -191,7 +191,7 @@ func (h Handlers) awaitEnd(ctx context.Context, key string, expires time.Time, c
 		case <-changed:
 		case <-time.After(expires.Sub(h.Now())):
 		}
-		changed = h.Copy.Changed()
+		changed = h.Cache.Changed()
 		if _, err := judge(h.Cached(), key, noSession); err != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ func (h handlers) watch(r *handler.Request, request api.WatchRequest) error {
 	names := slices.Compact(slices.Sorted(slices.Values(request.Names)))
 	sent := newWatched(names)
 	for {
-		changed := h.Copy.Changed()
+		changed := h.Cache.Changed()
 		begun := time.Now()
 		if sent.sendChanged(h.Cached(), out) != nil {
 			return nil // the watcher left

@@ -296,7 +296,7 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	var copies []volumemove.Copy
+	var copies []volumemove.Replica
 	t.stamps, t.arrived = map[string]string{}, map[string]bool{}
 	for i, v := range t.volumes {
 		from, err := t.peer(v.Machine)
@@ -318,7 +318,7 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 		if err != nil {
 			return nil, t.targetError(v, err)
 		}
-		copies = append(copies, volumemove.Copy{Name: v.Name, Survey: survey, Room: room})
+		copies = append(copies, volumemove.Replica{Name: v.Name, Survey: survey, Room: room})
 	}
 	return volumemove.CheckCopies(copies, t.target(), t.request.DropAttributes)
 }

@@ -39,13 +39,13 @@ type Overview struct {
 // Machine is a machine with its units.
 type Machine struct {
 	api.Machine
-	Is     State  `json:"is"`
-	Counts Counts `json:"counts"`
-	Listed []Copy `json:"listed"`
+	Is     State      `json:"is"`
+	Counts Counts     `json:"counts"`
+	Listed []Instance `json:"listed"`
 }
 
-// Copy is a unit on a machine.
-type Copy struct {
+// Instance is a unit on a machine.
+type Instance struct {
 	Unit unit.Name `json:"unit"`
 	State
 }
@@ -104,7 +104,7 @@ func Of(machines []api.Machine, units iter.Seq[api.Unit], intended problems.Ackn
 			m := byID[at.Machine]
 			m.NoteUnit(u)
 			m.Counts.Add(state)
-			m.Listed = append(m.Listed, Copy{u.Name, state})
+			m.Listed = append(m.Listed, Instance{u.Name, state})
 		}
 	}
 	var one [1]api.Unit
@@ -129,7 +129,7 @@ func Of(machines []api.Machine, units iter.Seq[api.Unit], intended problems.Ackn
 	})
 	for i := range o.Machines {
 		if m, most := &o.Machines[i], UnitsMax/len(o.Machines); len(m.Listed) > most {
-			slices.SortStableFunc(m.Listed, func(a, b Copy) int { return a.Grade.Rank() - b.Grade.Rank() })
+			slices.SortStableFunc(m.Listed, func(a, b Instance) int { return a.Grade.Rank() - b.Grade.Rank() })
 			m.Listed = m.Listed[:most]
 		}
 	}

@@ -62,7 +62,7 @@ const relapseWithin = time.Hour
 func (m *Membership) Run(ctx context.Context) error {
 	m.losses = map[registry.MachineID][]time.Time{}
 	m.unreached = map[registry.MachineID]string{}
-	mirror := registry.NewCopy(m.Store, membership.Ranges(), m.Log)
+	mirror := registry.NewCache(m.Store, membership.Ranges(), m.Log)
 	ended := make(chan error, 1)
 	go func() { ended <- mirror.Run(ctx) }()
 	refused := refusals{log: m.Log}

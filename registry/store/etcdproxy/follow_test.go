@@ -393,7 +393,7 @@ func TestCopy_ThroughGate(t *testing.T) {
 	c := newCluster(t)
 	w := newWire(t, c.open(t, c.member.Connection(), everything))
 	store := c.as(t, machineA, w.listener.Addr().String())
-	mirror := registry.NewCopy(store, []registry.Range{registry.Prefix(registry.UnitsPrefix), registry.Prefix(registry.FilesPrefix)}, logger(t))
+	mirror := registry.NewCache(store, []registry.Range{registry.Prefix(registry.UnitsPrefix), registry.Prefix(registry.FilesPrefix)}, logger(t))
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = mirror.Run(ctx) })
@@ -433,7 +433,7 @@ func TestCopy_GateReconnected(t *testing.T) {
 	w := newWire(t, c.open(t, c.member.Connection(), everything))
 	backend := dial(t, w.listener.Addr().String(), c.credentials(t, pki.Machine, machineB).ClientTLS())
 	store := c.as(t, machineA, c.open(t, backend, everything))
-	mirror := registry.NewCopy(store, []registry.Range{registry.Prefix(registry.UnitsPrefix)}, logger(t))
+	mirror := registry.NewCache(store, []registry.Range{registry.Prefix(registry.UnitsPrefix)}, logger(t))
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	var running sync.WaitGroup
 	running.Go(func() { _ = mirror.Run(ctx) })

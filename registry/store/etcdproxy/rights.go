@@ -37,7 +37,7 @@ func MachineRights(m registry.MachineID) Rights {
 		Write: []registry.Range{
 			registry.Prefix(registry.ObservedOf(m)),
 			registry.Prefix(registry.VolumesOf(m)),
-			registry.Prefix(registry.CopyReportsOf(m)),
+			registry.Prefix(registry.ReplicaReportsOf(m)),
 			registry.Prefix(registry.ImageReportsOf(m)),
 			registry.Single(registry.MachineKey(m)),
 			registry.Single(registry.AwayKey(m)),

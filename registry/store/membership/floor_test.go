@@ -49,7 +49,7 @@ func stateOf(t *testing.T, records []registry.Op) State {
 	if _, err := store.Commit(t.Context(), nil, records); err != nil {
 		t.Fatal(err)
 	}
-	copied := registry.NewCopy(store, Ranges(), slog.New(slog.DiscardHandler))
+	copied := registry.NewCache(store, Ranges(), slog.New(slog.DiscardHandler))
 	go copied.Run(t.Context())
 	if err := copied.Fresh(t.Context()); err != nil {
 		t.Fatal(err)

@@ -6,7 +6,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// PausedList is a store whose lists stop half way, so that a test can look at an incomplete [registry.Copy].
+// PausedList is a store whose lists stop half way, so that a test can look at an incomplete [registry.Cache].
 type PausedList struct {
 	registry.Store
 	Before string          // the first key that is held back; it must be in the listed range

@@ -9,8 +9,8 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Copy is a volume or a directory on one machine.
-type Copy struct {
+// Location is a volume or a directory on one machine.
+type Location struct {
 	Name         string
 	Machine      api.MachineName
 	Users        []User // the units that had it, or are on its machine and name it
@@ -44,7 +44,7 @@ type Loss struct {
 	Users   []User // those that had it, and those that wait and name it
 }
 
-func (c Copy) usedBy(name unit.Name) bool {
+func (c Location) usedBy(name unit.Name) bool {
 	return slices.ContainsFunc(c.Users, func(u User) bool { return u.Name == name })
 }
 
@@ -59,13 +59,13 @@ func dependents(users []User) (names []unit.Name) {
 }
 
 // byName groups copies, each group with the one that was used last first.
-func byName(copies []Copy) map[string][]Copy {
-	groups := map[string][]Copy{}
+func byName(copies []Location) map[string][]Location {
+	groups := map[string][]Location{}
 	for _, c := range copies {
 		groups[c.Name] = append(groups[c.Name], c)
 	}
 	for _, g := range groups {
-		slices.SortFunc(g, func(a, b Copy) int {
+		slices.SortFunc(g, func(a, b Location) int {
 			return cmp.Or(cmp.Compare(b.Used, a.Used), cmp.Compare(a.Machine.Machine, b.Machine.Machine))
 		})
 	}
@@ -73,7 +73,7 @@ func byName(copies []Copy) map[string][]Copy {
 }
 
 // Problems returns what needs attention and was not acknowledged, sorted by volume.
-func Problems(copies []Copy, losses []Loss) []api.DataProblem {
+func Problems(copies []Location, losses []Loss) []api.DataProblem {
 	groups := byName(copies)
 	var all []api.DataProblem
 	for _, l := range losses {
@@ -92,10 +92,10 @@ func Problems(copies []Copy, losses []Loss) []api.DataProblem {
 }
 
 // lost says which units wait for data that was on a removed machine. others are the copies of that name.
-func lost(l Loss, others []Copy) (api.DataProblem, bool) {
+func lost(l Loss, others []Location) (api.DataProblem, bool) {
 	v := l.Volume
 	waiting := slices.DeleteFunc(slices.Clone(l.Users), func(u User) bool {
-		return slices.ContainsFunc(others, func(c Copy) bool {
+		return slices.ContainsFunc(others, func(c Location) bool {
 			isItsCopy := u.Needs == Sharing || c.usedBy(u.Name)
 			isOnlyHeir := u.Needs != Sharing && !slices.Contains(v.Units, string(u.Name)) // its own copy comes first
 			return isItsCopy && (isOnlyHeir || v.IsReplacedBy(c.Machine.Machine == l.Machine, c.Used))
@@ -108,7 +108,7 @@ func lost(l Loss, others []Copy) (api.DataProblem, bool) {
 
 // missing returns the copies of one name that their machines can't find, and that a unit may wait for or
 // return to. The one that was used last comes first in copies.
-func missing(copies []Copy) (problems []api.DataProblem) {
+func missing(copies []Location) (problems []api.DataProblem) {
 	for i, c := range copies {
 		if !c.Missing {
 			continue
@@ -123,19 +123,19 @@ func missing(copies []Copy) (problems []api.DataProblem) {
 }
 
 // newestFor returns the users that need copies[i], and have not used one of the newer copies before it.
-func newestFor(copies []Copy, i int) []User {
+func newestFor(copies []Location, i int) []User {
 	return slices.DeleteFunc(slices.Clone(copies[i].Users), func(u User) bool {
-		return u.Needs < Own || slices.ContainsFunc(copies[:i], func(newer Copy) bool { return newer.usedBy(u.Name) })
+		return u.Needs < Own || slices.ContainsFunc(copies[:i], func(newer Location) bool { return newer.usedBy(u.Name) })
 	})
 }
 
 // abandoned says that no unit which had the copy still names it.
-func (c Copy) abandoned() bool {
+func (c Location) abandoned() bool {
 	return !slices.ContainsFunc(c.Users, func(u User) bool { return u.Needs != Former })
 }
 
 // duplicate finds out whether several machines have a volume that should exist once.
-func duplicate(copies []Copy) (api.DataProblem, bool) {
+func duplicate(copies []Location) (api.DataProblem, bool) {
 	p := api.DataProblem{Kind: api.DataDuplicate, Volume: copies[0].Name}
 	shared, acknowledged := false, true
 	for _, c := range copies {
@@ -153,10 +153,10 @@ func duplicate(copies []Copy) (api.DataProblem, bool) {
 
 // Lost returns the copies on a machine that units would miss without it, each with only those units.
 // The newest copy of a name also counts if its units are gone: one may return under another name.
-func Lost(copies []Copy, m registry.MachineID) []Copy {
-	var all []Copy
+func Lost(copies []Location, m registry.MachineID) []Location {
+	var all []Location
 	for _, g := range byName(copies) {
-		i := slices.IndexFunc(g, func(c Copy) bool { return c.Machine.Machine == m })
+		i := slices.IndexFunc(g, func(c Location) bool { return c.Machine.Machine == m })
 		if i < 0 {
 			continue
 		}
@@ -173,6 +173,6 @@ func Lost(copies []Copy, m registry.MachineID) []Copy {
 			all = append(all, c)
 		}
 	}
-	slices.SortFunc(all, func(a, b Copy) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(all, func(a, b Location) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name)) })
 	return all
 }

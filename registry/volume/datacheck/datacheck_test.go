@@ -12,11 +12,11 @@ import (
 )
 
 // copiesOf reads lines such as "pgdata m1 used:2 db=sharing acknowledged".
-func copiesOf(text string) (all []Copy) {
+func copiesOf(text string) (all []Location) {
 	needs := map[string]Need{"former": Former, "any": Any, "own": Own, "sharing": Sharing}
 	for line := range strings.Lines(text) {
 		words := strings.Fields(line)
-		c := Copy{Name: words[0], Machine: api.MachineName{Machine: registry.MachineID(words[1]), Hostname: words[1]}}
+		c := Location{Name: words[0], Machine: api.MachineName{Machine: registry.MachineID(words[1]), Hostname: words[1]}}
 		for _, word := range words[2:] {
 			key, number, _ := strings.Cut(word, ":")
 			n, _ := strconv.ParseInt(number, 10, 64)

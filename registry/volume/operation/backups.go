@@ -36,7 +36,7 @@ func (k *planner) download(i int) bool {
 	switch {
 	case part.DownloadedOn == m:
 		return true
-	case k.p.CopyReport(d, m).GetTerm().Compare(d.Term) != 0:
+	case k.p.ReplicaReport(d, m).GetTerm().Compare(d.Term) != 0:
 		k.wait("%s is preparing its pool for volume %s", k.called(m), part.Volumes[0])
 		return false
 	}
@@ -139,7 +139,7 @@ func (k *planner) callOffRescue(part *registry.OperationPart) {
 	if d.GetRescue() == nil {
 		return
 	}
-	if i := slices.Index(d.Standbys, d.Rescue.Machine); i >= 0 && !k.p.CopyReport(d, d.Rescue.Machine).HasData() {
+	if i := slices.Index(d.Standbys, d.Rescue.Machine); i >= 0 && !k.p.ReplicaReport(d, d.Rescue.Machine).HasData() {
 		d.Standbys, d.Dropped = slices.Delete(d.Standbys, i, i+1), append(d.Dropped, d.Rescue.Machine)
 	}
 	d.Rescue = nil

@@ -106,7 +106,7 @@ func TestPlainVolumeEntersThePoolAfterTheStop(t *testing.T) {
 	}
 	b.dbIs("a", "inactive")
 	b.waitsIn(Stop, 0)
-	b.put(registry.CopyReportsOf("a")+"rows", &registry.DatasetCopy{Term: b.rows().Term})
+	b.put(registry.ReplicaReportsOf("a")+"rows", &registry.DatasetReplica{Term: b.rows().Term})
 	if o = b.waitsIn(Ended, 0); o.Failure != "" || !o.Parts[0].Done {
 		t.Error(o)
 	}

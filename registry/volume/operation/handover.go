@@ -47,7 +47,7 @@ func (k *planner) handOver() {
 			k.fail(api.ExitUnplaced, "%s stays on %s: %s", part.Volumes[0], k.called(k.primary(part)), cmp.Or(d.GetDeclined(), "the move was called off"))
 			return
 		}
-		if problem := cmp.Or(k.p.CopyReport(d, k.To).GetProblem(), k.p.CopyReport(d, d.Primary).GetStandbyProblems()[k.To]); problem != "" {
+		if problem := cmp.Or(k.p.ReplicaReport(d, k.To).GetProblem(), k.p.ReplicaReport(d, d.Primary).GetStandbyProblems()[k.To]); problem != "" {
 			k.Waits = k.called(k.To) + ": " + problem
 		}
 		arrived, stopping = false, stopping || d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER

@@ -44,9 +44,9 @@ func (k *planner) switchTo(target bool) {
 		switch {
 		case part.Machine == k.To: // it was there before
 		case !target:
-			k.Spares = append(k.Spares, &registry.SpareCopy{Machine: k.To, Volume: part.Volumes[0]})
+			k.Spares = append(k.Spares, &registry.SpareReplica{Machine: k.To, Volume: part.Volumes[0]})
 		case !k.Keep:
-			k.Spares = append(k.Spares, &registry.SpareCopy{Machine: part.Machine, Volume: part.Volumes[0]})
+			k.Spares = append(k.Spares, &registry.SpareReplica{Machine: part.Machine, Volume: part.Volumes[0]})
 		}
 	}
 }
@@ -90,13 +90,13 @@ func (k *planner) moveBack() {
 }
 
 func (k *planner) hasSpare(m string) bool {
-	return slices.ContainsFunc(k.Spares, func(s *registry.SpareCopy) bool { return s.Machine == m })
+	return slices.ContainsFunc(k.Spares, func(s *registry.SpareReplica) bool { return s.Machine == m })
 }
 
 // discardSpares returns true once no spare copy is left that could be deleted now. A whole one waits
 // while the machine of the other copy is lost, and counts again if that is removed.
 func (k *planner) discardSpares() bool {
-	k.Spares = slices.DeleteFunc(k.Spares, func(s *registry.SpareCopy) bool {
+	k.Spares = slices.DeleteFunc(k.Spares, func(s *registry.SpareReplica) bool {
 		other, whole := k.counterpart(s)
 		isLast := whole && k.removed(other) && len(k.p.Volumes(s.Volume)) == 0
 		return k.removed(s.Machine) || isLast
@@ -113,7 +113,7 @@ func (k *planner) discardSpares() bool {
 }
 
 // counterpart returns the machine whose copy counts instead of a spare one, and whether the spare one is whole.
-func (k *planner) counterpart(s *registry.SpareCopy) (machine string, whole bool) {
+func (k *planner) counterpart(s *registry.SpareReplica) (machine string, whole bool) {
 	if k.Switched {
 		return k.To, true
 	}

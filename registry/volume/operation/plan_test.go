@@ -17,14 +17,14 @@ import (
 type bench struct {
 	*testing.T
 	store *mem.Store
-	copy  *registry.Copy
+	cache *registry.Cache
 }
 
 func newBench(t *testing.T) bench {
 	b := bench{T: t, store: mem.New(mem.Options{})}
-	b.copy = registry.NewCopy(b.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	b.cache = registry.NewCache(b.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	ended := make(chan error)
-	go func() { ended <- b.copy.Run(t.Context()) }()
+	go func() { ended <- b.cache.Run(t.Context()) }()
 	t.Cleanup(func() { <-ended })
 	for _, m := range []registry.MachineID{"a", "b"} {
 		b.put(registry.MachineKey(m), &registry.Machine{Hostname: string(m)})
@@ -53,8 +53,8 @@ func (b bench) remove(key string) {
 }
 
 func (b bench) now() *status.Snapshot {
-	b.commit(Step{}, b.copy.Fresh(b.Context()))
-	return status.New(b.copy.View(), nil, status.Health{}, time.Now())
+	b.commit(Step{}, b.cache.Fresh(b.Context()))
+	return status.New(b.cache.View(), nil, status.Health{}, time.Now())
 }
 
 func (b bench) db() *registry.Unit {
@@ -175,7 +175,7 @@ func TestEndedOperationsAreForgottenUnlessTheyHaveSpares(t *testing.T) {
 	for i := range KeptMax + 5 {
 		o := ofRows(Move)
 		if o.Id, o.Phase, o.BegunUnixMs = fmt.Sprint("op-old", i), Ended, int64(i); i == 0 {
-			o.Spares = []*registry.SpareCopy{{Machine: "c", Volume: "rows"}}
+			o.Spares = []*registry.SpareReplica{{Machine: "c", Volume: "rows"}}
 		}
 		b.put(registry.OperationKey(o.Id), o)
 	}

@@ -80,7 +80,7 @@ func Record(p *status.Snapshot, o *registry.Operation, t Task, r Result) Step {
 	case CopyVolume:
 		part.Done, part.Source = !r.UnderWay, r.Stamp
 	case DiscardCopy:
-		k.Spares = slices.DeleteFunc(k.Spares, func(s *registry.SpareCopy) bool { return s.Machine == t.Machine && s.Volume == part.Volumes[0] })
+		k.Spares = slices.DeleteFunc(k.Spares, func(s *registry.SpareReplica) bool { return s.Machine == t.Machine && s.Volume == part.Volumes[0] })
 	case RestoreVolumes:
 		part.Done, part.Term, part.Barrier, part.Kept = true, t.Term, 0, r.Kept
 	case DownloadBackups:

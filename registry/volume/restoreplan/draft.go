@@ -113,7 +113,7 @@ func checkDead(p *status.Snapshot, d status.Dataset, volume string) error {
 // addUnits notes who has a volume. [operation.Begin] adds the waiting units to those that it stops.
 func addUnits(p *status.Snapshot, o *registry.Operation, part *registry.OperationPart, v api.Volume, stop bool) error {
 	d := p.Datasets()[v.Name]
-	if _, held := p.CopyReport(d, d.GetPrimary()).GetHolds().GetHeld()[v.Name]; part.Lost || held {
+	if _, held := p.ReplicaReport(d, d.GetPrimary()).GetHolds().GetHeld()[v.Name]; part.Lost || held {
 		for _, name := range d.Users {
 			if part.Lost || slices.Contains(p.VolumesNamedBy(unit.Name(name)), v.Name) {
 				part.Waiting, o.Users = operation.AddUnits(part.Waiting, unit.Name(name)), operation.AddUnits(o.Users, unit.Name(name))

@@ -28,7 +28,7 @@ func TestCheckCopies(t *testing.T) {
 		{"attributes", survey, noAttributes, false, "[] pin:disk-of-cant-keep-attributes m2 f"},
 		{"attributes that may be dropped", survey, noAttributes, true, "pin:disk-of-cant-keep-attributes-2 m2 f"},
 	} {
-		notes, err := CheckCopies([]Copy{{"v", c.survey, c.room}}, "m2", c.drop)
+		notes, err := CheckCopies([]Replica{{"v", c.survey, c.room}}, "m2", c.drop)
 		if got := fmt.Sprint(notes, " ", err); !golden.Equal(t, got, c.want) {
 			t.Errorf("%s:\ngot  %s\nwant %s", c.name, got, c.want)
 		}

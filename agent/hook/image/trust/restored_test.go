@@ -37,7 +37,7 @@ type restoredMachine struct {
 	*Hook
 	t        *testing.T
 	registry *mem.Store
-	copied   *registry.Copy
+	copied   *registry.Cache
 	reported string
 }
 
@@ -51,7 +51,7 @@ func restore(t *testing.T, had, backup *registry.ImageTrust, control bool) *rest
 		m.put(registry.ImageTrustKey, backup)
 	}
 	m.put(registry.ClusterKey, &registry.Cluster{Id: "ours", Epoch: 2})
-	m.copied = registry.NewCopy(m.registry, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, m.log)
+	m.copied = registry.NewCache(m.registry, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, m.log)
 	var writable registry.Records
 	if control {
 		writable = m.registry

@@ -35,7 +35,7 @@ type Hook struct {
 	file, public   string
 	log            *slog.Logger
 
-	source       atomic.Pointer[registry.Copy]
+	source       atomic.Pointer[registry.Cache]
 	seen, stored atomic.Int64 // changes in the registry; equal and not 0: the file is current
 	writing      sync.Mutex
 	lost         atomic.Pointer[lostRules] // nil: the registry has all rules of this machine
@@ -48,7 +48,7 @@ func New(cluster, nsrun string, log *slog.Logger) *Hook {
 
 // Follow returns a task that writes what a copy of cluster/ says. Call it before the copy runs.
 // Through store, a control machine writes back the rules that a restore has dropped; others pass nil.
-func (h *Hook) Follow(cluster *registry.Copy, store registry.Records) func(context.Context) {
+func (h *Hook) Follow(cluster *registry.Cache, store registry.Records) func(context.Context) {
 	changed, read := make(chan struct{}, 1), false
 	cluster.Subscribe(func(news registry.Changes) {
 		concerns := func(e registry.Event) bool { return e.Key == registry.ImageTrustKey || e.Key == registry.ClusterKey }

@@ -38,7 +38,7 @@ func follow(t *testing.T, h *Hook, cluster *registry.Cluster, rules []byte) {
 	if _, err := store.Commit(t.Context(), nil, ops); err != nil {
 		t.Fatal(err)
 	}
-	copied := registry.NewCopy(store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, h.log)
+	copied := registry.NewCache(store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, h.log)
 	task := h.Follow(copied, nil)
 	var running sync.WaitGroup
 	running.Go(func() { task(t.Context()) })
@@ -97,7 +97,7 @@ func TestAfterARebootAllUsersGetTheRulesWithoutTheRegistry(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	h.Follow(registry.NewCopy(nil, nil, h.log), nil)(ctx)
+	h.Follow(registry.NewCache(nil, nil, h.log), nil)(ctx)
 	if got, err := image.ReadClusterTrust(h.public); len(got.Rules) != 1 {
 		t.Errorf("the public copy has %v, %v", got, err)
 	}

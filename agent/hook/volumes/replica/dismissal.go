@@ -82,7 +82,7 @@ func (h *Hook) withKill(name string, report []byte) []byte {
 	if term == nil {
 		return report
 	}
-	r, err := registry.Decode[registry.DatasetCopy](registry.Record{Value: report})
+	r, err := registry.Decode[registry.DatasetReplica](registry.Record{Value: report})
 	if err != nil {
 		return report
 	}

@@ -29,7 +29,7 @@ func (h *Hook) reportUnknown(ctx context.Context) error {
 	}
 	asking, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
-	prefix := registry.CopyReportsOf(h.env.Machine)
+	prefix := registry.ReplicaReportsOf(h.env.Machine)
 	found, err := h.env.Store.Range(asking, registry.Prefix(prefix))
 	if err != nil {
 		return err
@@ -45,7 +45,7 @@ func (h *Hook) reportUnknown(ctx context.Context) error {
 		h.env.Log.Warn("copies of volumes not read", "datasets", slices.Sorted(maps.Keys(unknown)), "error", err)
 		reports = replica.Reports{}
 		for name, volumes := range unknown { // without a term, such a copy is neither promoted nor passed over
-			reports[name] = replica.Report{Record: registry.Encode(&registry.DatasetCopy{Volumes: volumes, Complete: true, Problem: replica.Unit + " does not answer"})}
+			reports[name] = replica.Report{Record: registry.Encode(&registry.DatasetReplica{Volumes: volumes, Complete: true, Problem: replica.Unit + " does not answer"})}
 		}
 	}
 	_, err = h.write(ctx, reports, map[string][]byte{})

@@ -19,7 +19,7 @@ import (
 )
 
 func TestCopiesAreReportedBeforeTheMachineCounts(t *testing.T) {
-	report := registry.Encode(&registry.DatasetCopy{Volumes: []string{"wal"}, Complete: true, Term: &registry.Term{Count: 7}})
+	report := registry.Encode(&registry.DatasetReplica{Volumes: []string{"wal"}, Complete: true, Term: &registry.Term{Count: 7}})
 	for answers, wantTerm := range map[bool]uint64{true: 7, false: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			records, dir, asked := mem.New(mem.Options{}), store.New(t.TempDir(), t.TempDir()), 0
@@ -44,11 +44,11 @@ func TestCopiesAreReportedBeforeTheMachineCounts(t *testing.T) {
 			}
 			h.ReportFirst(t.Context())
 			h.ReportFirst(t.Context()) // the registry knows it
-			found, err := records.Range(t.Context(), registry.Single(registry.CopyReportsOf("m1")+"db"))
+			found, err := records.Range(t.Context(), registry.Single(registry.ReplicaReportsOf("m1")+"db"))
 			if err != nil || len(found.Records) != 1 || asked != 1 {
 				t.Fatalf("%d reports after %d questions to the service: %v", len(found.Records), asked, err)
 			}
-			got, _ := registry.Decode[registry.DatasetCopy](found.Records[0])
+			got, _ := registry.Decode[registry.DatasetReplica](found.Records[0])
 			if !got.HasData() || got.Term.GetCount() != wantTerm || !slices.Equal(got.Volumes, []string{"wal"}) {
 				t.Errorf("the service answers: %v; the report is %v", answers, got)
 			}

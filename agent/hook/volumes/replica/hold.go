@@ -58,7 +58,7 @@ func (h *Hook) checkHolds(d demand, hasWaited bool) error {
 
 // hasGrown says that the pool has as much of an order's DataFree= as it will get.
 func hasGrown(o *registry.Dataset, report replica.Report) bool {
-	r, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: report.Record}) // admit has read it
+	r, _ := registry.Decode[registry.DatasetReplica](registry.Record{Value: report.Record}) // admit has read it
 	return r.GetDataFreeBytes() >= o.DataFreeBytes
 }
 
@@ -69,7 +69,7 @@ func (d demand) heldBy(o *registry.Dataset, report replica.Report) error {
 	if unit.MakesVolume(d.unit) { // it writes nothing, and a restore does not stop it
 		return nil
 	}
-	r, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: report.Record}) // admit has read it
+	r, _ := registry.Decode[registry.DatasetReplica](registry.Record{Value: report.Record}) // admit has read it
 	for _, volume := range d.volumes {
 		if _, held := r.GetHolds().GetHeld()[volume]; held {
 			return heldError{volume}

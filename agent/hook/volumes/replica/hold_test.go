@@ -16,7 +16,7 @@ func TestWhichStartsAreHeld(t *testing.T) {
 	db := demand{unit: "db.service", volumes: base, starting: true}
 	says := func(holds *registry.Holds) replica.Report {
 		return replica.Report{Starters: []string{"base-volume.service", "db.service"},
-			Record: registry.Encode(&registry.DatasetCopy{Holds: holds})}
+			Record: registry.Encode(&registry.DatasetReplica{Holds: holds})}
 	}
 	held := says(&registry.Holds{Held: map[string]int64{"base": 7}})
 	for _, row := range []struct {
@@ -56,7 +56,7 @@ func TestAStartWaitsForItsReservedRoom(t *testing.T) {
 	}{{0, 0, true}, {9, 0, true}, {9, 9, false}} {
 		h := New(hook.Env{Machine: "m1"}, "", "", &store.Dir{}, nil)
 		h.orders["base"] = &registry.Dataset{Primary: "m1", Volumes: db.volumes, DataFreeBytes: row.ordered}
-		record := registry.Encode(&registry.DatasetCopy{DataFreeBytes: row.grown})
+		record := registry.Encode(&registry.DatasetReplica{DataFreeBytes: row.grown})
 		h.reports = replica.Reports{"base": {Record: record}}
 		if why := h.checkHolds(db, false); (why != nil) != row.waits {
 			t.Errorf("%+v: %v", row, why)

@@ -278,7 +278,7 @@ func (h *Hook) confirm(ctx context.Context, d demand) error {
 		if !d.uses(o) || o.Copies < 2 {
 			continue
 		}
-		found, err := h.env.Store.Range(ctx, registry.Single(registry.CopyOrdersOf(h.env.Machine)+name))
+		found, err := h.env.Store.Range(ctx, registry.Single(registry.ReplicaOrdersOf(h.env.Machine)+name))
 		var now *registry.Dataset
 		if err == nil && len(found.Records) > 0 {
 			now, err = registry.Decode[registry.Dataset](found.Records[0])
@@ -308,7 +308,7 @@ func (h *Hook) Evicted(ctx context.Context, u unit.Name, pooled []string) (bool,
 	}
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
-	found, err := h.env.Store.Range(ctx, registry.Prefix(registry.CopyOrdersOf(h.env.Machine)))
+	found, err := h.env.Store.Range(ctx, registry.Prefix(registry.ReplicaOrdersOf(h.env.Machine)))
 	if err != nil {
 		return false, fmt.Errorf("read which volumes this machine holds: %w", err)
 	}
@@ -342,7 +342,7 @@ func (h *Hook) leave(u unit.Name) {
 
 // checkServes says why units can't use a dataset here; empty: they can.
 func (h *Hook) checkServes(name string, o *registry.Dataset) string {
-	r, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: h.reports[name].Record}) // one that can't be read counts as none
+	r, _ := registry.Decode[registry.DatasetReplica](registry.Record{Value: h.reports[name].Record}) // one that can't be read counts as none
 	switch {
 	case o.Removed:
 		return "it is being removed"

@@ -25,7 +25,7 @@ func TestEvicted(t *testing.T) {
 	} {
 		store := mem.New(mem.Options{})
 		order := &registry.Dataset{Volumes: []string{tt.volume}, Primary: tt.primary, Term: &registry.Term{Epoch: tt.epoch}, Phase: tt.phase}
-		_, err := store.Commit(t.Context(), nil, []registry.Op{{Key: registry.CopyOrdersOf("m1") + tt.volume, Value: registry.Encode(order)}})
+		_, err := store.Commit(t.Context(), nil, []registry.Op{{Key: registry.ReplicaOrdersOf("m1") + tt.volume, Value: registry.Encode(order)}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +78,7 @@ func TestEvictedBeforeTheOrdersAreRead(t *testing.T) {
 		order := &registry.Dataset{Volumes: []string{"data"}, Users: []string{db}, Primary: tt.primary,
 			Term: &registry.Term{Epoch: 1}}
 		_, err := store.Commit(t.Context(), nil,
-			[]registry.Op{{Key: registry.CopyOrdersOf("m1") + "data", Value: registry.Encode(order)}})
+			[]registry.Op{{Key: registry.ReplicaOrdersOf("m1") + "data", Value: registry.Encode(order)}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,7 +101,7 @@ func TestStartReadsTheOrderAgain(t *testing.T) {
 	}
 	for count, starts := range map[uint64]bool{1: true, 2: false} {
 		store := mem.New(mem.Options{})
-		put := registry.Op{Key: registry.CopyOrdersOf("m1") + "data", Value: registry.Encode(orderOf(count))}
+		put := registry.Op{Key: registry.ReplicaOrdersOf("m1") + "data", Value: registry.Encode(orderOf(count))}
 		if _, err := store.Commit(t.Context(), nil, []registry.Op{put}); err != nil {
 			t.Fatal(err)
 		}

@@ -70,7 +70,7 @@ func (h *Hook) starting(volumes []string) []string {
 // isJoining says that the service is staging a unit's volumes, or has done so. The lock is held.
 func (h *Hook) isJoining(d demand, name string, o *registry.Dataset) bool {
 	report := h.reports[name]
-	r, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: report.Record}) // one that can't be read counts as none
+	r, _ := registry.Decode[registry.DatasetReplica](registry.Record{Value: report.Record}) // one that can't be read counts as none
 	tried := report.Attempt == h.attempt
 	return d.joins(o) && !tried || slices.ContainsFunc(d.volumes, func(volume string) bool { return slices.Contains(r.GetStaged(), volume) })
 }

@@ -28,7 +28,7 @@ func TestUnitWithoutCopiesWaitsForItsGroupsOrder(t *testing.T) {
 	} {
 		h := New(hook.Env{Machine: "m1"}, "", "", &store.Dir{}, nil)
 		tt.order.Primary, h.orders["base"], h.attempt = "m1", tt.order, 5
-		report := &registry.DatasetCopy{Volumes: tt.order.Volumes, Staged: tt.staged}
+		report := &registry.DatasetReplica{Volumes: tt.order.Volumes, Staged: tt.staged}
 		h.reports = replica.Reports{"base": {Record: registry.Encode(report), Serves: true, Attempt: tt.attempt}}
 		if _, why := h.admit(demand{unit: "side.service", volumes: logs, pooled: logs, starting: true}); (why == nil) != tt.starts {
 			t.Errorf("%s: got %v", tt.name, why)

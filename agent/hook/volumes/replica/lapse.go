@@ -36,7 +36,7 @@ func (h *Hook) lapsed() (names []string, next time.Time) {
 
 // withoutInSync leaves the report of a broken pool as it is: nothing writes to that.
 func withoutInSync(report []byte) []byte {
-	r, err := registry.Decode[registry.DatasetCopy](registry.Record{Value: report})
+	r, err := registry.Decode[registry.DatasetReplica](registry.Record{Value: report})
 	if err != nil || r.Broken != "" {
 		return report
 	}

@@ -27,7 +27,7 @@ func TestSilentServiceVouchesForNoStandby(t *testing.T) {
 			h.orders["db"] = &registry.Dataset{Primary: "m1", Standbys: []string{"m2"}, MaxLossMs: 60_000}
 			go h.writeReports(t.Context())
 			report := func() {
-				r := replica.Report{Record: registry.Encode(&registry.DatasetCopy{InSync: []string{"m2"}, Broken: tt.broken})}
+				r := replica.Report{Record: registry.Encode(&registry.DatasetReplica{InSync: []string{"m2"}, Broken: tt.broken})}
 				r.InSyncUntil = time.Now().Add(time.Minute)
 				h.takeReports(replica.Reports{"db": r})
 				synctest.Wait()
@@ -35,11 +35,11 @@ func TestSilentServiceVouchesForNoStandby(t *testing.T) {
 			after := func(d time.Duration, want int) {
 				t.Helper()
 				<-time.After(d)
-				found, err := store.Range(t.Context(), registry.Single(registry.CopyReportsOf("m1")+"db"))
+				found, err := store.Range(t.Context(), registry.Single(registry.ReplicaReportsOf("m1")+"db"))
 				if err != nil {
 					t.Fatal(err)
 				}
-				if r, _ := registry.Decode[registry.DatasetCopy](found.Records[0]); len(r.GetInSync()) != want {
+				if r, _ := registry.Decode[registry.DatasetReplica](found.Records[0]); len(r.GetInSync()) != want {
 					t.Errorf("%s: the registry has %v", name, r)
 				}
 			}

@@ -61,7 +61,7 @@ func (h *Hook) followUntilRestore(ctx context.Context) error {
 	h.mu.Lock()
 	unlisted := maps.Clone(h.orders)
 	h.mu.Unlock()
-	prefix := registry.CopyOrdersOf(h.env.Machine)
+	prefix := registry.ReplicaOrdersOf(h.env.Machine)
 	take := func(events []registry.Event, last bool) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -261,7 +261,7 @@ func (h *Hook) writeReports(ctx context.Context) {
 func (h *Hook) write(ctx context.Context, reports replica.Reports, has map[string][]byte, lapsed ...string) (map[string][]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
-	prefix := registry.CopyReportsOf(h.env.Machine)
+	prefix := registry.ReplicaReportsOf(h.env.Machine)
 	if has == nil {
 		found, err := h.env.Store.Range(ctx, registry.Prefix(prefix))
 		if has = map[string][]byte{}; err != nil {

@@ -21,7 +21,7 @@ func TestAuditFindsAnElectionThatTheWatchLost(t *testing.T) {
 		store := storetest.Lossy{Store: mem.New(mem.Options{}), Loses: func(registry.Event) bool { return true }}
 		h := New(hook.Env{Reader: store, Machine: "m1", Log: slog.New(slog.DiscardHandler)}, "", "", nil, nil)
 		elect := func(primary string) {
-			order := registry.Op{Key: registry.CopyOrdersOf("m1") + "data",
+			order := registry.Op{Key: registry.ReplicaOrdersOf("m1") + "data",
 				Value: registry.Encode(&registry.Dataset{Primary: primary})}
 			if _, err := store.Commit(t.Context(), nil, []registry.Op{order}); err != nil {
 				t.Fatal(err)
@@ -66,7 +66,7 @@ func TestOrdersAreFollowedAfterARestoreThatTheAgentMissed(t *testing.T) {
 		h := New(hook.Env{Reader: reader, Machine: "m1", Log: slog.New(slog.DiscardHandler)}, "", "", nil, nil)
 		order := func(datasets ...string) {
 			for _, name := range datasets {
-				op := registry.Op{Key: registry.CopyOrdersOf("m1") + name, Value: registry.Encode(&registry.Dataset{Primary: "m1"})}
+				op := registry.Op{Key: registry.ReplicaOrdersOf("m1") + name, Value: registry.Encode(&registry.Dataset{Primary: "m1"})}
 				if _, err := reader.current.Load().Commit(t.Context(), nil, []registry.Op{op}); err != nil {
 					t.Fatal(err)
 				}

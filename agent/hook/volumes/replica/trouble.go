@@ -14,12 +14,12 @@ const socketStopped = "clusterd-copies.socket is stopped; restart clusterd on th
 // overLast returns a report as the registry is to have it. That of a broken or hung pool is only
 // added to the last one, from which an election learns whether the machine has data, and who was in sync.
 func overLast(report, last []byte) []byte {
-	now, _ := registry.Decode[registry.DatasetCopy](registry.Record{Value: report})
+	now, _ := registry.Decode[registry.DatasetReplica](registry.Record{Value: report})
 	isSound := now.GetBroken() == "" && !now.HasHungDisk()
 	if isSound || last == nil {
 		return report
 	}
-	r, err := registry.Decode[registry.DatasetCopy](registry.Record{Value: last})
+	r, err := registry.Decode[registry.DatasetReplica](registry.Record{Value: last})
 	if err != nil {
 		return report
 	}
@@ -38,15 +38,15 @@ func (h *Hook) withoutService(has map[string][]byte) replica.Reports {
 		why = socketStopped
 	}
 	for name := range h.orders {
-		reports[name] = replica.Report{Record: registry.Encode(&registry.DatasetCopy{Problem: why})}
+		reports[name] = replica.Report{Record: registry.Encode(&registry.DatasetReplica{Problem: why})}
 	}
 	for key, value := range has {
-		if r, err := registry.Decode[registry.DatasetCopy](registry.Record{Value: value}); err == nil {
+		if r, err := registry.Decode[registry.DatasetReplica](registry.Record{Value: value}); err == nil {
 			r.Problem = why
 			r.Stall = h.outage.stall()
 			value = registry.Encode(r)
 		}
-		reports[strings.TrimPrefix(key, registry.CopyReportsOf(h.env.Machine))] = replica.Report{Record: value}
+		reports[strings.TrimPrefix(key, registry.ReplicaReportsOf(h.env.Machine))] = replica.Report{Record: value}
 	}
 	return reports
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func TestTroubleKeepsWhatWasReported(t *testing.T) {
-	type report = registry.DatasetCopy
+	type report = registry.DatasetReplica
 	h := New(hook.Env{Store: mem.New(mem.Options{}), Machine: "m1"}, "", "", nil, nil)
 	h.orders["db"] = &registry.Dataset{}
 	h.noSocket.Store(true)
@@ -32,7 +32,7 @@ func TestTroubleKeepsWhatWasReported(t *testing.T) {
 			reports = replica.Reports{"db": {Record: registry.Encode(step.says)}}
 		}
 		written, err := h.write(t.Context(), reports, nil)
-		got, _ := registry.Decode[report](registry.Record{Value: written[registry.CopyReportsOf("m1")+"db"]})
+		got, _ := registry.Decode[report](registry.Record{Value: written[registry.ReplicaReportsOf("m1")+"db"]})
 		if step.want.Version = got.GetVersion(); err != nil || !proto.Equal(got, step.want) {
 			t.Errorf("%s: got %v, %v; want %v", step.name, got, err, step.want)
 		}

@@ -22,7 +22,7 @@ const day = 24 * time.Hour
 
 // renew sets the control machine's clock ahead until the shop's next order has begun.
 func (r *rig) renew(p *proxy, server *pebble.Server) {
-	locked := func() bool { _, ok := r.copy.Get(registry.OrderLocksPrefix + string(shop)); return ok }
+	locked := func() bool { _, ok := r.cache.Get(registry.OrderLocksPrefix + string(shop)); return ok }
 	r.eventually("the last order has ended", func() bool { return !locked() })
 	resume := server.Pause()
 	r.ahead.Store(int64(month * 3 / 4))

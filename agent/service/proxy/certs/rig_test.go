@@ -39,7 +39,7 @@ import (
 type rig struct {
 	*testing.T
 	store       *mem.Store
-	copy        *registry.Copy
+	cache       *registry.Cache
 	handlers    certificates.Handlers
 	table       atomic.Pointer[ingress.Table]
 	ahead       atomic.Int64 // how far the control machine's clock is ahead
@@ -67,11 +67,11 @@ func (r *rig) must(err error) {
 }
 
 func (r *rig) Cached() *status.Snapshot {
-	return status.New(r.copy.View(), nil, status.Health{}, time.Now().Add(time.Duration(r.ahead.Load())))
+	return status.New(r.cache.View(), nil, status.Health{}, time.Now().Add(time.Duration(r.ahead.Load())))
 }
 
 func (r *rig) Fresh(ctx context.Context) (*status.Snapshot, error) {
-	err := r.copy.Fresh(ctx)
+	err := r.cache.Fresh(ctx)
 	return r.Cached(), err
 }
 
@@ -81,8 +81,8 @@ func newRig(t *testing.T) *rig {
 	t.Parallel()
 	quiet := slog.New(slog.DiscardHandler)
 	r := &rig{T: t, store: mem.New(mem.Options{})}
-	r.copy = registry.NewCopy(r.store, []registry.Range{registry.Everything()}, quiet)
-	r.background(func(ctx context.Context) { _ = r.copy.Run(ctx) })
+	r.cache = registry.NewCache(r.store, []registry.Range{registry.Everything()}, quiet)
+	r.background(func(ctx context.Context) { _ = r.cache.Run(ctx) })
 	r.put(registry.IngressKey, &registry.Ingress{})
 	authority, err := pki.NewAuthority("c1", "cluster", time.Now())
 	r.must(err)

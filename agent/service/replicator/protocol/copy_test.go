@@ -55,11 +55,11 @@ func dropsB(o *registry.Dataset) {
 func retiresB(o *registry.Dataset) { o.Retiring = []string{"b"} }
 
 func TestRole(t *testing.T) {
-	primary := Copy{Machine: "a", Term: term(3), Writable: true}
-	standby := Copy{Machine: "b", Term: term(3), Newest: snapshot(3, 9)}
-	closed := Copy{Machine: "a", Term: term(4), Writable: true}
+	primary := Replica{Machine: "a", Term: term(3), Writable: true}
+	standby := Replica{Machine: "b", Term: term(3), Newest: snapshot(3, 9)}
+	closed := Replica{Machine: "a", Term: term(4), Writable: true}
 	for name, tt := range map[string]struct {
-		has   Copy
+		has   Replica
 		order *registry.Dataset
 		want  Role
 	}{
@@ -68,7 +68,7 @@ func TestRole(t *testing.T) {
 		"an election has no holder":             {primary, order(electing), CloseTerm},
 		"a closed term stays closed":            {closed, order(), Refuse},
 		"an order of a closed term drops none":  {closed, order(removed), Refuse},
-		"a machine without data takes any term": {Copy{Machine: "a", Term: term(4)}, order(), Hold},
+		"a machine without data takes any term": {Replica{Machine: "a", Term: term(4)}, order(), Hold},
 		"a removed dataset goes":                {primary, order(removed), Drop},
 		"a dropped copy goes":                   {standby, order(dropsB), Drop},
 		"a dropped copy outlasts an election":   {standby, order(dropsB, electing), CloseTerm},
@@ -82,7 +82,7 @@ func TestRole(t *testing.T) {
 }
 
 func TestNextState(t *testing.T) {
-	type state = registry.DatasetCopy
+	type state = registry.DatasetReplica
 	stored := &state{Term: term(1), PrimaryTerm: term(1), Primary: "c"}
 	standbys := order().Standbys
 	for name, tt := range map[string]struct {
@@ -108,18 +108,18 @@ func TestNextState(t *testing.T) {
 
 func TestPrimaryStartsFromTheOrigin(t *testing.T) {
 	for name, tt := range map[string]struct {
-		has     Copy
+		has     Replica
 		want    Source
 		setBack bool
 	}{
-		"it has the origin":          {Copy{Newest: snapshot(1, 7)}, NewestSnapshot, false},
-		"it has a later snapshot":    {Copy{Newest: snapshot(1, 8)}, NewestSnapshot, false},
-		"it has an earlier snapshot": {Copy{Newest: snapshot(1, 6)}, NoSource, true},
-		"it has another branch":      {Copy{Newest: snapshot(2, 9)}, NoSource, true},
-		"it has nothing":             {Copy{}, NoSource, false},
-		"it serves already":          {Copy{Writable: true, HeldIn: term(3)}, WritableCopy, false},
-		"it served before":           {Copy{Writable: true, HeldIn: term(0)}, WritableCopy, true},
-		"it was reverted":            {Copy{Writable: true, HeldIn: term(1), Newest: snapshot(1, 6)}, WritableCopy, true},
+		"it has the origin":          {Replica{Newest: snapshot(1, 7)}, NewestSnapshot, false},
+		"it has a later snapshot":    {Replica{Newest: snapshot(1, 8)}, NewestSnapshot, false},
+		"it has an earlier snapshot": {Replica{Newest: snapshot(1, 6)}, NoSource, true},
+		"it has another branch":      {Replica{Newest: snapshot(2, 9)}, NoSource, true},
+		"it has nothing":             {Replica{}, NoSource, false},
+		"it serves already":          {Replica{Writable: true, HeldIn: term(3)}, WritableReplica, false},
+		"it served before":           {Replica{Writable: true, HeldIn: term(0)}, WritableReplica, true},
+		"it was reverted":            {Replica{Writable: true, HeldIn: term(1), Newest: snapshot(1, 6)}, WritableReplica, true},
 	} {
 		got := tt.has.SourceFor(order())
 		setBack := tt.has.LacksOrigin(order())
@@ -127,13 +127,13 @@ func TestPrimaryStartsFromTheOrigin(t *testing.T) {
 			t.Errorf("%s: got %q and %t, want %q and %t", name, got, setBack, tt.want, tt.setBack)
 		}
 	}
-	if got := (Copy{}).SourceFor(&registry.Dataset{}); got != NewVolumes {
+	if got := (Replica{}).SourceFor(&registry.Dataset{}); got != NewVolumes {
 		t.Errorf("the first holder starts from %s", got)
 	}
 }
 
 func TestHandOverNeedsTheFinalSnapshot(t *testing.T) {
-	primary := Copy{Newest: snapshot(3, 9)}
+	primary := Replica{Newest: snapshot(3, 9)}
 	for name, tt := range map[string]struct {
 		final, successorHas registry.SnapshotID
 		want                bool

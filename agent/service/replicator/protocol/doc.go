@@ -1,7 +1,7 @@
 // Package protocol has the decisions of a primary and of a standby on which the safety of a
 // replicated volume rests. ../README.md defines the terms, and argues why the decisions suffice.
 //
-//   - [Copy] decides the role of a machine under an order, and the data that a primary starts from.
+//   - [Replica] decides the role of a machine under an order, and the data that a primary starts from.
 //   - [Sender] and [Offer] decide which rounds a standby accepts.
 //   - [Promise] is the standby's side of the lease, and [Lease] the primary's.
 //   - [Confirmations] decides when a write is confirmed, and its [Roster] which standbys are awaited.

@@ -44,7 +44,7 @@ func (p *Promise) Renew(order *registry.Dataset, machine string, beat Heartbeat,
 
 // Inherit assumes that the previous process made a promise just before this process started. It is
 // due before each use of [Promise.Age] and [Promise.BindsFor].
-func (p *Promise) Inherit(order *registry.Dataset, c Copy, started time.Time) {
+func (p *Promise) Inherit(order *registry.Dataset, c Replica, started time.Time) {
 	// A grantor can be a former primary that still has its writable copy.
 	isGrantor := slices.Contains(order.GetGrant().GetGrantors(), c.Machine)
 	mayHavePromised := isGrantor || order.GetGrant() != nil && !c.Writable

@@ -59,7 +59,7 @@ func TestLease(t *testing.T) {
 
 // grantor is the model of a standby's service.
 type grantor struct {
-	disk    Copy
+	disk    Replica
 	order   *registry.Dataset
 	promise Promise
 	started time.Time
@@ -72,7 +72,7 @@ type grantor struct {
 func (g *grantor) carryOut(now time.Time) bool {
 	role := g.disk.RoleIn(g.order)
 	if role != Refuse {
-		g.disk.Term = NextState(&registry.DatasetCopy{Term: g.disk.Term}, g.order, g.disk.Machine).Term
+		g.disk.Term = NextState(&registry.DatasetReplica{Term: g.disk.Term}, g.order, g.disk.Machine).Term
 	}
 	g.promise.Stored = g.disk.Term
 	g.promise.Inherit(g.order, g.disk, g.started)
@@ -93,7 +93,7 @@ func TestPrimaryIsFrozenOnceAGrantorReportsNoPromise(t *testing.T) {
 		var grantors []*grantor
 		for _, id := range GrantorsToAsk(held) {
 			grantors = append(grantors, &grantor{
-				disk: Copy{Machine: id, Newest: snapshot(3, 1)}, order: held, started: start,
+				disk: Replica{Machine: id, Newest: snapshot(3, 1)}, order: held, started: start,
 				heartbeats: []time.Duration{0}, answers: []time.Duration{0},
 			})
 		}

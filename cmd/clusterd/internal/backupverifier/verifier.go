@@ -29,7 +29,7 @@ const (
 
 // Verifier has the shares read that are due. All fields are required.
 type Verifier struct {
-	Copy   *registry.Copy
+	Cache  *registry.Cache
 	Store  registry.Records
 	Leader registry.Guard
 	Log    *slog.Logger
@@ -51,8 +51,8 @@ type job struct {
 func (v Verifier) Run(ctx context.Context) {
 	var current *job
 	for ctx.Err() == nil {
-		changed := v.Copy.Changed()
-		p := status.New(v.Copy.View(), status.NewFiles(), status.Health{}, time.Now())
+		changed := v.Cache.Changed()
+		p := status.New(v.Cache.View(), status.NewFiles(), status.Health{}, time.Now())
 		all := targets(p, v.Secret)
 		err := v.keepRecords(ctx, p, all)
 		var due time.Time
@@ -197,7 +197,7 @@ func (v Verifier) askReader(
 
 // note records a result. If that fails, the job is begun again, and its machine repeats the result.
 func (v Verifier) note(ctx context.Context, j *job, result verification.Result) error {
-	view := v.Copy.View()
+	view := v.Cache.View()
 	key := verification.Prefix + j.id
 	r := registry.Lookup[verification.Record](view, key)
 	if r == nil {
@@ -225,5 +225,5 @@ func (v Verifier) commit(ctx context.Context, unchanged registry.Guard, op regis
 	if _, err := v.Store.Commit(ctx, []registry.Guard{v.Leader, unchanged}, []registry.Op{op}); err != nil {
 		return err
 	}
-	return v.Copy.Fresh(ctx)
+	return v.Cache.Fresh(ctx)
 }

@@ -27,7 +27,7 @@ const day = 24 * time.Hour
 type world struct {
 	*testing.T
 	store  registry.Store
-	copied *registry.Copy
+	copied *registry.Cache
 	resign func()
 
 	mu      sync.Mutex // the test holds it, except while it waits
@@ -41,7 +41,7 @@ const secretText = "RESTIC_REPOSITORY=/mnt/backups\nRESTIC_PASSWORD=horse"
 func inWorld(t *testing.T, known *registry.Repository, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{T: t, store: mem.New(mem.Options{}), damaged: map[int]bool{}, failing: map[registry.MachineID]bool{}}
-		w.copied = registry.NewCopy(w.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+		w.copied = registry.NewCache(w.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 		go w.copied.Run(t.Context())
 		repo, _ := restic.Parse([]byte(secretText))
 		w.put(registry.RepositoriesPrefix+repo.Location(), known)
@@ -73,7 +73,7 @@ func (w *world) elect() {
 	ctx, cancel := context.WithCancel(w.Context())
 	w.resign = cancel
 	go Verifier{
-		Copy: w.copied, Store: w.store, Leader: registry.Guard{Key: registry.LeaderKey}, Log: slog.New(slog.DiscardHandler),
+		Cache: w.copied, Store: w.store, Leader: registry.Guard{Key: registry.LeaderKey}, Log: slog.New(slog.DiscardHandler),
 		Secret: func(*status.Snapshot, string) ([]byte, error) { return []byte(secretText), nil }, Ask: w.ask,
 	}.Run(ctx)
 }

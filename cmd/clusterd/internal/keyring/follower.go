@@ -51,7 +51,7 @@ func (f *Follower) Wake() {
 }
 
 // Watch wakes the follower for each change of the rotation's record. Call it before the copy runs.
-func (f *Follower) Watch(copied *registry.Copy) {
+func (f *Follower) Watch(copied *registry.Cache) {
 	var seen registry.Revision
 	copied.Subscribe(func(registry.Changes) {
 		record, isUnderWay := copied.Get(registry.RotationKey)

@@ -51,7 +51,7 @@ func (m *secondMachine) meets(r meeting) {
 				t.Fatal(err)
 			}
 		}
-		records := registry.NewCopy(store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, m.Log)
+		records := registry.NewCache(store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, m.Log)
 		go func() { _ = records.Run(t.Context()) }()
 		synctest.Wait()
 		m.Reconcile(t.Context(), store, records.View())

@@ -23,7 +23,7 @@ type second struct {
 	t      *testing.T
 	dir    string
 	store  *mem.Store
-	copy   *registry.Copy
+	cache  *registry.Cache
 	said   Report
 	starts int
 }
@@ -32,8 +32,8 @@ func onSecond(t *testing.T, test func(*testing.T, *second)) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &second{t: t, dir: t.TempDir() + "/copy", store: mem.New(mem.Options{})}
 		m.restart("")
-		m.copy = registry.NewCopy(m.store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, m.Log)
-		go func() { _ = m.copy.Run(t.Context()) }()
+		m.cache = registry.NewCache(m.store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, m.Log)
+		go func() { _ = m.cache.Run(t.Context()) }()
 		m.put(registry.ClusterKey, &registry.Cluster{Epoch: 1})
 		m.choose("m2", 7)
 		test(t, m)
@@ -50,7 +50,7 @@ func (m *second) must(err error) {
 func (m *second) write(key string, value []byte) {
 	_, err := m.store.Commit(m.t.Context(), nil, []registry.Op{{Key: key, Value: value}})
 	m.must(err)
-	m.must(m.copy.Fresh(m.t.Context()))
+	m.must(m.cache.Fresh(m.t.Context()))
 }
 
 func (m *second) put(key string, record registry.Message) { m.write(key, registry.Encode(record)) }
@@ -88,7 +88,7 @@ func (m *second) after(d time.Duration, want string, report Report) {
 		if passes > 5+int(d.Seconds()) {
 			m.t.Fatal("it is busy all the time")
 		}
-		again := m.Reconcile(m.t.Context(), m.store, m.copy.View())
+		again := m.Reconcile(m.t.Context(), m.store, m.cache.View())
 		time.Sleep(min(again, time.Until(end)))
 	}
 	var got []string

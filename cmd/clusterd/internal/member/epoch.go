@@ -25,7 +25,7 @@ const epochEach = time.Second
 
 // WatchEpoch announces by gossip which registry this control machine serves, and at which
 // addresses. It returns ErrSuperseded when others serve a later one, and nil when ctx ends.
-func (p *Peers) WatchEpoch(ctx context.Context, copied *registry.Copy, own gossip.Control) error {
+func (p *Peers) WatchEpoch(ctx context.Context, copied *registry.Cache, own gossip.Control) error {
 	defer p.Gossip.Announce(nil)
 	for {
 		if epoch := p.LearnEpoch(copied); epoch != 0 {
@@ -126,7 +126,7 @@ func (p *Peers) OrdinaryBoot(m registry.MachineID) string {
 }
 
 // LearnEpoch keeps the epoch of a registry, and returns it; 0 if the registry was not read yet.
-func (p *Peers) LearnEpoch(copied *registry.Copy) uint64 {
+func (p *Peers) LearnEpoch(copied *registry.Cache) uint64 {
 	rec, _ := copied.View().Get(registry.ClusterKey)
 	cluster, err := registry.Decode[registry.Cluster](rec)
 	if err != nil || rec.Key == "" {

@@ -84,7 +84,7 @@ func (p *Peers) Learn(view registry.View) *registry.Member {
 
 // Follow learns the other machines from a control machine's copy each second, and a last time when
 // ctx ends: if this machine's address has changed, the saved addresses are its only way back.
-func (p *Peers) Follow(ctx context.Context, copied *registry.Copy) {
+func (p *Peers) Follow(ctx context.Context, copied *registry.Cache) {
 	for seconds := 0; ; seconds++ {
 		isLast := ctx.Err() != nil
 		if copied.Revision() > 0 {

@@ -16,7 +16,7 @@ import (
 func TestAddressOfTheLastMomentIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, log := mem.New(mem.Options{}), slog.New(slog.DiscardHandler)
-		copied := registry.NewCopy(store, []registry.Range{registry.Everything()}, log)
+		copied := registry.NewCache(store, []registry.Range{registry.Everything()}, log)
 		go copied.Run(t.Context())
 		p := &Peers{Self: &identity.Store{DataDir: t.TempDir(), Identity: &identity.Identity{}}, Gossip: &gossip.Gossip{}, Log: log}
 		ctx, stop := context.WithCancel(t.Context())

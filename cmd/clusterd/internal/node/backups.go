@@ -42,9 +42,9 @@ type backupLine struct {
 	Progress string `json:",omitempty"`
 }
 
-func (c *controller) backupScheduler(copied *registry.Copy, store registry.Records, leader registry.Guard) offsite.Scheduler {
+func (c *controller) backupScheduler(copied *registry.Cache, store registry.Records, leader registry.Guard) offsite.Scheduler {
 	return offsite.Scheduler{
-		Copy: copied, Store: store, Leader: leader, Log: c.log, Next: restic.Next, Write: c.writeBackup, Do: c.runBackup,
+		Cache: copied, Store: store, Leader: leader, Log: c.log, Next: restic.Next, Write: c.writeBackup, Do: c.runBackup,
 		Secret: func(view registry.View, name string) ([]byte, error) {
 			authority, err := c.id.PKI.Authority()
 			if err != nil {

@@ -62,7 +62,7 @@ func (c *controller) run(ctx context.Context) error {
 	serving, endServing := context.WithCancel(context.WithoutCancel(ctx))
 	defer endServing()
 	migrated := migrate.NewStore(c.store, c.id.Cluster, c.log)
-	copied := registry.NewCopy(migrated, server.CopyRanges(), c.log)
+	copied := registry.NewCache(migrated, server.CacheRanges(), c.log)
 	if err := c.serveState(copied); err != nil {
 		return err
 	}
@@ -92,9 +92,9 @@ func (c *controller) run(ctx context.Context) error {
 	c.cluster.Store(copied)
 	copied.Subscribe(func(registry.Changes) { c.processors.Wake() })
 	waitServing := start(serving, c.stop, []task{
-		{"copy of the registry", func(ctx context.Context) error { return migrateAndCopy(ctx, migrated, copied) }},
+		{"copy of the registry", func(ctx context.Context) error { return migrateAndCache(ctx, migrated, copied) }},
 		{"ingress", loop(c.proxy.Follow(copied, c.store))},
-		{"addresses of machines", loop(reached.Checker{Copy: copied, Store: c.store, Identify: server.Identifier(c.id.Credentials), Log: c.log}.Follow())},
+		{"addresses of machines", loop(reached.Checker{Cache: copied, Store: c.store, Identify: server.Identifier(c.id.Credentials), Log: c.log}.Follow())},
 		{"kept images", loop(c.images.Follow(copied, c.store))},
 		{"rules for signatures", loop(c.trust.Follow(copied, c.store))},
 		{"floor", loop(func(ctx context.Context) { c.followFloor(ctx, copied) })},
@@ -143,7 +143,7 @@ func (c *controller) run(ctx context.Context) error {
 }
 
 // serveState lets the API answer from the registry's copy.
-func (c *controller) serveState(copied *registry.Copy) error {
+func (c *controller) serveState(copied *registry.Cache) error {
 	authority, err := c.id.PKI.Authority()
 	if err != nil {
 		return err
@@ -158,7 +158,7 @@ func (c *controller) serveState(copied *registry.Copy) error {
 	}
 	c.held = admission.Keys{Authority: authority, PeerAuthority: peerAuthority, GossipKey: key, KeyPrefix: c.id.KeyPrefix}
 	return c.server.SetControl(&server.Control{
-		Store: c.store, Copy: copied, Authority: authority, PeerAuthority: peerAuthority, GossipKey: key,
+		Store: c.store, Cache: copied, Authority: authority, PeerAuthority: peerAuthority, GossipKey: key,
 		KeyPrefix: c.id.KeyPrefix, Deliver: deliverer(),
 		ClientWatcher: etcd.NewStore(c.conn, c.id.KeyPrefix),
 		Explain: func(ctx context.Context, name unit.Name, src []byte, systemd int) (api.Explanation, error) {
@@ -190,7 +190,7 @@ const meetLimit = 10 * time.Second
 // boots returns a function for the boot that a machine is in, empty if that isn't known. After a
 // power cut that hit this machine, too, those that gossip doesn't hear are assumed to be in a new
 // boot. It is called before copied runs.
-func (c *controller) boots(copied *registry.Copy) func(registry.MachineID) string {
+func (c *controller) boots(copied *registry.Cache) func(registry.MachineID) string {
 	justBooted, meeting := c.justBooted, untilReadFor(copied, meetLimit)
 	c.justBooted = false
 	return func(m registry.MachineID) string {
@@ -203,7 +203,7 @@ func (c *controller) boots(copied *registry.Copy) func(registry.MachineID) strin
 
 // untilReadFor returns a function that is true until some time after the registry was first read:
 // etcd renews all leases when it has a majority again, however long that took.
-func untilReadFor(copied *registry.Copy, d time.Duration) func() bool {
+func untilReadFor(copied *registry.Cache, d time.Duration) func() bool {
 	var read atomic.Pointer[time.Time]
 	copied.Subscribe(func(news registry.Changes) {
 		if news.Revision > 0 && read.Load() == nil {
@@ -215,7 +215,7 @@ func untilReadFor(copied *registry.Copy, d time.Duration) func() bool {
 
 // newGate makes a gate that lets machines in, except those that were removed. It is
 // called before copied runs.
-func (c *controller) newGate(ctx context.Context, copied *registry.Copy) (*etcdproxy.Gate, error) {
+func (c *controller) newGate(ctx context.Context, copied *registry.Cache) (*etcdproxy.Gate, error) {
 	g, err := etcdproxy.New(etcdproxy.Config{
 		Backend: c.conn,
 		Prefix:  c.id.KeyPrefix,
@@ -246,7 +246,7 @@ func (c *controller) newGate(ctx context.Context, copied *registry.Copy) (*etcdp
 // admit refuses a machine that was removed: its certificate is still valid. The
 // copy may be behind, and the machine may have joined again, so the registry is
 // asked. It is also asked until the copy is complete.
-func (c *controller) admit(ctx context.Context, copied *registry.Copy, m registry.MachineID) error {
+func (c *controller) admit(ctx context.Context, copied *registry.Cache, m registry.MachineID) error {
 	mark := registry.RemovedKey(m)
 	isComplete := copied.Revision() > 0
 	if _, marked := copied.Get(mark); isComplete && !marked {
@@ -262,7 +262,7 @@ func (c *controller) admit(ctx context.Context, copied *registry.Copy, m registr
 	return err
 }
 
-func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
+func (c *controller) newEngine(copied *registry.Cache) (*engine.Engine, error) {
 	authority, err := c.id.PKI.Authority()
 	if err != nil {
 		return nil, err
@@ -272,7 +272,7 @@ func (c *controller) newEngine(copied *registry.Copy) (*engine.Engine, error) {
 		return nil, err
 	}
 	return engine.New(engine.Config{
-		Store: c.store, Copy: copied, Machine: c.id.Machine, Incarnation: c.bootID, Log: c.log,
+		Store: c.store, Cache: copied, Machine: c.id.Machine, Incarnation: c.bootID, Log: c.log,
 		Gossip: liveness{c.gossip},
 		Timing: engine.Timing{
 			Lease: c.EngineLease, KeepAlive: keepAliveOf(c.EngineLease), Silence: c.silence(),

@@ -96,7 +96,7 @@ type daemon struct {
 	machinesChanged chan struct{} // by gossip
 	trust           *trust.Hook
 	probes          *probe.Source
-	cluster         atomic.Pointer[registry.Copy] // the present role's copy, which includes cluster/
+	cluster         atomic.Pointer[registry.Cache] // the present role's copy, which includes cluster/
 	log             *slog.Logger
 	engine          atomic.Pointer[engine.Engine] // while this is a control machine
 	metrics         engine.Meter                  // of all engines that ran here

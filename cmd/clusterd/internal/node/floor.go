@@ -17,7 +17,7 @@ func (d *daemon) keepFloor(view registry.View) {
 }
 
 // followFloor keeps a control machine's saved floor up to date until ctx ends.
-func (c *controller) followFloor(ctx context.Context, copied *registry.Copy) {
+func (c *controller) followFloor(ctx context.Context, copied *registry.Cache) {
 	if c.member != nil {
 		c.member.FollowFloor(ctx, c.id.KeyPrefix, c.id.RaiseFloor)
 		return

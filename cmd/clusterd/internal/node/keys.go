@@ -58,7 +58,7 @@ func (d *daemon) loadKeys(ctx context.Context) (context.Context, context.CancelC
 
 // confirmKeys waits until the role has reached the registry with its keys. Only then may the next machine
 // restart its etcd member.
-func (d *daemon) confirmKeys(ctx context.Context, copied *registry.Copy) {
+func (d *daemon) confirmKeys(ctx context.Context, copied *registry.Cache) {
 	for d.id.PKI.Has(pki.CAKey) && copied.Fresh(ctx) != nil {
 		if !backoff.Sleep(ctx, 100*time.Millisecond) {
 			return

@@ -23,7 +23,7 @@ type duty struct {
 }
 
 // leaderWork lists all work of the leader. No other code starts any.
-func (c *controller) leaderWork(copied *registry.Copy) []duty {
+func (c *controller) leaderWork(copied *registry.Cache) []duty {
 	return []duty{
 		// The engine stands for election. While it leads, it places units, and runs the controllers of
 		// engine/controllers.go as steps of the same pass: rollouts, releases, networks, volumes, reboots.

@@ -19,13 +19,13 @@ func deliverer() delivery.Func {
 }
 
 // notify sends notifications while this machine leads.
-func (c *controller) notify(ctx context.Context, copied *registry.Copy, store registry.Store, leader registry.Guard) error {
+func (c *controller) notify(ctx context.Context, copied *registry.Cache, store registry.Store, leader registry.Guard) error {
 	authority, err := c.id.PKI.Authority()
 	if err != nil {
 		return err
 	}
 	notify.Run(ctx, notify.Config{
-		Cluster: c.id.Cluster, Copy: copied, Store: store, Leader: leader, Log: c.log,
+		Cluster: c.id.Cluster, Cache: copied, Store: store, Leader: leader, Log: c.log,
 		Find: func(ctx context.Context) ([]attention.Problem, error) {
 			return attention.Current(c.server.Problems(ctx))
 		},

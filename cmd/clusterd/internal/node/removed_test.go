@@ -44,7 +44,7 @@ func newControl(t *testing.T) (*controller, *daemon) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	c := d.newController(running.Connection(), running, func(error) {})
-	copied := registry.NewCopy(c.store, server.CopyRanges(), log)
+	copied := registry.NewCache(c.store, server.CacheRanges(), log)
 	l, err := listen("the gate", "GatePort", d.id.Identity, d.GatePort)
 	must(t, err)
 	g, err := c.newGate(ctx, copied)
@@ -167,7 +167,7 @@ func TestJoinedAgainAtAGateThatIsBehind(t *testing.T) {
 	mark := registry.RemovedKey(d.id.Machine)
 	_, err := control.store.Commit(t.Context(), nil, []registry.Op{{Key: mark}})
 	must(t, err)
-	behind := registry.NewCopy(control.store, []registry.Range{registry.Single(mark)}, control.log)
+	behind := registry.NewCache(control.store, []registry.Range{registry.Single(mark)}, control.log)
 	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(10*time.Second, cancel)
 	go func() {
@@ -193,7 +193,7 @@ func TestJoinedAgainAtAGateThatIsBehind(t *testing.T) {
 
 func TestRemovedMachineAtAGateThatHasJustStarted(t *testing.T) {
 	control, d := newControl(t)
-	unread := registry.NewCopy(control.store, server.CopyRanges(), control.log)
+	unread := registry.NewCache(control.store, server.CacheRanges(), control.log)
 	if err := control.admit(t.Context(), unread, d.id.Machine); err != nil {
 		t.Errorf("a machine of the cluster: %v", err)
 	}

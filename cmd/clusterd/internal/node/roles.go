@@ -103,7 +103,7 @@ func (d *daemon) ordinary(ctx context.Context) (*etcd.Member, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var started *etcd.Member
-	members := registry.NewCopy(store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, d.log)
+	members := registry.NewCache(store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, d.log)
 	d.probes.Follow(members)
 	d.follower.Watch(members)
 	d.cluster.Store(members)
@@ -135,7 +135,7 @@ func (d *daemon) ordinary(ctx context.Context) (*etcd.Member, error) {
 
 // followMembers keeps the list of control machines. It returns this machine's etcd member once a
 // new one has started, and nil when the old one is to be resumed or ctx ends.
-func (d *daemon) followMembers(ctx context.Context, members *registry.Copy, store registry.Store, conn *etcd.Connection) *etcd.Member {
+func (d *daemon) followMembers(ctx context.Context, members *registry.Cache, store registry.Store, conn *etcd.Connection) *etcd.Member {
 	reportedExpiry := ""
 	for shown := ""; ; {
 		changed := members.Changed()

@@ -22,7 +22,7 @@ func TestOldLeasesAreDistrustedUntilEtcdHasBeenBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := mem.New(mem.Options{})
 		store.Cut()
-		copied := registry.NewCopy(store, server.CopyRanges(), slog.New(slog.DiscardHandler))
+		copied := registry.NewCache(store, server.CacheRanges(), slog.New(slog.DiscardHandler))
 		meeting := untilReadFor(copied, meetLimit)
 		go func() { _ = copied.Run(t.Context()) }()
 		backoff.Sleep(t.Context(), time.Minute)
@@ -41,7 +41,7 @@ func TestOldLeasesAreDistrustedUntilEtcdHasBeenBack(t *testing.T) {
 // etcd no longer serves this machine.
 func TestStatus(t *testing.T) {
 	c, other := newControl(t)
-	copied := registry.NewCopy(c.store, server.CopyRanges(), c.log)
+	copied := registry.NewCache(c.store, server.CacheRanges(), c.log)
 	e, err := c.newEngine(copied)
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -10,9 +10,9 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-func (c *controller) backupVerifier(copied *registry.Copy, leader registry.Guard) backupverifier.Verifier {
+func (c *controller) backupVerifier(copied *registry.Cache, leader registry.Guard) backupverifier.Verifier {
 	return backupverifier.Verifier{
-		Copy: copied, Store: c.store, Leader: leader, Log: c.log, Ask: c.askToVerify,
+		Cache: copied, Store: c.store, Leader: leader, Log: c.log, Ask: c.askToVerify,
 		Secret: func(p *status.Snapshot, name string) ([]byte, error) {
 			authority, err := c.id.PKI.Authority()
 			if err != nil {

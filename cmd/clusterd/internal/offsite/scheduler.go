@@ -30,7 +30,7 @@ const (
 
 // Scheduler makes the backups that are due while this machine leads. All fields are required.
 type Scheduler struct {
-	Copy   *registry.Copy
+	Cache  *registry.Cache
 	Store  registry.Records
 	Leader registry.Guard
 	Log    *slog.Logger
@@ -53,7 +53,7 @@ func (s Scheduler) Run(ctx context.Context) {
 	var retryAt time.Time
 	var pause time.Duration
 	for backoff.Sleep(ctx, lookEvery) {
-		changed, view := s.Copy.Changed(), s.Copy.View()
+		changed, view := s.Cache.Changed(), s.Cache.View()
 		var timeout <-chan time.Time
 		// A new clusterd may lead while its copy is still being listed. A backup of that would lack units.
 		isComplete := view.Revision() > 0
@@ -99,7 +99,7 @@ func (s Scheduler) attempt(ctx context.Context, view registry.View, schedule *re
 	unchanged := view.Unchanged(registry.BackupScheduleKey)
 	watching.Go(func() {
 		defer interrupt()
-		for backoff.Sleep(ctx, lookEvery) && inputsIn(s.Copy.View(), schedule) == inputsIn(view, schedule) {
+		for backoff.Sleep(ctx, lookEvery) && inputsIn(s.Cache.View(), schedule) == inputsIn(view, schedule) {
 		}
 	})
 	isRequested := result.Request != schedule.Request
@@ -125,7 +125,7 @@ func (s Scheduler) attempt(ctx context.Context, view registry.View, schedule *re
 		s.Log.Warn("result of the cluster's backup not recorded", "error", err)
 		return false
 	}
-	return s.Copy.Fresh(writing) == nil && result.Failure == ""
+	return s.Cache.Fresh(writing) == nil && result.Failure == ""
 }
 
 // recordProgress returns a function that adds its text to the stored result of the earlier attempt.

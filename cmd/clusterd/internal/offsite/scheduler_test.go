@@ -18,7 +18,7 @@ import (
 type leader struct {
 	*site
 	store    registry.Store
-	copied   *registry.Copy
+	copied   *registry.Cache
 	attempts atomic.Int32
 	resign   context.CancelFunc
 }
@@ -26,7 +26,7 @@ type leader struct {
 func onLeader(t *testing.T, secret string, test func(*leader)) {
 	onSite(t, func(s *site) {
 		l := &leader{site: s, store: mem.New(mem.Options{}), resign: func() {}}
-		l.copied = registry.NewCopy(l.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+		l.copied = registry.NewCache(l.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 		go l.copied.Run(s.Context())
 		l.put(registry.ClusterKey, registry.Encode(&registry.Cluster{Id: "ours"}))
 		l.put(registry.SecretKey("backup"), []byte(secret))
@@ -42,7 +42,7 @@ func (l *leader) elect() {
 	var ctx context.Context
 	ctx, l.resign = context.WithCancel(l.Context())
 	go Scheduler{
-		Copy: l.copied, Store: l.store, Leader: registry.Guard{Key: registry.LeaderKey}, Log: slog.New(slog.DiscardHandler),
+		Cache: l.copied, Store: l.store, Leader: registry.Guard{Key: registry.LeaderKey}, Log: slog.New(slog.DiscardHandler),
 		Secret: func(view registry.View, name string) ([]byte, error) {
 			rec, _ := view.Get(registry.SecretKey(name))
 			return rec.Value, nil
@@ -139,7 +139,7 @@ func TestNoBackupOfAnIncompleteCopy(t *testing.T) {
 		l.after(2*day, 0)
 		resume := make(chan struct{})
 		paused := storetest.PausedList{Store: l.store, Before: registry.UnitsPrefix, Resume: resume}
-		l.copied = registry.NewCopy(paused, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+		l.copied = registry.NewCache(paused, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 		go l.copied.Run(l.Context())
 		l.elect()
 		l.after(time.Minute, 0)

@@ -8,15 +8,15 @@ import (
 )
 
 func TestNoCopyChangesAfterASignOfFailure(t *testing.T) {
-	for sign, show := range map[string]func(*Copy){
-		"":                   func(*Copy) {},
-		"a check has failed": func(c *Copy) { c.Watch = registry.WatchState_WATCH_DOUBTED },
-		"it has crashed":     func(c *Copy) { c.Crashed = true },
-		"it has stopped":     func(c *Copy) { c.State = Failing },
+	for sign, show := range map[string]func(*Instance){
+		"":                   func(*Instance) {},
+		"a check has failed": func(c *Instance) { c.Watch = registry.WatchState_WATCH_DOUBTED },
+		"it has crashed":     func(c *Instance) { c.Crashed = true },
+		"it has stopped":     func(c *Instance) { c.State = Failing },
 	} {
 		g := group(t, "new well, new well 1s, old well, old well, old changing, old unplaced")
 		g.MinAvailable = unit.Available{Count: 1}
-		show(&g.Copies[1])
+		show(&g.Instances[1])
 		want := 0
 		if sign == "" {
 			want = 4

@@ -1,10 +1,10 @@
 package rolling
 
-// Standing is how far one of the two copies in a [Handover] is.
+// Standing is how far one of the two instances in a [Handover] is.
 type Standing int
 
 const (
-	Absent   Standing = iota // there is no such copy
+	Absent   Standing = iota // there is no such instance
 	Leaving                  // it is to be gone, and its machine has not confirmed that
 	Starting                 // it doesn't serve
 	Broken                   // it doesn't serve, and has failed

@@ -7,8 +7,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// Judge returns the state of a copy from its machine's report, and why it is Failing or Failed.
-// Only a watched copy, which the new version has changed, can fail. ends says that its file
+// Judge returns the state of an instance from its machine's report, and why it is Failing or Failed.
+// Only a watched instance, which the new version has changed, can fail. ends says that its file
 // lets it end by itself.
 func Judge(a *registry.Assignment, o *registry.Observed, watched, ends bool) (State, string) {
 	switch {
@@ -27,7 +27,7 @@ func Judge(a *registry.Assignment, o *registry.Observed, watched, ends bool) (St
 	return Changing, ""
 }
 
-// judgeWatched returns the state of a copy that has carried out what it was told.
+// judgeWatched returns the state of an instance that has carried out what it was told.
 func judgeWatched(a *registry.Assignment, o *registry.Observed, ends bool) (State, string) {
 	refused, _, _ := registry.CutRefusal(o.Reason)
 	running := o.Active != "inactive" && o.Active != "failed" && o.Active != ""

@@ -12,9 +12,9 @@ type Migration struct {
 	EndedUnixUs int64 // of the last one; 0: none has ended
 }
 
-// Excuse judges a report without blaming its copy for a migration. No copy fails during one, since the
+// Excuse judges a report without blaming its instance for a migration. No instance fails during one, since the
 // rollback would stop it half-way, and the restarts until its end don't count. The machines report all
-// of that, so a new leader decides alike. migration is only called for a copy that fails.
+// of that, so a new leader decides alike. migration is only called for an instance that fails.
 func Excuse(
 	o *registry.Observed, migration func() Migration, judge func(*registry.Observed) (State, string),
 ) (State, string) {

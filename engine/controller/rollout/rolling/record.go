@@ -13,7 +13,7 @@ import (
 // Engine is the author of the changes that the engine makes by itself.
 const Engine = "clusterd"
 
-// FamilyOf returns the family within which a unit's copies change together.
+// FamilyOf returns the family within which a unit's instances change together.
 func FamilyOf(name unit.Name) unit.Name {
 	if template, ok := name.Template(); ok {
 		return template
@@ -93,7 +93,7 @@ func TakeTemplateBack(template, instance *registry.Unit, why string, now time.Ti
 	return next
 }
 
-// changed returns a copy of a record, as the engine changes it.
+// changed returns an instance of a record, as the engine changes it.
 func changed(u *registry.Unit, why string, now time.Time) *registry.Unit {
 	next := proto.CloneOf(u)
 	next.Generation++

@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// JudgeRetrying is [Judge] for a copy that systemd may restart a number of times, as one that exits
+// JudgeRetrying is [Judge] for an instance that systemd may restart a number of times, as one that exits
 // until its database listens. The machine counts them, so a new leader grants no more.
 func JudgeRetrying(a *registry.Assignment, o *registry.Observed, watched, ends bool, retries uint32) (State, string) {
 	begun := o.File == a.File && o.Generation >= a.Generation && !o.Unclaimed

@@ -9,11 +9,11 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// State is how a copy is with the version that it has.
+// State is how an instance is with the version that it has.
 type State int
 
 const (
-	Away     State = iota // its machine is silent: how the copy is isn't known
+	Away     State = iota // its machine is silent: how the instance is isn't known
 	Unplaced              // its machine is dead, and it is global, or no other one fits it with the version that it has
 	Changing              // its machine is working on it: it is stopping, pulling or starting, or isn't healthy yet
 	Well                  // it does what it is for
@@ -26,19 +26,19 @@ func (s State) String() string {
 	return [...]string{"away", "unplaced", "changing", "well", "finished", "failing", "failed"}[s]
 }
 
-// FailingTimeout is how long a copy may be Failing: a pull is tried again, and a unit that
+// FailingTimeout is how long an instance may be Failing: a pull is tried again, and a unit that
 // was stopped along with another one is started again.
 const FailingTimeout = 3 * time.Second
 
-// comebackTimeout is how long a copy that is down waits for the first one to settle. That one may
+// comebackTimeout is how long an instance that is down waits for the first one to settle. That one may
 // need its peers to become healthy.
 const comebackTimeout = time.Minute
 
-// KnownLead is how long a copy serves a version that has settled before, until the next copy follows.
+// KnownLead is how long an instance serves a version that has settled before, until the next instance follows.
 const KnownLead = time.Second
 
-// Copy is one of those that get the new version.
-type Copy struct {
+// Instance is one of those that get the new version.
+type Instance struct {
 	Name     string // of the unit
 	Hostname string // of its machine, if the unit is global
 	New      bool   // it was told to take the new version
@@ -52,7 +52,7 @@ type Copy struct {
 	Unconfirmed bool
 	// Starting says that it has not failed, if it is Changing: it may just have moved.
 	Starting bool
-	// Trusted says that more than its mere running shows it to be Well. Once another copy has proven
+	// Trusted says that more than its mere running shows it to be Well. Once another instance has proven
 	// the version, the next need not wait for this one to settle.
 	Trusted bool
 	Vouched bool // its stand-in has settled with the new version, is trusted, and still serves
@@ -60,56 +60,56 @@ type Copy struct {
 	Since   time.Time // since when that is so, as far as is known
 	Why     string    // why it is Failing or Failed
 
-	Watch      registry.WatchState // of a copy that the new version has changed, or of its stand-in
+	Watch      registry.WatchState // of an instance that the new version has changed, or of its stand-in
 	Crashed    bool                // it has exited with the new version, and may be restarted
 	Unassigned bool                // it has no machine, and so no version
 }
 
-func (c Copy) fine() bool { return c.State == Well || c.State == Finished }
+func (c Instance) fine() bool { return c.State == Well || c.State == Finished }
 
-// there says that the copy is on a machine that answers.
-func (c Copy) there() bool { return c.State != Away && c.State != Unplaced }
+// there says that the instance is on a machine that answers.
+func (c Instance) there() bool { return c.State != Away && c.State != Unplaced }
 
-// Others are copies that the rollout doesn't concern.
+// Others are instances that the rollout doesn't concern.
 type Others struct{ Launched, Well int }
 
-// Group is the copies that get a new version.
+// Group is the instances that get a new version.
 type Group struct {
-	Copies []Copy // in the order in which they are to change
-	Others Others // of the same template
+	Instances []Instance // in the order in which they are to change
+	Others    Others     // of the same template
 	// MinAvailable is how many are to stay well; unset means all but one. One may
 	// change in any case, or there would never be a new version.
 	MinAvailable unit.Available
-	Settle       time.Duration // how long a copy has to be well before it counts
+	Settle       time.Duration // how long an instance has to be well before it counts
 	// Back says that the new version is the one they had before: it isn't watched,
 	// and there is none to go back to.
 	Back bool
-	// Known says that the new version has settled before: no copy waits for another to settle.
+	// Known says that the new version has settled before: no instance waits for another to settle.
 	Known bool
-	// Held says that only the first copy may change for now.
+	// Held says that only the first instance may change for now.
 	Held bool
-	// Together says that all copies change at once, as soon as the group no longer AwaitsDatabase.
+	// Together says that all instances change at once, as soon as the group no longer AwaitsDatabase.
 	Together, AwaitsDatabase bool
 }
 
 // Step is what to do now.
 type Step struct {
-	Take    []int                    // the copies that may take the new version now
+	Take    []int                    // the instances that may take the new version now
 	Done    bool                     // all have it, and have settled
 	Proven  bool                     // the version has settled, so trusted stand-ins need not
-	Why     string                   // why all go back; empty: no copy has failed
+	Why     string                   // why all go back; empty: no instance has failed
 	Failure *registry.RolloutFailure // Why, in its parts
 	// At is when to ask again at the latest; zero: when something changes.
 	At time.Time
 
-	Alarmed   bool // the version may be failing, so no copy follows its stand-in
-	Withholds bool // copies that have no machine are not to get one yet
+	Alarmed   bool // the version may be failing, so no instance follows its stand-in
+	Withholds bool // instances that have no machine are not to get one yet
 }
 
 // Fail returns the step that takes a version back.
 func Fail(f *registry.RolloutFailure) Step { return Step{Why: f.Text(), Failure: f} }
 
-// count is how far the copies of a group are.
+// count is how far the instances of a group are.
 type count struct {
 	old, settled, fresh int // without the new version; well with it for long enough, or not yet
 	proven              int // of the settled ones, those that the new version has changed
@@ -122,7 +122,7 @@ func Next(g Group, now time.Time) Step {
 	var n count
 	proven := g.isProven(now)
 	length := g.settle()
-	for _, c := range g.Copies {
+	for _, c := range g.Instances {
 		until := c.Since.Add(length)
 		if c.State == Failing {
 			until = c.Since.Add(FailingTimeout)
@@ -148,7 +148,7 @@ func Next(g Group, now time.Time) Step {
 		n.proven = max(n.proven, 1) // maybe only by a stand-in
 	}
 	s.Alarmed = g.isAlarmed(now)
-	if s.Alarmed { // all is as during the first copy's watch
+	if s.Alarmed { // all is as during the first instance's watch
 		n.proven = 0
 	}
 	s.Take = g.pick(n, s.pickDown(g, n, now))
@@ -161,7 +161,7 @@ func Next(g Group, now time.Time) Step {
 	if n.proven == 0 && !g.Back {
 		s.withhold(g, now)
 	}
-	s.Done = n.old == 0 && n.fresh == 0 && n.settled > 0 || g.Back && n.old == 0 && len(g.Copies) > 0
+	s.Done = n.old == 0 && n.fresh == 0 && n.settled > 0 || g.Back && n.old == 0 && len(g.Instances) > 0
 	return s
 }
 
@@ -171,15 +171,15 @@ func (s *Step) askAt(t time.Time) {
 	}
 }
 
-func (c Copy) isChanged() bool { return c.New && !c.Untouched }
+func (c Instance) isChanged() bool { return c.New && !c.Untouched }
 
-// trusts says that a copy may be counted on before it has settled.
-func (g Group) trusts(c Copy) bool {
+// trusts says that an instance may be counted on before it has settled.
+func (g Group) trusts(c Instance) bool {
 	isKnown := g.Known && !c.Crashed && !c.Watch.Alarms()
 	return c.isChanged() && c.State == Well && (c.Trusted || isKnown)
 }
 
-// lead is how long such a copy has to serve first. The first report of a run may still have the health of
+// lead is how long such an instance has to serve first. The first report of a run may still have the health of
 // the run before.
 func (g Group) lead() time.Duration {
 	if g.Known {
@@ -188,28 +188,28 @@ func (g Group) lead() time.Duration {
 	return registry.DiesAtOnce
 }
 
-// isProven says that a copy has settled with the new version, and still serves. If all that follow
+// isProven says that an instance has settled with the new version, and still serves. If all that follow
 // it fail together, the service is left with that one.
 func (g Group) isProven(now time.Time) bool {
-	return slices.ContainsFunc(g.Copies, func(c Copy) bool {
+	return slices.ContainsFunc(g.Instances, func(c Instance) bool {
 		isBack := g.Known && now.Sub(c.Since) >= KnownLead
 		return g.trusts(c) && (c.Vouched || isBack || g.hasSettled(c, now))
 	})
 }
 
-// settle is how long a copy has to be well before it counts. In a rollback, that is only until its
-// report has this run's health: the copy whose turn comes next may be the last that serves.
+// settle is how long an instance has to be well before it counts. In a rollback, that is only until its
+// report has this run's health: the instance whose turn comes next may be the last that serves.
 func (g Group) settle() time.Duration {
 	switch {
 	case !g.Back:
 		return g.Settle
-	case slices.ContainsFunc(g.Copies, func(c Copy) bool { return c.Trusted }):
+	case slices.ContainsFunc(g.Instances, func(c Instance) bool { return c.Trusted }):
 		return registry.DiesAtOnce
 	}
 	return 0
 }
 
-func (n *count) add(c Copy, over bool) {
+func (n *count) add(c Instance, over bool) {
 	settled := c.New && (c.State == Well && over || c.State == Finished || c.Untouched)
 	switch {
 	case !c.New:
@@ -230,15 +230,15 @@ func (n *count) add(c Copy, over bool) {
 	}
 }
 
-// pickDown returns the copies that may change because they aren't well, so that nobody misses them.
+// pickDown returns the instances that may change because they aren't well, so that nobody misses them.
 // Until the version has settled, those are only the ones that had failed before it was tried, or
 // else a first one. The others come back with their old version, as after a move.
 func (s *Step) pickDown(g Group, n count, now time.Time) (take []int) {
 	unproven, hasFirst := n.proven == 0 && !g.Back, n.fresh > 0
-	if s.Alarmed && g.serves() { // so the first copy does not merely lack its peers
+	if s.Alarmed && g.serves() { // so the first instance does not merely lack its peers
 		return nil
 	}
-	for i, c := range g.Copies {
+	for i, c := range g.Instances {
 		isDown := !c.fine() && c.State != Away && !c.Unconfirmed
 		if c.New || !isDown {
 			continue
@@ -254,14 +254,14 @@ func (s *Step) pickDown(g Group, n count, now time.Time) (take []int) {
 	return take
 }
 
-// pick returns which copies may change: the given ones that are down,
+// pick returns which instances may change: the given ones that are down,
 // and of the others as many as can be spared. The first goes alone: what is
-// wrong with the new version shows there. An unplaced copy doesn't count as the
+// wrong with the new version shows there. An unplaced instance doesn't count as the
 // first, as it may stay so.
 func (g Group) pick(n count, down []int) []int {
 	take, first := down, n.fresh
 	for _, i := range down {
-		if g.Copies[i].there() {
+		if g.Instances[i].there() {
 			first++
 		}
 	}
@@ -270,7 +270,7 @@ func (g Group) pick(n count, down []int) []int {
 		spare = min(spare, 1-first)
 	}
 	for _, i := range g.order() {
-		if c := g.Copies[i]; !c.New && c.fine() && spare > 0 {
+		if c := g.Instances[i]; !c.New && c.fine() && spare > 0 {
 			take = append(take, i)
 			spare--
 		}
@@ -278,9 +278,9 @@ func (g Group) pick(n count, down []int) []int {
 	return take
 }
 
-// pickAll is for copies that fail with their old version anyway.
+// pickAll is for instances that fail with their old version anyway.
 func (g Group) pickAll() (take []int) {
-	for i, c := range g.Copies {
+	for i, c := range g.Instances {
 		if !c.New && c.State != Away && !g.AwaitsDatabase {
 			take = append(take, i)
 		}
@@ -288,36 +288,36 @@ func (g Group) pickAll() (take []int) {
 	return take
 }
 
-// onlyFirst returns those of the picked copies that a hold lets change. It also keeps back copies
+// onlyFirst returns those of the picked instances that a hold lets change. It also keeps back instances
 // that are down: the update that they wait for may be the cause.
 func (g Group) onlyFirst(picked []int) (take []int) {
-	tried := slices.ContainsFunc(g.Copies, func(c Copy) bool { return c.isChanged() && c.State != Unplaced })
+	tried := slices.ContainsFunc(g.Instances, func(c Instance) bool { return c.isChanged() && c.State != Unplaced })
 	for _, i := range picked {
-		if there := g.Copies[i].there(); !there || !tried {
+		if there := g.Instances[i].there(); !there || !tried {
 			take, tried = append(take, i), tried || there
 		}
 	}
 	return take
 }
 
-// order returns the copies' indexes in the order of their turns. A failed version is taken last from
-// the copy that has served longest, since the younger ones may be about to fail too.
+// order returns the instances' indexes in the order of their turns. A failed version is taken last from
+// the instance that has served longest, since the younger ones may be about to fail too.
 func (g Group) order() []int {
-	order := make([]int, len(g.Copies))
+	order := make([]int, len(g.Instances))
 	for i := range order {
 		order[i] = i
 	}
 	if g.Back {
 		slices.Reverse(order) // to a new leader, all are of the same age
-		slices.SortStableFunc(order, func(a, b int) int { return g.Copies[b].Since.Compare(g.Copies[a].Since) })
+		slices.SortStableFunc(order, func(a, b int) int { return g.Instances[b].Since.Compare(g.Instances[a].Since) })
 	}
 	return order
 }
 
 // need is how many have to stay well. Unless the operator says so, unreachable
-// copies don't keep others from changing.
+// instances don't keep others from changing.
 func (g Group) need(n count) int {
-	launched := len(g.Copies) + g.Others.Launched
+	launched := len(g.Instances) + g.Others.Launched
 	if !g.MinAvailable.IsSet() {
 		return n.present + g.Others.Well - 1
 	}

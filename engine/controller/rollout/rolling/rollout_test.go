@@ -14,14 +14,14 @@ import (
 
 var start = time.Unix(1700000000, 0)
 
-// group reads copies such as "old well, new failing 2s": how long one has been so is
+// group reads instances such as "old well, new failing 2s": how long one has been so is
 // an hour unless it is said.
 func group(t *testing.T, text string) Group {
 	t.Helper()
 	g := Group{Settle: 10 * time.Second}
 	for i, one := range strings.Split(text, ", ") {
 		words := strings.Fields(one)
-		c := Copy{Name: fmt.Sprint(i + 1), New: words[0] == "new", State: -1, Since: start.Add(-time.Hour), Why: "it ended"}
+		c := Instance{Name: fmt.Sprint(i + 1), New: words[0] == "new", State: -1, Since: start.Add(-time.Hour), Why: "it ended"}
 		for s := Away; s <= Failed; s++ {
 			if s.String() == words[1] {
 				c.State = s
@@ -37,7 +37,7 @@ func group(t *testing.T, text string) Group {
 			}
 			c.Since = start.Add(-d)
 		}
-		g.Copies = append(g.Copies, c)
+		g.Instances = append(g.Instances, c)
 	}
 	return g
 }
@@ -64,82 +64,82 @@ func (s Step) String() string {
 
 func TestNext(t *testing.T) {
 	for _, test := range []struct {
-		name, copies, want string
-		change             func(*Group)
+		name, instances, want string
+		change                func(*Group)
 	}{
-		{name: "a single unit changes at once", copies: "old well", want: "take 1"},
-		{name: "and is watched", copies: "new well 4s", want: "wait, again in 6s"},
-		{name: "until it has settled", copies: "new well 10s", want: "done"},
-		{name: "one that served until its last change is not taken as down", copies: "old changing, old changing, old changing", want: "take 1",
-			change: func(g *Group) { g.Copies[1].Unconfirmed, g.Copies[2].Unconfirmed = true, true }},
-		{name: "the first goes alone", copies: "old well, old well, old well", want: "take 1"},
-		{name: "the next waits for it", copies: "new well 4s, old well, old well", want: "wait, again in 6s"},
-		{name: "also while it starts", copies: "new changing, old well, old well", want: "wait"},
-		{name: "then the next goes", copies: "new well, old well, old well", want: "take 2"},
-		{name: "one that ends stops all", copies: "new well, new failed, old well", want: "back: 2: it ended"},
-		{name: "one that is down gets a little time", copies: "new failing 1s, old well", want: "wait, again in 2s"},
-		{name: "but not more", copies: "new failing 3s, old well", want: "back: 1: it ended"},
-		{name: "one that is down already goes first", copies: "old well, old failed, old well", want: "take 2"},
-		{name: "all that have failed go together", copies: "old changing 0s, old changing 0s", want: "take 1 2"},
-		{name: "but not those that only start", copies: "old changing 0s, old changing 0s", want: "take 1, again in 1m0s",
-			change: func(g *Group) { g.Copies[1].Starting = true }},
-		{name: "one that goes down later keeps its version", copies: "new well 2s, old changing 0s", want: "wait, again in 8s"},
-		{name: "until the first has settled", copies: "new well, old changing 0s", want: "take 2"},
-		{name: "or seems to need it", copies: "new changing, old changing 1m", want: "take 2"},
-		{name: "a silent machine keeps nobody from it", copies: "old away, old well, old well", want: "take 2"},
-		{name: "but it isn't over without it", copies: "old away, new well, new well", want: "wait"},
-		{name: "one that has it and fell silent is not waited for", copies: "new away, new well, new well", want: "done"},
-		{name: "nothing is known of a unit alone on a silent machine", copies: "new away", want: "wait"},
-		{name: "one that fits nowhere may fit with it", copies: "old unplaced", want: "take 1"},
-		{name: "but not before another has tried it", copies: "old unplaced, old well, old well", want: "take 2"},
-		{name: "several at once where fewer have to stay", copies: "new well, old well, old well, old well", want: "take 2 3",
+		{name: "a single unit changes at once", instances: "old well", want: "take 1"},
+		{name: "and is watched", instances: "new well 4s", want: "wait, again in 6s"},
+		{name: "until it has settled", instances: "new well 10s", want: "done"},
+		{name: "one that served until its last change is not taken as down", instances: "old changing, old changing, old changing", want: "take 1",
+			change: func(g *Group) { g.Instances[1].Unconfirmed, g.Instances[2].Unconfirmed = true, true }},
+		{name: "the first goes alone", instances: "old well, old well, old well", want: "take 1"},
+		{name: "the next waits for it", instances: "new well 4s, old well, old well", want: "wait, again in 6s"},
+		{name: "also while it starts", instances: "new changing, old well, old well", want: "wait"},
+		{name: "then the next goes", instances: "new well, old well, old well", want: "take 2"},
+		{name: "one that ends stops all", instances: "new well, new failed, old well", want: "back: 2: it ended"},
+		{name: "one that is down gets a little time", instances: "new failing 1s, old well", want: "wait, again in 2s"},
+		{name: "but not more", instances: "new failing 3s, old well", want: "back: 1: it ended"},
+		{name: "one that is down already goes first", instances: "old well, old failed, old well", want: "take 2"},
+		{name: "all that have failed go together", instances: "old changing 0s, old changing 0s", want: "take 1 2"},
+		{name: "but not those that only start", instances: "old changing 0s, old changing 0s", want: "take 1, again in 1m0s",
+			change: func(g *Group) { g.Instances[1].Starting = true }},
+		{name: "one that goes down later keeps its version", instances: "new well 2s, old changing 0s", want: "wait, again in 8s"},
+		{name: "until the first has settled", instances: "new well, old changing 0s", want: "take 2"},
+		{name: "or seems to need it", instances: "new changing, old changing 1m", want: "take 2"},
+		{name: "a silent machine keeps nobody from it", instances: "old away, old well, old well", want: "take 2"},
+		{name: "but it isn't over without it", instances: "old away, new well, new well", want: "wait"},
+		{name: "one that has it and fell silent is not waited for", instances: "new away, new well, new well", want: "done"},
+		{name: "nothing is known of a unit alone on a silent machine", instances: "new away", want: "wait"},
+		{name: "one that fits nowhere may fit with it", instances: "old unplaced", want: "take 1"},
+		{name: "but not before another has tried it", instances: "old unplaced, old well, old well", want: "take 2"},
+		{name: "several at once where fewer have to stay", instances: "new well, old well, old well, old well", want: "take 2 3",
 			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 2} }},
-		{name: "but the first goes alone all the same", copies: "old well, old well, old well, old well", want: "take 1",
+		{name: "but the first goes alone all the same", instances: "old well, old well, old well, old well", want: "take 1",
 			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 1} }},
-		{name: "none where too few are well", copies: "new well, old well, old away", want: "wait",
+		{name: "none where too few are well", instances: "new well, old well, old away", want: "wait",
 			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 2} }},
-		{name: "one may always change", copies: "old well, old well", want: "take 1",
+		{name: "one may always change", instances: "old well, old well", want: "take 1",
 			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 2} }},
-		{name: "others count", copies: "new well, old well, old well", want: "take 2 3",
+		{name: "others count", instances: "new well, old well, old well", want: "take 2 3",
 			change: func(g *Group) { g.MinAvailable, g.Others = unit.Available{Count: 2}, Others{Launched: 2, Well: 1} }},
-		{name: "a trusted first copy settles all the same", copies: "new well 9s, old well, old well", want: "wait, again in 1s", change: trusted},
-		{name: "the second need not", copies: "new well, new well 1s, old well", want: "take 3, again in 9s", change: trusted},
-		{name: "but its first report is not believed", copies: "new well, new well 0s, old well", want: "wait, again in 150ms", change: trusted},
-		{name: "and it is still watched", copies: "new well, new well 2s, new well 1s", want: "wait, again in 8s", change: trusted},
-		{name: "one that is not trusted settles", copies: "new well, new well 1s, old well", want: "wait, again in 9s", change: func(g *Group) { g.Copies[0].Trusted = true }},
-		{name: "so does one whose first copy has moved or restarted", copies: "new well 1s, new well 2s, old well", want: "wait, again in 8s", change: trusted},
-		{name: "or has fallen silent", copies: "new away, new well 2s, old well", want: "wait, again in 8s", change: trusted},
-		{name: "or has exited", copies: "new finished, new well 2s, old well", want: "wait, again in 8s", change: trusted},
-		{name: "or was never restarted", copies: "new well, new well 2s, old well", want: "wait, again in 8s", change: func(g *Group) { trusted(g); g.Copies[0].Untouched = true }},
-		{name: "a held version is tried", copies: "old well, old well", want: "take 1", change: held},
-		{name: "and goes no further", copies: "new well, old well", want: "wait", change: held},
-		{name: "nor to copies that are down", copies: "new well, old changing, old changing", want: "wait", change: held},
-		{name: "of which only one tries it", copies: "old unplaced, old changing, old changing", want: "take 1 2", change: held},
-		{name: "even if its machine falls silent", copies: "new away, old well, old well", want: "wait", change: held},
-		{name: "back, the youngest goes first", copies: "old well 12s, old well 1s, old well 2s", want: "take 2", change: backwards},
-		{name: "or else the last", copies: "old well, old well, old well", want: "take 3", change: backwards},
-		{name: "a job need not settle", copies: "new finished 0s, old finished", want: "take 2"},
-		{name: "no time to settle", copies: "new well 0s, old well", want: "take 2", change: func(g *Group) { g.Settle = 0 }},
-		{name: "back, the one that is down goes first", copies: "old well, old failed, new well", want: "take 2", change: backwards},
-		{name: "the next waits until it is well", copies: "old well, new changing, new well", want: "wait", change: backwards},
-		{name: "then it goes", copies: "old well, new well 0s, new well", want: "take 1", change: backwards},
-		{name: "there is no way further back", copies: "old well, new failed, new well", want: "wait", change: backwards},
+		{name: "a trusted first copy settles all the same", instances: "new well 9s, old well, old well", want: "wait, again in 1s", change: trusted},
+		{name: "the second need not", instances: "new well, new well 1s, old well", want: "take 3, again in 9s", change: trusted},
+		{name: "but its first report is not believed", instances: "new well, new well 0s, old well", want: "wait, again in 150ms", change: trusted},
+		{name: "and it is still watched", instances: "new well, new well 2s, new well 1s", want: "wait, again in 8s", change: trusted},
+		{name: "one that is not trusted settles", instances: "new well, new well 1s, old well", want: "wait, again in 9s", change: func(g *Group) { g.Instances[0].Trusted = true }},
+		{name: "so does one whose first copy has moved or restarted", instances: "new well 1s, new well 2s, old well", want: "wait, again in 8s", change: trusted},
+		{name: "or has fallen silent", instances: "new away, new well 2s, old well", want: "wait, again in 8s", change: trusted},
+		{name: "or has exited", instances: "new finished, new well 2s, old well", want: "wait, again in 8s", change: trusted},
+		{name: "or was never restarted", instances: "new well, new well 2s, old well", want: "wait, again in 8s", change: func(g *Group) { trusted(g); g.Instances[0].Untouched = true }},
+		{name: "a held version is tried", instances: "old well, old well", want: "take 1", change: held},
+		{name: "and goes no further", instances: "new well, old well", want: "wait", change: held},
+		{name: "nor to copies that are down", instances: "new well, old changing, old changing", want: "wait", change: held},
+		{name: "of which only one tries it", instances: "old unplaced, old changing, old changing", want: "take 1 2", change: held},
+		{name: "even if its machine falls silent", instances: "new away, old well, old well", want: "wait", change: held},
+		{name: "back, the youngest goes first", instances: "old well 12s, old well 1s, old well 2s", want: "take 2", change: backwards},
+		{name: "or else the last", instances: "old well, old well, old well", want: "take 3", change: backwards},
+		{name: "a job need not settle", instances: "new finished 0s, old finished", want: "take 2"},
+		{name: "no time to settle", instances: "new well 0s, old well", want: "take 2", change: func(g *Group) { g.Settle = 0 }},
+		{name: "back, the one that is down goes first", instances: "old well, old failed, new well", want: "take 2", change: backwards},
+		{name: "the next waits until it is well", instances: "old well, new changing, new well", want: "wait", change: backwards},
+		{name: "then it goes", instances: "old well, new well 0s, new well", want: "take 1", change: backwards},
+		{name: "there is no way further back", instances: "old well, new failed, new well", want: "wait", change: backwards},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			g := group(t, test.copies)
+			g := group(t, test.instances)
 			if test.change != nil {
 				test.change(&g)
 			}
 			if got := Next(g, start).String(); got != test.want {
-				t.Errorf("%s: got %s, want %s", test.copies, got, test.want)
+				t.Errorf("%s: got %s, want %s", test.instances, got, test.want)
 			}
 		})
 	}
 }
 
 func trusted(g *Group) {
-	for i := range g.Copies {
-		g.Copies[i].Trusted = true
+	for i := range g.Instances {
+		g.Instances[i].Trusted = true
 	}
 }
 
@@ -156,7 +156,7 @@ type trial struct {
 	story strings.Builder
 }
 
-// TestRollout: whatever happens meanwhile, all copies end with the new version, or all
+// TestRollout: whatever happens meanwhile, all instances end with the new version, or all
 // with the old one, and no decision leaves too few healthy.
 func TestRollout(t *testing.T) {
 	for seed := range uint64(3000) {
@@ -164,13 +164,13 @@ func TestRollout(t *testing.T) {
 		try := &trial{r: r, now: start, bad: r.IntN(3) == 0}
 		try.Settle = time.Duration(r.IntN(3)) * 5 * time.Second
 		for i := range 1 + r.IntN(6) {
-			try.Copies = append(try.Copies, Copy{Name: fmt.Sprint(i), State: []State{Away, Unplaced, Changing, Well, Failing, Failed}[r.IntN(6)], Since: start, Why: "it ended"})
+			try.Instances = append(try.Instances, Instance{Name: fmt.Sprint(i), State: []State{Away, Unplaced, Changing, Well, Failing, Failed}[r.IntN(6)], Since: start, Why: "it ended"})
 		}
 		if seed%2 == 0 {
 			trusted(&try.Group)
 		}
 		if r.IntN(2) == 0 {
-			try.MinAvailable = unit.Available{Count: r.IntN(len(try.Copies) + 1)}
+			try.MinAvailable = unit.Available{Count: r.IntN(len(try.Instances) + 1)}
 		}
 		if fault := try.run(); fault != "" {
 			t.Fatalf("seed %d: %s\n%s", seed, fault, &try.story)
@@ -181,19 +181,19 @@ func TestRollout(t *testing.T) {
 func (try *trial) run() (fault string) {
 	for range 1000 {
 		if try.r.IntN(5) == 0 { // another leader counts from now on
-			for i := range try.Copies {
-				try.Copies[i].Since = try.now
+			for i := range try.Instances {
+				try.Instances[i].Since = try.now
 			}
 		}
 		next := Next(try.Group, try.now)
-		fmt.Fprintf(&try.story, "%v %v: %v\n", try.now.Sub(start), try.Copies, next)
+		fmt.Fprintf(&try.story, "%v %v: %v\n", try.now.Sub(start), try.Instances, next)
 		switch {
 		case next.Why != "" && !try.bad:
 			return "a good version was rolled back"
 		case next.Why != "":
 			try.Back = true
-			for i := range try.Copies {
-				try.Copies[i].New = !try.Copies[i].New // those that never got it have the one before
+			for i := range try.Instances {
+				try.Instances[i].New = !try.Instances[i].New // those that never got it have the one before
 			}
 		case next.Done && try.bad && !try.Back:
 			return "a bad version stays"
@@ -208,17 +208,17 @@ func (try *trial) run() (fault string) {
 	return "it never ends"
 }
 
-// take makes copies take their next version. Healthy ones are then missing for a while.
+// take makes instances take their next version. Healthy ones are then missing for a while.
 func (try *trial) take(which []int) string {
 	well := try.well()
-	least := len(try.Copies) - 1
+	least := len(try.Instances) - 1
 	if try.MinAvailable.IsSet() {
 		least = min(least, try.MinAvailable.Count)
 	} else {
-		least -= len(slices.DeleteFunc(slices.Clone(try.Copies), Copy.there))
+		least -= len(slices.DeleteFunc(slices.Clone(try.Instances), Instance.there))
 	}
 	for _, i := range which {
-		c := &try.Copies[i]
+		c := &try.Instances[i]
 		if c.New {
 			return "a copy is told twice"
 		}
@@ -232,7 +232,7 @@ func (try *trial) take(which []int) string {
 
 func (try *trial) well() int {
 	n := 0
-	for _, c := range try.Copies {
+	for _, c := range try.Instances {
 		if c.State == Well {
 			n++
 		}
@@ -240,12 +240,12 @@ func (try *trial) well() int {
 	return n
 }
 
-// pass lets some time pass. Every copy that isn't healthy becomes healthy, unless
+// pass lets some time pass. Every instance that isn't healthy becomes healthy, unless
 // its version is bad.
 func (try *trial) pass() {
 	try.now = try.now.Add(time.Duration(try.r.IntN(8000)) * time.Millisecond)
-	for i := range try.Copies {
-		c := &try.Copies[i]
+	for i := range try.Instances {
+		c := &try.Instances[i]
 		to := c.State
 		switch bad := try.bad && c.New != try.Back; {
 		case bad && c.State == Changing && try.Settle >= 10*time.Second: // it shows before the version counts as good

@@ -10,7 +10,7 @@ import (
 )
 
 // onlySecretsDiffer says that a machine can tell by the secrets whether it has to restart a unit
-// to get back to before. The copies that never had the new version then keep running. Images that
+// to get back to before. The instances that never had the new version then keep running. Images that
 // aren't pinned are looked up at each start.
 func onlySecretsDiffer(before *registry.UnitVersion, u *registry.Unit) bool {
 	return !maps.Equal(before.GetSecrets(), u.Secrets) && (len(u.Images) == 0 || maps.Equal(before.GetImages(), u.Images))

@@ -88,7 +88,7 @@ func (p *planner) isTaken(name string) bool {
 }
 
 // withData returns the reports of the machines that have a copy.
-func (d *Dataset) withData() (reports []*registry.DatasetCopy) {
+func (d *Dataset) withData() (reports []*registry.DatasetReplica) {
 	for _, id := range slices.Sorted(maps.Keys(d.Reports)) {
 		if r := d.Reports[id]; r.HasData() {
 			reports = append(reports, r)
@@ -99,7 +99,7 @@ func (d *Dataset) withData() (reports []*registry.DatasetCopy) {
 
 // unrecorded returns a dataset without a record of which machines report a volume, as after a restore.
 func (p *planner) unrecorded(volume string) *Dataset {
-	has := func(r *registry.DatasetCopy) bool { return slices.Contains(r.Volumes, volume) }
+	has := func(r *registry.DatasetReplica) bool { return slices.Contains(r.Volumes, volume) }
 	for _, d := range p.Datasets {
 		if d.Dataset == nil && slices.ContainsFunc(d.withData(), has) {
 			return d
@@ -111,12 +111,12 @@ func (p *planner) unrecorded(volume string) *Dataset {
 // latestOfRivals is a dataset's latest primary if its units may find no machine: several report a writable
 // copy, or other volumes of the group, or the primary refuses the units. Otherwise it is empty.
 func (p *planner) latestOfRivals(d *Dataset, g *group.Group) string {
-	rivals := slices.DeleteFunc(d.withData(), func(r *registry.DatasetCopy) bool { return r.Live == nil })
+	rivals := slices.DeleteFunc(d.withData(), func(r *registry.DatasetReplica) bool { return r.Live == nil })
 	isPlaceable := len(rivals) == 1 && !p.isScattered(g) && !p.refusesGroup(rivals[0].Primary, g)
 	if len(rivals) == 0 || isPlaceable {
 		return ""
 	}
-	return slices.MaxFunc(rivals, func(a, b *registry.DatasetCopy) int { return a.Live.Compare(b.Live) }).Primary
+	return slices.MaxFunc(rivals, func(a, b *registry.DatasetReplica) int { return a.Live.Compare(b.Live) }).Primary
 }
 
 // isScattered says that several machines report volumes of a group.

@@ -12,8 +12,8 @@ import (
 type Dataset struct {
 	*registry.Dataset // nil: there is none, or it is to be deleted
 	Name              string
-	Reports           map[string]*registry.DatasetCopy // by machine
-	Bytes             uint64                           // of its volumes; 0: not known
+	Reports           map[string]*registry.DatasetReplica // by machine
+	Bytes             uint64                              // of its volumes; 0: not known
 
 	// Plan sets these.
 	With    *Dataset     // that must be written in the same transaction
@@ -136,7 +136,7 @@ func (p *planner) serving(d *Dataset) bool {
 func (p *planner) restored(d *Dataset) bool { return d.Term.GetEpoch() < p.Epoch }
 
 // current is a machine's report, if it knows of the present term and volumes.
-func (d *Dataset) current(id string) *registry.DatasetCopy {
+func (d *Dataset) current(id string) *registry.DatasetReplica {
 	if r := d.Reports[id]; r != nil && r.Term.Compare(d.Term) == 0 && slices.Equal(r.Volumes, d.Volumes) {
 		return r
 	}

@@ -55,7 +55,7 @@ func replicated(volumes ...string) *Dataset {
 	return &Dataset{
 		Name:    volumes[0],
 		Dataset: &registry.Dataset{Volumes: volumes, Primary: "m1", Standbys: []string{"m2"}, Copies: 2, Started: true, Term: term},
-		Reports: map[string]*registry.DatasetCopy{
+		Reports: map[string]*registry.DatasetReplica{
 			"m1": {Term: term, Volumes: slices.Clone(volumes), Complete: true, Live: term, InSync: []string{"m2"}},
 			"m2": {Term: term, Volumes: slices.Clone(volumes), Complete: true},
 		},

@@ -95,7 +95,7 @@ func (d *Dataset) heldSinceBackup(id string) bool {
 
 // mayBeRecovered says that volumes without a record may be in the copies of a restored one.
 func (p *planner) mayBeRecovered(g *group.Group, volumes []string) bool {
-	hasOne := func(r *registry.DatasetCopy) bool {
+	hasOne := func(r *registry.DatasetReplica) bool {
 		return len(without(volumes, slices.Concat(r.Volumes, r.Unlisted)...)) < len(volumes)
 	}
 	return slices.ContainsFunc(p.Datasets, func(d *Dataset) bool {

@@ -10,7 +10,7 @@ import (
 )
 
 // NoteBackups copies into a record what its primary has reported of backups, so that it outlives the primary.
-func NoteBackups(d *registry.Dataset, primary *registry.DatasetCopy, now time.Time) {
+func NoteBackups(d *registry.Dataset, primary *registry.DatasetReplica, now time.Time) {
 	state, last := primary.GetBackup(), map[string]int64{}
 	for _, volume := range d.Volumes {
 		recorded, had := d.LastBackups[volume]

@@ -9,13 +9,13 @@ import (
 )
 
 func TestNoteBackups(t *testing.T) {
-	made := func(at int64, volumes ...string) *registry.DatasetCopy {
-		return &registry.DatasetCopy{Backup: &registry.BackupState{LastUnixMs: at, Volumes: volumes}}
+	made := func(at int64, volumes ...string) *registry.DatasetReplica {
+		return &registry.DatasetReplica{Backup: &registry.BackupState{LastUnixMs: at, Volumes: volumes}}
 	}
 	d := &registry.Dataset{Volumes: []string{"a", "b"}, Backup: &registry.BackupOrder{}, Accepted: []string{"b"}}
 	for _, step := range []struct {
 		name   string
-		report *registry.DatasetCopy
+		report *registry.DatasetReplica
 		want   string
 	}{
 		{"a stored state names no volumes", made(3), "map[a:0 b:0] 3 [b]"},
@@ -24,8 +24,8 @@ func TestNoteBackups(t *testing.T) {
 		{"a former one knows less", made(4, "a"), "map[a:5 b:0] 0 [b]"},
 		{"a clock is ahead", made(99, "a"), "map[a:99 b:0] 0 [b]"},
 		{"and is corrected", made(6, "a"), "map[a:6 b:0] 0 [b]"},
-		{"a backup is found", &registry.DatasetCopy{Holds: &registry.Holds{Held: map[string]int64{"b": 2}}}, "map[a:6 b:2] 0 [b]"},
-		{"a choice counts once", &registry.DatasetCopy{Holds: &registry.Holds{Accepted: []string{"b"}}}, "map[a:6 b:2] 0 []"},
+		{"a backup is found", &registry.DatasetReplica{Holds: &registry.Holds{Held: map[string]int64{"b": 2}}}, "map[a:6 b:2] 0 [b]"},
+		{"a choice counts once", &registry.DatasetReplica{Holds: &registry.Holds{Accepted: []string{"b"}}}, "map[a:6 b:2] 0 []"},
 	} {
 		NoteBackups(d, step.report, time.UnixMilli(10))
 		if got := fmt.Sprint(d.LastBackups, d.LastUnnamedBackup, d.Accepted); got != step.want {

@@ -10,12 +10,12 @@ import (
 
 func TestBarrierIsRecorded(t *testing.T) {
 	before, now := &registry.Term{Epoch: 1, Count: 1}, &registry.Term{Epoch: 1, Count: 2}
-	primary := func(term *registry.Term, passed uint64, inSync ...string) *registry.DatasetCopy {
-		return &registry.DatasetCopy{Term: term, Live: term, BarrierPassed: passed, InSync: inSync}
+	primary := func(term *registry.Term, passed uint64, inSync ...string) *registry.DatasetReplica {
+		return &registry.DatasetReplica{Term: term, Live: term, BarrierPassed: passed, InSync: inSync}
 	}
 	for _, tt := range []struct {
 		name   string
-		report *registry.DatasetCopy
+		report *registry.DatasetReplica
 		want   string
 	}{
 		{"no report", nil, "4 [d]"},
@@ -28,7 +28,7 @@ func TestBarrierIsRecorded(t *testing.T) {
 		{"one was left out", primary(now, 5, "a", "d"), "5 [c]"},
 	} {
 		d := &registry.Dataset{Term: now, Primary: "b", Standbys: []string{"a", "c", "d"}, BarrierAsked: 5, BarrierPassed: 4, MissedBarrier: []string{"d"}}
-		k := decider{State: State{Dataset: d, Reports: map[string]*registry.DatasetCopy{"b": tt.report}, Cluster: fixed{}}, d: d}
+		k := decider{State: State{Dataset: d, Reports: map[string]*registry.DatasetReplica{"b": tt.report}, Cluster: fixed{}}, d: d}
 		k.noteBarrier()
 		if got := fmt.Sprint(d.BarrierPassed, d.MissedBarrier); got != tt.want {
 			t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
@@ -38,7 +38,7 @@ func TestBarrierIsRecorded(t *testing.T) {
 
 func TestStandbyThatMissedABarrierNeedsAnOperator(t *testing.T) {
 	before, now := &registry.Term{Epoch: 1, Count: 1}, &registry.Term{Epoch: 1, Count: 2}
-	standby := &registry.DatasetCopy{Term: now, Primary: "a", PrimaryTerm: before, Complete: true, Newest: "1.1.9.00000000", BehindMs: 5000}
+	standby := &registry.DatasetReplica{Term: now, Primary: "a", PrimaryTerm: before, Complete: true, Newest: "1.1.9.00000000", BehindMs: 5000}
 	for _, tt := range []struct {
 		name, missed string
 		accept       bool
@@ -50,7 +50,7 @@ func TestStandbyThatMissedABarrierNeedsAnOperator(t *testing.T) {
 	} {
 		d := &registry.Dataset{Volumes: []string{"data"}, Copies: 3, MaxLossMs: 60_000, Term: now, Started: true, Phase: registry.DatasetPhase_DATASET_ELECTING,
 			Primary: "a", Standbys: []string{"b", "c"}, MissedBarrier: strings.Fields(tt.missed), AcceptLoss: tt.accept}
-		reports := map[string]*registry.DatasetCopy{"a": {Term: before, Live: before}, "b": standby, "c": standby}
+		reports := map[string]*registry.DatasetReplica{"a": {Term: before, Live: before}, "b": standby, "c": standby}
 		next := Decide(State{Dataset: d, Reports: reports, Epoch: 1, Wanted: true, Cluster: fixed{}})
 		if got := next.Event + next.Dataset.GetWaits(); !strings.HasPrefix(got, tt.want) {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
@@ -61,7 +61,7 @@ func TestStandbyThatMissedABarrierNeedsAnOperator(t *testing.T) {
 func TestSkippedBarrierNeedsAnOperatorUntilItHasPassed(t *testing.T) {
 	before := &registry.Term{Epoch: 1, Count: 1}
 	now := &registry.Term{Epoch: 1, Count: 2}
-	reports := map[string]*registry.DatasetCopy{
+	reports := map[string]*registry.DatasetReplica{
 		"a": {Term: before, Live: before},
 		"b": {Term: now, Primary: "a", PrimaryTerm: before, Complete: true, Newest: "1.1.9.00000000", BehindMs: 5000},
 	}

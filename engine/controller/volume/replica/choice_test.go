@@ -48,7 +48,7 @@ func TestRejectedBranchDoesNotWinThroughAThirdCopy(t *testing.T) {
 	s.addsStandby("c")
 	s.Reports["c"].Line = s.Reports["a"].Line
 	s.promotes()
-	s.Reports["a"] = &registry.DatasetCopy{Term: s.Dataset.Term}
+	s.Reports["a"] = &registry.DatasetReplica{Term: s.Dataset.Term}
 	s.votes("b", 9, 90_000)
 	s.votes("c", 50, 1000)
 	s.after(0, "b [a c]")
@@ -71,7 +71,7 @@ func TestChoiceOfAStandbyIsNoConsentToTheOlderCopy(t *testing.T) {
 	for name, happens := range map[string]func(*site){
 		"it dies":            func(s *site) { s.machines["b"] = Machine{Lost: true, Fenced: true} },
 		"its pool is broken": func(s *site) { s.breaks("b") },
-		"its pool is empty":  func(s *site) { s.Reports["b"] = &registry.DatasetCopy{Term: s.Dataset.Term} },
+		"its pool is empty":  func(s *site) { s.Reports["b"] = &registry.DatasetReplica{Term: s.Dataset.Term} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSiteThatChoseItsStandby(t)
@@ -94,7 +94,7 @@ func (s *site) stalls() {
 func (s *site) addsStandby(id string) {
 	s.Dataset.Copies++
 	s.Dataset.Standbys = append(s.Dataset.Standbys, id)
-	s.Reports[id] = &registry.DatasetCopy{Term: s.Dataset.Term, Complete: true}
+	s.Reports[id] = &registry.DatasetReplica{Term: s.Dataset.Term, Complete: true}
 }
 
 // newSiteThatGaveUpItsPrimary is a site whose stalled primary an operator has replaced.
@@ -143,8 +143,8 @@ func TestOlderCopyNeedsASecondPromotion(t *testing.T) {
 
 func TestPromotionForAStallGivesNoVolumeUp(t *testing.T) {
 	s := newSiteThatGaveUpItsPrimary(t)
-	s.Reports["a"] = &registry.DatasetCopy{Term: s.Dataset.Term}
-	s.Reports["b"] = &registry.DatasetCopy{Term: s.Dataset.Term}
+	s.Reports["a"] = &registry.DatasetReplica{Term: s.Dataset.Term}
+	s.Reports["b"] = &registry.DatasetReplica{Term: s.Dataset.Term}
 	s.says(Decide(s.State).Dataset.GetWaits(), "no machine has a copy")
 }
 

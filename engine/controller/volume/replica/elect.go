@@ -12,7 +12,7 @@ import (
 )
 
 // position is how new a machine's data is. A writable copy is newer than all snapshots of its term.
-func position(r *registry.DatasetCopy) registry.SnapshotID {
+func position(r *registry.DatasetReplica) registry.SnapshotID {
 	newest := registry.ParseSnapshotID(r.GetNewest())
 	if live := r.GetLive(); live != nil && live.Compare(newest.Term()) >= 0 {
 		return registry.SnapshotID{Epoch: live.Epoch, Count: live.Count, Sequence: math.MaxUint64}

@@ -16,13 +16,13 @@ func (fixed) Machine(id string) Machine {
 }
 
 func TestElection(t *testing.T) {
-	type reports = map[string]*registry.DatasetCopy
+	type reports = map[string]*registry.DatasetReplica
 	before, now := &registry.Term{Epoch: 1, Count: 1}, &registry.Term{Epoch: 1, Count: 2}
-	primary := func(inSync ...string) *registry.DatasetCopy {
-		return &registry.DatasetCopy{Term: before, Live: before, InSync: inSync}
+	primary := func(inSync ...string) *registry.DatasetReplica {
+		return &registry.DatasetReplica{Term: before, Live: before, InSync: inSync}
 	}
-	standby := func(sequence string, behindMs int64) *registry.DatasetCopy {
-		return &registry.DatasetCopy{Term: now, Primary: "a", PrimaryTerm: before, Complete: true, Newest: "1.1." + sequence + ".00000000", BehindMs: behindMs}
+	standby := func(sequence string, behindMs int64) *registry.DatasetReplica {
+		return &registry.DatasetReplica{Term: now, Primary: "a", PrimaryTerm: before, Complete: true, Newest: "1.1." + sequence + ".00000000", BehindMs: behindMs}
 	}
 	partial := standby("5", 16_000)
 	partial.Partial = true
@@ -75,7 +75,7 @@ func (spare) Standby(members []string) string {
 func TestMachineWithKeptSnapshotIsStandbyAgain(t *testing.T) {
 	now := &registry.Term{Epoch: 1, Count: 2}
 	d := &registry.Dataset{Volumes: []string{"data"}, Copies: 2, Term: now, Started: true, Primary: "c", Dropped: []string{"b"}}
-	reports := map[string]*registry.DatasetCopy{"c": {Term: now, Live: now}, "b": {Term: now, Kept: []string{"kept/1"}}}
+	reports := map[string]*registry.DatasetReplica{"c": {Term: now, Live: now}, "b": {Term: now, Kept: []string{"kept/1"}}}
 	if next := Decide(State{Dataset: d, Reports: reports, Epoch: 1, Cluster: spare{}}).Dataset; !slices.Equal(next.Standbys, []string{"b"}) {
 		t.Errorf("b is no standby: %v", next)
 	}
@@ -84,8 +84,8 @@ func TestMachineWithKeptSnapshotIsStandbyAgain(t *testing.T) {
 func TestRestoreKeepsStandbyThatIsChosenAgain(t *testing.T) {
 	before, now := &registry.Term{Epoch: 1, Count: 1}, &registry.Term{Epoch: 2, Count: 2}
 	d := &registry.Dataset{Volumes: []string{"data"}, Copies: 2, Term: now, Started: true, Primary: "c", Phase: registry.DatasetPhase_DATASET_RECOVERING}
-	standby := &registry.DatasetCopy{Term: before, Primary: "c", PrimaryTerm: before, Complete: true}
-	reports := map[string]*registry.DatasetCopy{"c": {Term: now, Primary: "c", PrimaryTerm: before, Live: before}, "b": standby, "d": standby}
+	standby := &registry.DatasetReplica{Term: before, Primary: "c", PrimaryTerm: before, Complete: true}
+	reports := map[string]*registry.DatasetReplica{"c": {Term: now, Primary: "c", PrimaryTerm: before, Live: before}, "b": standby, "d": standby}
 	next := Decide(State{Dataset: d, Reports: reports, Epoch: 2, Cluster: spare{}}).Dataset
 	if !slices.Equal(next.Standbys, []string{"b"}) || !slices.Equal(next.Dropped, []string{"d"}) {
 		t.Errorf("want the standby b, and d dropped: %v", next)

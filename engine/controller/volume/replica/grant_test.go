@@ -115,7 +115,7 @@ func TestPrimaryAndStandbyMayBeCutOffTogether(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newGrantedSite(t)
 			s.Dataset.Copies = 3
-			s.Reports["c"] = &registry.DatasetCopy{Complete: true}
+			s.Reports["c"] = &registry.DatasetReplica{Complete: true}
 			s.after(0, "a [b c]")
 			s.machines["a"], s.machines["b"] = Machine{Lost: true, Fenced: true}, Machine{Lost: true, Fenced: true}
 			s.after(0, "a [b c] electing")

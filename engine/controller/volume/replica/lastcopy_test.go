@@ -10,7 +10,7 @@ import (
 
 func TestDroppedCopyIsOfferedBeforeEmptyVolumes(t *testing.T) {
 	s := newSite(t)
-	s.Dataset.Dropped, s.Reports["c"] = []string{"c"}, &registry.DatasetCopy{Complete: true}
+	s.Dataset.Dropped, s.Reports["c"] = []string{"c"}, &registry.DatasetReplica{Complete: true}
 	s.machines["a"], s.machines["b"] = Machine{Removed: true}, Machine{Removed: true}
 	s.after(0, "a [] electing")
 	s.votes("c", 5, 3_600_000)
@@ -28,7 +28,7 @@ func TestDroppedCopyIsOfferedBeforeEmptyVolumes(t *testing.T) {
 func TestDrainedCopyStaysWhileItsReplacementIsEmpty(t *testing.T) {
 	s := newSite(t)
 	s.machines["b"] = Machine{Ready: true, Leaving: true, Drained: true}
-	s.Reports["c"] = &registry.DatasetCopy{Term: s.Dataset.Term}
+	s.Reports["c"] = &registry.DatasetReplica{Term: s.Dataset.Term}
 	s.after(time.Hour, "a [b c]")
 	s.Reports["a"].InSync = []string{"b", "c"} // from before c lost its disk
 	s.after(0, "a [b c]")

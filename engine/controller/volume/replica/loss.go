@@ -39,7 +39,7 @@ func (k *decider) quietMs() (stopped, silent int64) {
 
 // lossMs is the longest time whose writes a copy can lack: from when it was last current until the
 // primary had surely stopped. It returns false if the copy's age is not known.
-func (k *decider) lossMs(r *registry.DatasetCopy) (int64, bool) {
+func (k *decider) lossMs(r *registry.DatasetReplica) (int64, bool) {
 	stopped, _ := k.quietMs()
 	return max(r.BehindMs-stopped, 0), r.BehindMs > 0
 }
@@ -64,7 +64,7 @@ func (k *decider) withinLimit(best string) bool {
 
 // wasInSync says whether the primary's last report vouches for a copy. That is the newest of those
 // that have answered, so any of them may be on the list, unless its disk was set back since.
-func (k *decider) wasInSync(best *registry.DatasetCopy) bool {
+func (k *decider) wasInSync(best *registry.DatasetReplica) bool {
 	last := k.Reports[k.d.Primary]
 	if last.GetLive() == nil || last.Term.Compare(k.d.Term) >= 0 {
 		return false

@@ -51,7 +51,7 @@ func (k *decider) awaitsImages(successor string) bool {
 }
 
 // CanMove says that a move to a machine would be neither declined nor held up, as far as is known now.
-func CanMove(d *registry.Dataset, to string, reports map[string]*registry.DatasetCopy, c Cluster) bool {
+func CanMove(d *registry.Dataset, to string, reports map[string]*registry.DatasetReplica, c Cluster) bool {
 	primary := reports[d.Primary]
 	if primary.GetBroken() != "" || primary.GetStandbyProblems()[to] != "" {
 		return false
@@ -72,7 +72,7 @@ func (k *decider) decline(why string) {
 
 // Heir is the standby that takes over because units are to leave the primary, or that is unready;
 // empty otherwise, or if none can. A standby that fails to take snapshots would hold up a drain.
-func Heir(d *registry.Dataset, reports map[string]*registry.DatasetCopy, c Cluster) (best string) {
+func Heir(d *registry.Dataset, reports map[string]*registry.DatasetReplica, c Cluster) (best string) {
 	if len(d.Anchors()) > 0 {
 		return ""
 	}

@@ -15,13 +15,13 @@ func (openCluster) Occupied(string) string { return "" }
 
 func TestMoveIsRepeatedOnlyToAStandbyThatIsInSync(t *testing.T) {
 	d := &registry.Dataset{Primary: "a", Standbys: []string{"b"}, Term: &registry.Term{Count: 2}}
-	for name, report := range map[string]*registry.DatasetCopy{
+	for name, report := range map[string]*registry.DatasetReplica{
 		"":                      {Term: d.Term, InSync: []string{"b"}},
 		"no round has ended":    {Term: d.Term},
 		"the term is over":      {Term: &registry.Term{Count: 1}, InSync: []string{"b"}},
 		"the last round failed": {Term: d.Term, InSync: []string{"b"}, StandbyProblems: map[string]string{"b": "it is full"}},
 	} {
-		if got := CanMove(d, "b", map[string]*registry.DatasetCopy{"a": report}, openCluster{}); got != (name == "") {
+		if got := CanMove(d, "b", map[string]*registry.DatasetReplica{"a": report}, openCluster{}); got != (name == "") {
 			t.Errorf("%q: got %v", name, got)
 		}
 	}
@@ -46,7 +46,7 @@ func TestUnitsRunUntilTheSuccessorHasTheirImages(t *testing.T) {
 		var k decider
 		k.d = &registry.Dataset{Primary: "a", Standbys: []string{"b"}, MoveTo: "b", Started: true, Term: &registry.Term{}}
 		k.Cluster = readyCluster{}
-		k.Reports = map[string]*registry.DatasetCopy{"a": {Term: k.d.Term, CaughtUp: "b"}}
+		k.Reports = map[string]*registry.DatasetReplica{"a": {Term: k.d.Term, CaughtUp: "b"}}
 		k.Fits = map[string]Fit{"b": tt.fit}
 		k.move()
 		k.Since = k.Lasting

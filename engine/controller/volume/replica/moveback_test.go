@@ -25,7 +25,7 @@ func TestVolumeReturnsToTheOnlyControlMachine(t *testing.T) {
 			s.Reports["a"].CaughtUp = "b"
 			s.Reports["a"].HandedOver = "1.1.5.00000000"
 			s.after(0, "b [a]")
-			s.Reports["b"] = &registry.DatasetCopy{Term: s.Dataset.Term, Live: s.Dataset.Term}
+			s.Reports["b"] = &registry.DatasetReplica{Term: s.Dataset.Term, Live: s.Dataset.Term}
 			s.syncs("a")
 			s.after(time.Hour, "b [a]")
 			s.Dataset.MoveTo = tt.later

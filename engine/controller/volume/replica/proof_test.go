@@ -44,7 +44,7 @@ func TestBrokenPoolsDontEndTheSearchForAStandby(t *testing.T) {
 	s := newProvenSite(t)
 	s.breaks("b")
 	s.after(time.Minute, "a [b c]")
-	s.Reports["c"] = &registry.DatasetCopy{}
+	s.Reports["c"] = &registry.DatasetReplica{}
 	s.breaks("c")
 	s.after(time.Minute, "a [b c d]")
 }

@@ -47,7 +47,7 @@ type flaw struct {
 
 // flawOf judges a reachable standby by its own report and by the primary's. Whether it is in sync
 // is another matter: that decides whether it is promoted.
-func flawOf(id string, fit Fit, own, primary *registry.DatasetCopy) flaw {
+func flawOf(id string, fit Fit, own, primary *registry.DatasetReplica) flaw {
 	switch {
 	case own.GetBroken() != "":
 		return flaw{kind: "broken", why: "has a broken pool: " + own.Broken, replaceAfter: brokenAfter}
@@ -139,7 +139,7 @@ func (k *decider) noteUnready() {
 
 // refuses says why the dataset must not move to a machine; empty: it may. A missing image is no
 // reason, since a unit may have a login or a proxy of its own.
-func refuses(id string, reports map[string]*registry.DatasetCopy, c Cluster) string {
+func refuses(id string, reports map[string]*registry.DatasetReplica, c Cluster) string {
 	return flawOf(id, Fit{Misfit: c.Refuses(id)}, reports[id], nil).why
 }
 

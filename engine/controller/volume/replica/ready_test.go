@@ -22,7 +22,7 @@ func newSite(t *testing.T) *site {
 	term := &registry.Term{Epoch: 1, Count: 1}
 	s := &site{t: t, machines: map[string]Machine{}, State: State{
 		Dataset: &registry.Dataset{Volumes: []string{"data"}, Copies: 2, MaxLossMs: 60_000, Term: term, Started: true, Primary: "a", Standbys: []string{"b"}},
-		Reports: map[string]*registry.DatasetCopy{"a": {Term: term, Live: term}},
+		Reports: map[string]*registry.DatasetReplica{"a": {Term: term, Live: term}},
 		Epoch:   1, Wanted: true, Fits: map[string]Fit{}, Now: time.Unix(1, 0),
 	}}
 	s.Cluster = s
@@ -56,7 +56,7 @@ func (s *site) Standby(members []string) string {
 
 // syncs gives a standby a current copy. The primary follows the grant that includes it.
 func (s *site) syncs(id string) {
-	s.Reports[id] = &registry.DatasetCopy{Term: s.Dataset.Term, Complete: true}
+	s.Reports[id] = &registry.DatasetReplica{Term: s.Dataset.Term, Complete: true}
 	if s.Dataset.Grant != nil {
 		s.Dataset = Decide(s.State).Dataset
 		s.follows()
@@ -178,7 +178,7 @@ func TestNewestDataIsPromotedAndThenMoves(t *testing.T) {
 	s.after(0, "a [b] electing")
 	s.votes("b", 9, 3000)
 	s.after(0, "b [a]")
-	s.Reports["b"] = &registry.DatasetCopy{Term: s.Dataset.Term, Live: s.Dataset.Term}
+	s.Reports["b"] = &registry.DatasetReplica{Term: s.Dataset.Term, Live: s.Dataset.Term}
 	s.after(5*time.Second, "b [a c] to c")
 	s.Fits["b"] = Fit{}
 	s.after(0, "b [a c]")
@@ -255,7 +255,7 @@ func TestBrokenStandbyHoldsUpNoElection(t *testing.T) {
 
 func TestOnlyVolumesWithoutDataBeginElsewhere(t *testing.T) {
 	s := newSite(t)
-	s.Dataset.Standbys, s.Reports = nil, map[string]*registry.DatasetCopy{"a": {}}
+	s.Dataset.Standbys, s.Reports = nil, map[string]*registry.DatasetReplica{"a": {}}
 	s.breaks("a")
 	s.after(time.Hour, "a []")
 	s.Dataset.Started, s.HasPlainData = false, true
@@ -267,7 +267,7 @@ func TestOnlyVolumesWithoutDataBeginElsewhere(t *testing.T) {
 	if s.Dataset.Started {
 		t.Error("the new holder may not make the volumes")
 	}
-	s.Dataset.Removed, s.Reports["b"] = true, &registry.DatasetCopy{Term: s.Dataset.Term}
+	s.Dataset.Removed, s.Reports["b"] = true, &registry.DatasetReplica{Term: s.Dataset.Term}
 	if left := Decide(s.State).Dataset; left != nil {
 		t.Errorf("a machine that never had a copy holds up the removal: %v", left)
 	}

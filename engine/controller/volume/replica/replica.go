@@ -55,9 +55,9 @@ type Cluster interface {
 // State is all that is known of a dataset.
 type State struct {
 	Dataset *registry.Dataset
-	Reports map[string]*registry.DatasetCopy // by machine
-	Epoch   uint64                           // the cluster's
-	Wanted  bool                             // a unit that asks for copies is to run
+	Reports map[string]*registry.DatasetReplica // by machine
+	Epoch   uint64                              // the cluster's
+	Wanted  bool                                // a unit that asks for copies is to run
 	Cluster Cluster
 	Kept    bool // its units must not stop for a drain now
 	Manual  bool // they have Fencing=manual
@@ -141,7 +141,7 @@ func Decide(s State) Decision {
 }
 
 // current is a machine's report, if it knows of the present term.
-func (k *decider) current(id string) *registry.DatasetCopy {
+func (k *decider) current(id string) *registry.DatasetReplica {
 	if r := k.Reports[id]; r.GetBroken() == "" && r != nil && r.Term.Compare(k.d.Term) == 0 {
 		return r
 	}

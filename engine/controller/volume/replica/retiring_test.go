@@ -49,10 +49,10 @@ func TestRetirementEnds(t *testing.T) {
 func TestDroppedStandbyIsKnownUntilItHasDeletedItsCopy(t *testing.T) {
 	s := newRetiringSite(t)
 	term := s.Dataset.Term
-	s.Reports["b"] = &registry.DatasetCopy{Term: term, PrimaryTerm: term, Primary: "a"} // its first snapshot arrives
+	s.Reports["b"] = &registry.DatasetReplica{Term: term, PrimaryTerm: term, Primary: "a"} // its first snapshot arrives
 	s.after(time.Hour, "a [c]")
 	s.wantRetiring("[b]")
-	s.Reports["b"] = &registry.DatasetCopy{Term: term}
+	s.Reports["b"] = &registry.DatasetReplica{Term: term}
 	if s.after(0, "a [c]"); len(s.Dataset.Dropped) > 0 {
 		t.Errorf("it is not forgotten: %v", s.Dataset)
 	}
@@ -92,7 +92,7 @@ func TestLastCloserStaysUntilThePrimaryCountsAnother(t *testing.T) {
 	s := newGrantedSite(t)
 	s.machines["b"] = Machine{Ready: true, Leaving: true, Drained: true}
 	s.after(0, "a [b c]")
-	s.Reports["c"] = &registry.DatasetCopy{Term: s.Dataset.Term, Complete: true}
+	s.Reports["c"] = &registry.DatasetReplica{Term: s.Dataset.Term, Complete: true}
 	s.Reports["a"].InSync = []string{"b", "c"}
 	s.after(time.Hour, "a [b c]")
 	s.follows()

@@ -64,7 +64,7 @@ func (k *decider) giveWay(back *registry.SetBack) {
 }
 
 // lineOf is the descent of a copy in an election; empty if that is not known.
-func lineOf(r *registry.DatasetCopy) lineage.Line {
+func lineOf(r *registry.DatasetReplica) lineage.Line {
 	if r.GetLive() != nil && r.Line == "" {
 		return nil
 	}
@@ -75,7 +75,7 @@ func lineOf(r *registry.DatasetCopy) lineage.Line {
 // compareCopies is positive if a has the newer data. A descendant is newer than its ancestor. Of two
 // branches, the one that an operator chose or a primary lost with its disk is newer, or else the one
 // that was served last.
-func (k *decider) compareCopies(a, b *registry.DatasetCopy) int {
+func (k *decider) compareCopies(a, b *registry.DatasetReplica) int {
 	ofA, ofB := lineOf(a), lineOf(b)
 	forA, forB := ofA.Contains(ofB), ofB.Contains(ofA)
 	if !forA && !forB {

@@ -14,7 +14,7 @@ import (
 type trio struct {
 	Cluster
 	d       *registry.Dataset
-	reports map[string]*registry.DatasetCopy
+	reports map[string]*registry.DatasetReplica
 	lost    map[string]Machine
 }
 
@@ -24,7 +24,7 @@ func newTrio() *trio {
 	return &trio{
 		Cluster: fixed{}, lost: map[string]Machine{},
 		d:       &registry.Dataset{Volumes: []string{"data"}, Copies: 3, MaxLossMs: 20_000, Term: firstTerm, Started: true, Primary: "a", Standbys: []string{"b", "c"}},
-		reports: map[string]*registry.DatasetCopy{"a": {Live: firstTerm, Term: firstTerm}, "b": {}, "c": {}},
+		reports: map[string]*registry.DatasetReplica{"a": {Live: firstTerm, Term: firstTerm}, "b": {}, "c": {}},
 	}
 }
 
@@ -34,7 +34,7 @@ func (c *trio) Machine(id string) Machine {
 	return m
 }
 
-func (c *trio) has(id string, sequence int, line string) *registry.DatasetCopy {
+func (c *trio) has(id string, sequence int, line string) *registry.DatasetReplica {
 	r := c.reports[id]
 	r.Complete, r.Newest, r.Line, r.BehindMs = true, fmt.Sprintf("1.1.%d.00000000", sequence), line, 9_000
 	return r
@@ -139,7 +139,7 @@ func TestOnlyAnOperatorGoesOnWithASetBackCopy(t *testing.T) {
 func TestUnreadCopyIsNotTakenForAnOldOne(t *testing.T) {
 	c := newTrio()
 	c.d.Phase, c.lost["d"] = registry.DatasetPhase_DATASET_RECOVERING, Machine{}
-	c.reports["d"] = &registry.DatasetCopy{Complete: true}
+	c.reports["d"] = &registry.DatasetReplica{Complete: true}
 	c.elects(t, "d has a copy that it has not read yet")
 }
 

@@ -24,7 +24,7 @@ func (k *decider) callWitnesses() {
 
 // dismissWitnesses takes the primary's report. Each round begins with a comparison of the copies,
 // for which a standby need not be able to write.
-func (k *decider) dismissWitnesses(primary *registry.DatasetCopy) {
+func (k *decider) dismissWitnesses(primary *registry.DatasetReplica) {
 	compared := slices.Concat(primary.InSync, primary.Compared)
 	if slices.ContainsFunc(k.d.Witnesses, func(id string) bool { return slices.Contains(compared, id) }) {
 		k.d.Witnesses = nil

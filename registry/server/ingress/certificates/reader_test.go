@@ -47,7 +47,7 @@ func viewOf(t *testing.T, ops []registry.Op) registry.View {
 		_, err := store.Commit(t.Context(), nil, part)
 		must(t, err)
 	}
-	mirror := registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	mirror := registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = mirror.Run(ctx) })

@@ -27,7 +27,7 @@ const (
 
 // Checker keeps the records of reached addresses. All fields are required.
 type Checker struct {
-	Copy  *registry.Copy
+	Cache *registry.Cache
 	Store registry.Records
 	// Identify returns nil if the machine shows its certificate at an endpoint.
 	Identify func(context.Context, registry.MachineID, netip.AddrPort) error
@@ -43,7 +43,7 @@ type claim struct {
 // Follow must be called before the copy runs. The function that it returns works until ctx ends.
 func (c Checker) Follow() func(context.Context) {
 	wake := feed.NewSignal()
-	c.Copy.Subscribe(func(news registry.Changes) {
+	c.Cache.Subscribe(func(news registry.Changes) {
 		for _, e := range news.Events {
 			switch kind, _, _ := strings.Cut(e.Key, "/"); kind + "/" {
 			case registry.MachinesPrefix, registry.AlivePrefix, registry.ReachedPrefix, registry.ClusterPrefix:
@@ -61,7 +61,7 @@ func (c Checker) run(ctx context.Context, wake feed.Signal) {
 	retries := backoff.Backoff{First: retryFirst, Max: time.Second}
 	checks := map[claim]context.CancelFunc{}
 	for backoff.Sleep(ctx, passPause) {
-		view := c.Copy.View()
+		view := c.Cache.View()
 		if view.Revision() == 0 {
 			continue
 		}
@@ -149,7 +149,7 @@ func (c Checker) check(ctx context.Context, one claim) {
 		calling, cancel := context.WithTimeout(ctx, callMax)
 		err := c.Identify(calling, one.machine, one.endpoint)
 		cancel()
-		view := c.Copy.View()
+		view := c.Cache.View()
 		if now, _ := claimOf(view, one.machine); now != one || ctx.Err() != nil {
 			continue
 		}

@@ -24,7 +24,7 @@ const site = "[Service]\nExecStart=/bin/app\n[X-Cluster]\nRoute=shop.test\nRoute
 type cluster struct {
 	*testing.T
 	store     *mem.Store
-	copy      *registry.Copy
+	cache     *registry.Cache
 	listeners sync.Map // the machine at each endpoint
 	calls     atomic.Int32
 }
@@ -33,11 +33,11 @@ type cluster struct {
 func inCluster(t *testing.T, test func(*cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c, log := &cluster{T: t, store: mem.New(mem.Options{})}, slog.New(slog.DiscardHandler)
-		c.copy = registry.NewCopy(c.store, []registry.Range{registry.Everything()}, log)
+		c.cache = registry.NewCache(c.store, []registry.Range{registry.Everything()}, log)
 		var running sync.WaitGroup
 		t.Cleanup(running.Wait)
 		for _, cutOff := range []bool{false, true} {
-			run := Checker{c.copy, c.store, func(ctx context.Context, m registry.MachineID, at netip.AddrPort) error {
+			run := Checker{c.cache, c.store, func(ctx context.Context, m registry.MachineID, at netip.AddrPort) error {
 				c.calls.Add(1)
 				switch there, listens := c.listeners.Load(at.String()); {
 				case cutOff || !listens:
@@ -50,7 +50,7 @@ func inCluster(t *testing.T, test func(*cluster)) {
 			}, log}.Follow()
 			running.Go(func() { run(t.Context()) })
 		}
-		running.Go(func() { _ = c.copy.Run(t.Context()) })
+		running.Go(func() { _ = c.cache.Run(t.Context()) })
 		c.write(registry.Op{Key: registry.FileKey(unit.HashOf([]byte(site))), Value: []byte(site)})
 		c.moves("a", "192.0.2.1:7421")
 		c.moves("b", "192.0.2.2:7421")
@@ -91,7 +91,7 @@ func (c *cluster) expect(m registry.MachineID, after time.Duration, want string)
 	c.Helper()
 	<-time.After(after)
 	synctest.Wait()
-	b, _ := status.New(c.copy.View(), nil, status.Health{}, time.Now()).Backend("web.service", m)
+	b, _ := status.New(c.cache.View(), nil, status.Health{}, time.Now()).Backend("web.service", m)
 	got := map[bool]string{true: "! "}[b.Unusable] + b.Why
 	if b.Address.IsValid() {
 		got = b.Address.String()
@@ -124,8 +124,8 @@ func TestFalseAddressGetsNoRequest(t *testing.T) {
 					c.expect(m, 0, beingChecked)
 					c.expect(m, time.Minute, notFound+tt.want)
 				}
-				written := c.copy.Revision()
-				if c.expect("a", 10*time.Minute, "192.0.2.1:80"); c.copy.Revision() != written {
+				written := c.cache.Revision()
+				if c.expect("a", 10*time.Minute, "192.0.2.1:80"); c.cache.Revision() != written {
 					c.Error("a failure is written again and again")
 				}
 				c.moves("b", "192.0.2.2:7421")
@@ -215,13 +215,13 @@ func TestUpgradeTakesNoRouteOutOfService(t *testing.T) {
 func TestNothingIsKeptWithoutNeed(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.expect("a", time.Hour, "192.0.2.1:80")
-		if _, begun := c.copy.Get(registry.AddressChecksKey); begun || c.calls.Load() > 0 {
+		if _, begun := c.cache.Get(registry.AddressChecksKey); begun || c.calls.Load() > 0 {
 			c.Error("addresses are checked without an ingress")
 		}
 		c.enable()
 		c.write(registry.Op{Delete: registry.Single(registry.MachineKey("b"))})
 		c.expect("a", time.Second, "192.0.2.1:80")
-		if _, kept := c.copy.Get(registry.ReachedKey("b")); kept {
+		if _, kept := c.cache.Get(registry.ReachedKey("b")); kept {
 			c.Error("a removed machine keeps its record")
 		}
 	})

@@ -62,7 +62,7 @@ func BenchmarkUnroutedReport(b *testing.B) {
 	c := newCluster(b)
 	c.fill(1000, 100)
 	c.join("a")
-	view, news := c.copy.View(), registry.Changes{Events: []registry.Event{{Record: registry.Record{Key: registry.ObservedKey("m1", "db.service")}}}}
+	view, news := c.cache.View(), registry.Changes{Events: []registry.Event{{Record: registry.Record{Key: registry.ObservedKey("m1", "db.service")}}}}
 	for b.Loop() {
 		c.Update(news, view)
 		c.round()

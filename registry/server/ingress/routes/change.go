@@ -35,7 +35,7 @@ func changeOf(p *status.Snapshot, name route.Route, units []*routed) ingress.Cha
 
 // needsProbes is false if a health check replaces them, or if they would start the unit.
 func (u *routed) needsProbes() bool {
-	for _, b := range u.copies {
+	for _, b := range u.instances {
 		if b.Address.IsValid() && !b.HasCheck {
 			return u.target == registry.Target_LAUNCHED
 		}

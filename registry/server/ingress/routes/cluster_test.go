@@ -30,7 +30,7 @@ type cluster struct {
 	testing.TB
 	*Directory
 	store   *mem.Store
-	copy    *registry.Copy
+	cache   *registry.Cache
 	running sync.WaitGroup
 
 	lock    sync.Mutex
@@ -41,7 +41,7 @@ type cluster struct {
 
 func newCluster(t testing.TB) *cluster {
 	c := &cluster{TB: t, store: mem.New(mem.Options{}), unheard: map[registry.MachineID]bool{}, missing: map[registry.MachineID]time.Time{}}
-	c.copy = registry.NewCopy(c.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	c.cache = registry.NewCache(c.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	files, health := status.NewFiles(), status.Health{
 		Timeouts:  status.Timeouts{Grace: status.DeadAfter, Settle: status.Settle, AwayLimit: status.AwayLimit},
 		Suspected: c.suspected, Seen: c.seen,
@@ -53,8 +53,8 @@ func newCluster(t testing.TB) *cluster {
 		},
 	}
 	c.Directory = NewDirectory(func(v registry.View) *status.Snapshot { return status.New(v, files, health, time.Now()) }, c.snapshot, openSecret)
-	c.copy.Subscribe(func(news registry.Changes) { c.Update(news, c.copy.View()) })
-	c.running.Go(func() { _ = c.copy.Run(t.Context()) })
+	c.cache.Subscribe(func(news registry.Changes) { c.Update(news, c.cache.View()) })
+	c.running.Go(func() { _ = c.cache.Run(t.Context()) })
 	c.running.Go(func() { c.Run(t.Context()) })
 	t.Cleanup(c.running.Wait)
 	c.write(put(registry.ClusterKey, &registry.Cluster{Epoch: 1}), put(registry.IngressKey, &registry.Ingress{}))
@@ -103,8 +103,8 @@ func (c *cluster) snapshot(ctx context.Context) (*status.Snapshot, error) {
 	if cutOff {
 		return nil, registry.ErrNoAnswer
 	}
-	err := c.copy.Fresh(ctx)
-	return c.see(c.copy.View()), err
+	err := c.cache.Fresh(ctx)
+	return c.see(c.cache.View()), err
 }
 
 func (c *cluster) must(err error) {

@@ -178,8 +178,8 @@ func TestLateFollowerGetsNoOlderRevision(t *testing.T) {
 	inShop(t, func(c *cluster, _ *follower) {
 		c.write(put("other", &registry.Alive{}))
 		table, err := c.received(c.join("a"))
-		if c.must(err); table.Revision != int64(c.copy.Revision()) {
-			c.Errorf("revision %d, and the registry has %d", table.Revision, c.copy.Revision())
+		if c.must(err); table.Revision != int64(c.cache.Revision()) {
+			c.Errorf("revision %d, and the registry has %d", table.Revision, c.cache.Revision())
 		}
 	})
 }
@@ -343,7 +343,7 @@ func TestChangesAddUpToTheTableOfANewIndex(t *testing.T) {
 				}
 				pass(time.Duration(1+r.IntN(12)) * feed.PollInterval)
 				c.must(c.confirm(t.Context()))
-				p := c.see(c.copy.View())
+				p := c.see(c.cache.View())
 				if told := c.told(f); told != "nothing" {
 					last = told
 				}

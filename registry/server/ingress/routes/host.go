@@ -79,7 +79,7 @@ func (h *host) claimants() []*routed {
 }
 
 func (u *routed) mayAnswer() bool {
-	for _, b := range u.copies {
+	for _, b := range u.instances {
 		if b.Address.IsValid() {
 			return true
 		}
@@ -155,7 +155,7 @@ func instancesOf(name route.Route, units []*routed) (all []instance) {
 		if !rule.Forwards() {
 			continue
 		}
-		for c, b := range u.copies {
+		for c, b := range u.instances {
 			b = b.For(rule)
 			all, best = append(all, instance{Copy: c, Backend: b}), max(best, b.Rank)
 		}

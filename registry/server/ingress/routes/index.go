@@ -25,9 +25,9 @@ type index struct {
 	naming   inside.Naming
 
 	// What is out of date until update has run.
-	newUnits    map[unit.Name]bool // their assignments were not looked up yet
-	staleCopies map[ingress.Copy]bool
-	staleHosts  map[route.Host]bool
+	newUnits       map[unit.Name]bool // their assignments were not looked up yet
+	staleInstances map[ingress.Copy]bool
+	staleHosts     map[route.Host]bool
 }
 
 // routed is a unit with routes.
@@ -37,7 +37,7 @@ type routed struct {
 	target registry.Target
 	wakes  bool // it is not launched, but a launched socket unit starts it
 	routing
-	copies map[ingress.Copy]status.Backend // with those of its stand-in
+	instances map[ingress.Copy]status.Backend // with those of its stand-in
 }
 
 // mayWake is also true for a service that is only submitted, as by apply: its socket has it loaded.
@@ -47,8 +47,8 @@ func (u *routed) mayWake() bool {
 
 // machine has copies, which were judged when it had this liveness.
 type machine struct {
-	copies   map[ingress.Copy]bool
-	liveness status.Liveness
+	instances map[ingress.Copy]bool
+	liveness  status.Liveness
 }
 
 // newIndex reads all units.
@@ -56,7 +56,7 @@ func newIndex(p *status.Snapshot, open OpenSecret) *index {
 	x := &index{
 		open: open, datasets: newDatasets(), naming: inside.NamingOf(p.View),
 		units: map[unit.Name]*routed{}, hosts: map[route.Host]*host{}, machines: map[registry.MachineID]*machine{},
-		newUnits: map[unit.Name]bool{}, staleCopies: map[ingress.Copy]bool{}, staleHosts: map[route.Host]bool{},
+		newUnits: map[unit.Name]bool{}, staleInstances: map[ingress.Copy]bool{}, staleHosts: map[route.Host]bool{},
 	}
 	for name, rec := range registry.Under[unit.Name](p.View, registry.UnitsPrefix) {
 		u, _ := registry.Decode[registry.Unit](rec) // one that can't be read has no routes
@@ -79,7 +79,7 @@ func (x *index) note(p *status.Snapshot, key string) registry.MachineID {
 		x.readInstances(p, unit.Name(rest))
 		x.readWoken(p, unit.Name(rest))
 	case registry.AssignmentsPrefix, registry.ObservedPrefix:
-		x.markCopy(name, m)
+		x.markInstance(name, m)
 	case registry.MachinesPrefix, registry.AlivePrefix, registry.SettingsPrefix:
 		x.markMachine(m)
 		return m
@@ -121,15 +121,15 @@ func (x *index) unitOf(name unit.Name) *routed {
 	return x.units[name]
 }
 
-func (x *index) markCopy(name unit.Name, m registry.MachineID) {
+func (x *index) markInstance(name unit.Name, m registry.MachineID) {
 	if x.unitOf(name) != nil {
-		x.staleCopies[ingress.Copy{Unit: name, Machine: m}] = true
+		x.staleInstances[ingress.Copy{Unit: name, Machine: m}] = true
 	}
 }
 
 func (x *index) markMachine(m registry.MachineID) {
 	if known := x.machines[m]; known != nil {
-		maps.Copy(x.staleCopies, known.copies)
+		maps.Copy(x.staleInstances, known.instances)
 	}
 }
 
@@ -158,7 +158,7 @@ func (x *index) readUnit(p *status.Snapshot, name unit.Name, record *registry.Un
 	case len(routing.claims) == 0:
 		return
 	default:
-		u = &routed{name: name, copies: map[ingress.Copy]status.Backend{}}
+		u = &routed{name: name, instances: map[ingress.Copy]status.Backend{}}
 		x.units[name], x.newUnits[name] = u, true
 	}
 	u.set, u.target, u.routing = ownership.SetOf(p.View, name, record.GetSet()), record.GetTarget(), routing
@@ -167,12 +167,12 @@ func (x *index) readUnit(p *status.Snapshot, name unit.Name, record *registry.Un
 	for _, r := range u.claims {
 		x.ensureHost(r.Host).units[name] = u
 	}
-	for c := range u.copies { // a copy's ports depend on the unit's versions
-		x.staleCopies[c] = true
+	for c := range u.instances { // a copy's ports depend on the unit's versions
+		x.staleInstances[c] = true
 	}
 	if len(u.claims) == 0 {
-		for c := range u.copies {
-			x.dropCopy(u, c)
+		for c := range u.instances {
+			x.dropInstance(u, c)
 		}
 		delete(x.units, name)
 	}
@@ -205,8 +205,8 @@ func (x *index) readWoken(p *status.Snapshot, socket unit.Name) {
 // lookupsMax is the number of lookups above which reading the keys of all assignments is cheaper.
 const lookupsMax = 50_000
 
-// findCopies marks the assignments of the units that have just got their first routes.
-func (x *index) findCopies(p *status.Snapshot) {
+// findInstances marks the assignments of the units that have just got their first routes.
+func (x *index) findInstances(p *status.Snapshot) {
 	if len(x.newUnits) == 0 {
 		return
 	}
@@ -215,7 +215,7 @@ func (x *index) findCopies(p *status.Snapshot) {
 	if 2*len(x.newUnits)*len(machines) > lookupsMax {
 		for rest := range registry.Under[string](p.View, registry.AssignmentsPrefix) {
 			m, name, _ := registry.CutMachineUnit(rest)
-			x.markCopy(name, m)
+			x.markInstance(name, m)
 		}
 		return
 	}
@@ -223,35 +223,35 @@ func (x *index) findCopies(p *status.Snapshot) {
 		for _, m := range machines {
 			for _, name := range []unit.Name{u, u.StandIn()} {
 				if _, assigned := p.View.Get(registry.AssignmentKey(m, name)); assigned {
-					x.markCopy(name, m)
+					x.markInstance(name, m)
 				}
 			}
 		}
 	}
 }
 
-// judgeCopies brings the copies up to date, and marks the hosts of those that have changed.
-func (x *index) judgeCopies(p *status.Snapshot) {
+// judgeInstances brings the copies up to date, and marks the hosts of those that have changed.
+func (x *index) judgeInstances(p *status.Snapshot) {
 	// All copies of a machine are judged by one liveness, or drifted would miss some.
-	for c := range x.staleCopies {
+	for c := range x.staleInstances {
 		if known := x.machines[c.Machine]; known != nil && known.liveness != p.Liveness(c.Machine) {
 			known.liveness = p.Liveness(c.Machine)
 			x.markMachine(c.Machine)
 		}
 	}
-	for c := range x.staleCopies {
+	for c := range x.staleInstances {
 		if u := x.unitOf(c.Unit); u != nil {
-			x.judgeCopy(p, u, c)
+			x.judgeInstance(p, u, c)
 		}
 	}
-	x.staleCopies = map[ingress.Copy]bool{} // ranging over a cleared map takes as long as before
+	x.staleInstances = map[ingress.Copy]bool{} // ranging over a cleared map takes as long as before
 }
 
-func (x *index) judgeCopy(p *status.Snapshot, u *routed, c ingress.Copy) {
-	before, had := u.copies[c]
+func (x *index) judgeInstance(p *status.Snapshot, u *routed, c ingress.Copy) {
+	before, had := u.instances[c]
 	if _, assigned := p.View.Get(registry.AssignmentKey(c.Machine, c.Unit)); !assigned {
 		if had {
-			x.dropCopy(u, c)
+			x.dropInstance(u, c)
 			x.markHosts(u)
 		}
 		return
@@ -264,22 +264,22 @@ func (x *index) judgeCopy(p *status.Snapshot, u *routed, c ingress.Copy) {
 	if x.machines[c.Machine] == nil {
 		x.machines[c.Machine] = &machine{map[ingress.Copy]bool{}, p.Liveness(c.Machine)}
 	}
-	u.copies[c], x.machines[c.Machine].copies[c] = now, true
+	u.instances[c], x.machines[c.Machine].instances[c] = now, true
 	x.markHosts(u)
 }
 
-func (x *index) dropCopy(u *routed, c ingress.Copy) {
-	delete(u.copies, c)
+func (x *index) dropInstance(u *routed, c ingress.Copy) {
+	delete(u.instances, c)
 	m := x.machines[c.Machine]
-	if delete(m.copies, c); len(m.copies) == 0 {
+	if delete(m.instances, c); len(m.instances) == 0 {
 		delete(x.machines, c.Machine)
 	}
 }
 
 // update brings all that is marked up to date, and returns the hosts whose entries have changed.
 func (x *index) update(p *status.Snapshot) (changed []*host) {
-	x.findCopies(p)
-	x.judgeCopies(p)
+	x.findInstances(p)
+	x.judgeInstances(p)
 	read := passwordsIn(p, x.open)
 	for name := range x.staleHosts {
 		h := x.hosts[name]

@@ -270,7 +270,7 @@ func describeRoute(p *status.Snapshot, name route.Route, units []*routed) ingres
 	}
 	r.Total = len(r.Instances)
 	for _, u := range units {
-		if u.launched() && !slices.ContainsFunc(slices.Collect(maps.Values(u.copies)), func(b status.Backend) bool { return b.Wanted || b.Address.IsValid() }) {
+		if u.launched() && !slices.ContainsFunc(slices.Collect(maps.Values(u.instances)), func(b status.Backend) bool { return b.Wanted || b.Address.IsValid() }) {
 			r.Total++
 		}
 	}

@@ -129,7 +129,7 @@ func TestReportedPortsMustFitTheFile(t *testing.T) {
 				c, a := newCluster(t), web1.with(tt.keys)
 				c.write(append(a.submitted(), other.stored(), a.assigned(registry.Target_LAUNCHED), a.reported(func(o *registry.Observed) { o.Backend = tt.report }))...)
 				got := c.portsOf()
-				if b, _ := c.see(c.copy.View()).Backend(a.name, "a"); b.Unusable {
+				if b, _ := c.see(c.cache.View()).Backend(a.name, "a"); b.Unusable {
 					got += " ! " + b.Why
 				}
 				if !strings.HasPrefix(got, tt.want) {

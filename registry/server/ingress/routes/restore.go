@@ -44,7 +44,7 @@ func (x *index) lacksAssignments(p *status.Snapshot) bool {
 	}
 	pending := false
 	for name, u := range x.units {
-		if rec, _ := p.View.Get(registry.UnitKey(name)); u.launched() && len(u.copies) == 0 && rec.Created <= cluster.Modified {
+		if rec, _ := p.View.Get(registry.UnitKey(name)); u.launched() && len(u.instances) == 0 && rec.Created <= cluster.Modified {
 			if _, pending = p.View.Get(registry.PendingKey(name)); !pending {
 				return true
 			}

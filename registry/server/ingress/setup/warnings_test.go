@@ -17,7 +17,7 @@ func warningsOf(t *testing.T, r *registry.Ingress, records ...registry.Op) strin
 	store := mem.New(mem.Options{})
 	records = append(records, registry.Op{Key: registry.IngressKey, Value: registry.Encode(r)})
 	_, err := store.Commit(t.Context(), nil, records)
-	mirror := registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	mirror := registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	go mirror.Run(t.Context())
 	if err := errors.Join(err, mirror.Fresh(t.Context())); err != nil {
 		t.Fatal(err)

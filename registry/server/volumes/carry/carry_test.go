@@ -65,7 +65,7 @@ func movingUnits() []registry.Record {
 
 func TestMachineGetsOnlyWhatFollowsItsUnit(t *testing.T) {
 	store := mem.New(mem.Options{First: 2, Records: movingUnits()})
-	copied := registry.NewCopy(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	copied := registry.NewCache(store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	go func() { _ = copied.Run(t.Context()) }()
 	if err := copied.Fresh(t.Context()); err != nil {
 		t.Fatal(err)

@@ -49,8 +49,8 @@ func (c Controller) Run(ctx context.Context) {
 	var known registry.Revision
 	driven := map[string]bool{}
 	for backoff.Sleep(ctx, coalesce) {
-		changed := c.Copy.Changed()
-		if last, _ := c.Copy.Get(registry.LastOperationKey); last.Modified != known && c.Copy.Revision() > 0 {
+		changed := c.Cache.Changed()
+		if last, _ := c.Cache.Get(registry.LastOperationKey); last.Modified != known && c.Cache.Revision() > 0 {
 			before := driven
 			known, driven = last.Modified, map[string]bool{}
 			for _, o := range c.Cached().Operations() {
@@ -83,7 +83,7 @@ type driver struct {
 func (d *driver) run(ctx context.Context) {
 	defer d.setTask(ctx, operation.Task{})
 	for backoff.Sleep(ctx, coalesce) {
-		changed, p := d.Copy.Changed(), d.Cached()
+		changed, p := d.Cache.Changed(), d.Cached()
 		o := p.Operation(d.id)
 		if o == nil || operation.AtRest(o) {
 			return

@@ -73,8 +73,8 @@ func describeNext(ctx context.Context, e *handler.Env, id, revision string) (*vo
 	waiting, cancel := context.WithTimeout(ctx, changeWait)
 	defer cancel()
 	for waiting.Err() == nil {
-		changed := e.Copy.Changed()
-		if rec, _ := e.Copy.Get(registry.OperationKey(id)); strconv.FormatInt(int64(rec.Modified), 10) != revision {
+		changed := e.Cache.Changed()
+		if rec, _ := e.Cache.Get(registry.OperationKey(id)); strconv.FormatInt(int64(rec.Modified), 10) != revision {
 			break
 		}
 		select {

@@ -33,7 +33,7 @@ type world struct {
 	scenario
 	ctx     context.Context
 	store   *mem.Store
-	copy    *registry.Copy
+	cache   *registry.Cache
 	running sync.WaitGroup
 	writer  *handler.Writer
 
@@ -70,11 +70,11 @@ func (w *world) Cached() *status.Snapshot {
 	health := status.Health{Seen: func(_ registry.MachineID, living bool, _ registry.Revision) status.Presence {
 		return status.Presence{Living: living, Missing: time.Now().Add(-time.Hour)}
 	}}
-	return status.New(w.copy.View(), nil, health, time.Now())
+	return status.New(w.cache.View(), nil, health, time.Now())
 }
 
 func (w *world) Fresh(ctx context.Context) (*status.Snapshot, error) {
-	err := w.copy.Fresh(ctx)
+	err := w.cache.Fresh(ctx)
 	return w.Cached(), err
 }
 
@@ -141,7 +141,7 @@ func (w *world) spawn(name string, run func(context.Context)) {
 }
 
 func (w *world) startController(name string) {
-	e := &handler.Env{Machine: registry.MachineID(name), Now: time.Now, Log: slog.New(slog.DiscardHandler), Registry: w, Copy: w.copy}
+	e := &handler.Env{Machine: registry.MachineID(name), Now: time.Now, Log: slog.New(slog.DiscardHandler), Registry: w, Cache: w.cache}
 	w.spawn(name, Controller{Env: e, Writer: w.writer, Do: w.do}.Run)
 }
 
@@ -150,7 +150,7 @@ func newWorld(t *testing.T, s scenario, seed uint64, faults map[int]fault) *worl
 		stop:     map[string]func(){"client": func() {}},
 		machines: map[string]*machine{"a": {volumes: map[string]content{"rows": {origin: "old"}, "wal": {origin: "old"}}}, "b": {volumes: map[string]content{}}}}
 	t.Cleanup(w.running.Wait)
-	w.copy = registry.NewCopy(w.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
+	w.cache = registry.NewCache(w.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
 	w.writer = handler.NewWriter(&handler.Env{Registry: w}, w.store, w.commit)
 	w.put(registry.ClusterKey, &registry.Cluster{Id: "c", Epoch: 1})
 	w.put(registry.LeaderKey, &registry.Leader{Machine: "c1"})
@@ -166,7 +166,7 @@ func newWorld(t *testing.T, s scenario, seed uint64, faults map[int]fault) *worl
 		}
 	}
 	w.round()
-	w.spawn("copy", func(ctx context.Context) { _ = w.copy.Run(ctx) })
+	w.spawn("copy", func(ctx context.Context) { _ = w.cache.Run(ctx) })
 	w.startController("c1")
 	w.startController("c2")
 	return w
@@ -299,7 +299,7 @@ func (w *world) home(volume string) string {
 		return d.Primary
 	}
 	for _, name := range []string{"b", "a"} {
-		spare := slices.ContainsFunc(w.operation().GetSpares(), func(s *registry.SpareCopy) bool { return s.Machine == name && s.Volume == volume })
+		spare := slices.ContainsFunc(w.operation().GetSpares(), func(s *registry.SpareReplica) bool { return s.Machine == name && s.Volume == volume })
 		if _, has := w.machines[name].volumes[volume]; has && !spare {
 			return name
 		}
@@ -332,7 +332,7 @@ func (w *world) replicate(volume string) {
 		standby.volumes[volume], d.BarrierPassed = primary.volumes[volume], d.BarrierAsked
 	}
 	w.put(registry.DatasetKey(volume), d)
-	w.put(registry.CopyReportsOf(registry.MachineID(d.Primary))+volume, &registry.DatasetCopy{Term: d.Term})
+	w.put(registry.ReplicaReportsOf(registry.MachineID(d.Primary))+volume, &registry.DatasetReplica{Term: d.Term})
 }
 
 func (w *world) release() {

@@ -108,7 +108,7 @@ func (h handlers) promote(r *handler.Request, _ api.None) error {
 	return audited(r, Change(r.Context(), h.Writer, r.PathValue("volume"), func(p *status.Snapshot, d status.Dataset) error {
 		primary := p.Called(registry.MachineID(d.Primary))
 		switch {
-		case d.InElection(), d.RunsOnGrant(), p.CopyReport(d, d.Primary).GetSetBack() != nil:
+		case d.InElection(), d.RunsOnGrant(), p.ReplicaReport(d, d.Primary).GetSetBack() != nil:
 			d.AcceptLoss = true
 			return nil
 		case p.StallOf(d, d.Primary) != nil && len(d.Standbys) > 0:

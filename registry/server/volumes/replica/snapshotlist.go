@@ -24,7 +24,7 @@ type listing struct {
 	err     error
 	machine api.MachineName
 	called  string
-	report  *registry.DatasetCopy
+	report  *registry.DatasetReplica
 }
 
 func machineName(p *status.Snapshot, m registry.MachineID) api.MachineName {
@@ -39,7 +39,7 @@ func (h handlers) snapshotsOf(ctx context.Context, p *status.Snapshot, d status.
 	var asking sync.WaitGroup
 	for i, id := range d.Machines() {
 		m, l := registry.MachineID(id), &listings[i]
-		l.machine, l.called, l.report = machineName(p, m), p.Called(m), p.CopyReport(d, id)
+		l.machine, l.called, l.report = machineName(p, m), p.Called(m), p.ReplicaReport(d, id)
 		asking.Go(func() {
 			l.DatasetSnapshots, l.err = askMachine(ctx, h.Remote, p, d, m, calls.LocalSnapshotsCall, api.None{})
 		})

@@ -14,9 +14,9 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
-// Copy mirrors ranges of the registry in memory, for callers that read a lot. It
+// Cache mirrors ranges of the registry in memory, for callers that read a lot. It
 // compares itself with the registry now and then. It is safe for use by many goroutines.
-type Copy struct {
+type Cache struct {
 	store       Store
 	ranges      []Range
 	log         *slog.Logger
@@ -29,9 +29,9 @@ type Copy struct {
 	changed  chan struct{}
 }
 
-// NewCopy makes an empty copy of ranges, which must not overlap; Run fills it.
-func NewCopy(store Store, ranges []Range, log *slog.Logger) *Copy {
-	return &Copy{
+// NewCache makes an empty cache of ranges, which must not overlap; Run fills it.
+func NewCache(store Store, ranges []Range, log *slog.Logger) *Cache {
+	return &Cache{
 		store:    store,
 		ranges:   ranges,
 		log:      log,
@@ -41,20 +41,20 @@ func NewCopy(store Store, ranges []Range, log *slog.Logger) *Copy {
 	}
 }
 
-// Subscribe registers f to be called with all changes, in order, once the copy has
+// Subscribe registers f to be called with all changes, in order, once the cache has
 // them. The initial contents come in parts, and only the last part has a Revision.
-// If Err is set, the copy can't be kept up to date just now; the next call without
-// Err says that it can again. Call Subscribe before Run. The copy waits while f runs.
-func (c *Copy) Subscribe(f func(Changes)) { c.subscribers = append(c.subscribers, f) }
+// If Err is set, the cache can't be kept up to date just now; the next call without
+// Err says that it can again. Call Subscribe before Run. The cache waits while f runs.
+func (c *Cache) Subscribe(f func(Changes)) { c.subscribers = append(c.subscribers, f) }
 
-func (c *Copy) notify(news Changes) {
+func (c *Cache) notify(news Changes) {
 	for _, f := range c.subscribers {
 		f(news)
 	}
 }
 
-// Run keeps the copy up to date until ctx ends, and returns ctx's error, or ErrRestored.
-func (c *Copy) Run(ctx context.Context) error {
+// Run keeps the cache up to date until ctx ends, and returns ctx's error, or ErrRestored.
+func (c *Cache) Run(ctx context.Context) error {
 	var listed []packedmap.Change // memory for the parts of the first list
 	return Follow(ctx, c.store, c.ranges, Following{
 		Snapshot: func(r Range, p Part) {
@@ -106,7 +106,7 @@ func record(e packedmap.Entry) Record {
 	return Record{Key: e.Key, Value: e.Value, Created: Revision(e.Created), Modified: Revision(e.Modified), Lease: LeaseID(e.Lease)}
 }
 
-func (c *Copy) apply(r Range, changes []packedmap.Change, told Revision) {
+func (c *Cache) apply(r Range, changes []packedmap.Change, told Revision) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.records.Apply(changes)
@@ -121,47 +121,47 @@ func (c *Copy) apply(r Range, changes []packedmap.Change, told Revision) {
 }
 
 // Get returns one record.
-func (c *Copy) Get(key string) (Record, bool) {
+func (c *Cache) Get(key string) (Record, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e, ok := c.records.Get(key)
 	return record(e), ok
 }
 
-// View returns the copy as it is now; it never changes and costs next to nothing.
-func (c *Copy) View() View {
+// View returns the cache as it is now; it never changes and costs next to nothing.
+func (c *Cache) View() View {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return View{records: c.records.Clone(), revision: slices.Min(c.revision)}
 }
 
 // Revision is the one up to which all ranges are known; 0 before they are.
-func (c *Copy) Revision() Revision {
+func (c *Cache) Revision() Revision {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Min(c.revision)
 }
 
-// Age is how long ago the registry last confirmed or changed the copy. In
+// Age is how long ago the registry last confirmed or changed the cache. In
 // an idle cluster only Fresh makes it small again.
-func (c *Copy) Age() time.Duration {
+func (c *Cache) Age() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return time.Since(c.seen)
 }
 
 // Changed returns a channel that is closed at the next change or confirmation.
-// Take it before looking at the copy, so that none is missed.
-func (c *Copy) Changed() <-chan struct{} {
+// Take it before looking at the cache, so that none is missed.
+func (c *Cache) Changed() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.changed
 }
 
-// Fresh waits until the copy has everything that was in the registry when it
+// Fresh waits until the cache has everything that was in the registry when it
 // was called. Without an answer it returns ErrNoAnswer or ctx's error, and the
-// copy may be used as an old one; Age says how old.
-func (c *Copy) Fresh(ctx context.Context) error {
+// cache may be used as an old one; Age says how old.
+func (c *Cache) Fresh(ctx context.Context) error {
 	now, err := c.store.Range(ctx, Single(ClusterKey))
 	if err != nil {
 		return fmt.Errorf("refresh the copy of the registry: %w", err)

@@ -76,10 +76,10 @@ func heap() float64 {
 	return float64(m.HeapAlloc)
 }
 
-// BenchmarkCopy measures a copy of a million units with their assignments and
+// BenchmarkCache measures a cache of a million units with their assignments and
 // observations: its memory, compared with the records' keys and values, and the
 // time to fill it.
-func BenchmarkCopy(b *testing.B) {
+func BenchmarkCache(b *testing.B) {
 	const units = 1_000_000
 	store := written{units: units, machines: 1000}
 	var raw float64
@@ -91,7 +91,7 @@ func BenchmarkCopy(b *testing.B) {
 	for b.Loop() {
 		before := heap()
 		ctx, cancel := context.WithCancel(b.Context())
-		mirror := registry.NewCopy(store, []registry.Range{registry.Everything()}, quiet)
+		mirror := registry.NewCache(store, []registry.Range{registry.Everything()}, quiet)
 		ended := make(chan struct{})
 		go func() { _ = mirror.Run(ctx); close(ended) }()
 		for changed := mirror.Changed(); mirror.Revision() == 0; changed = mirror.Changed() {

@@ -8,8 +8,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// Copy describes the data that one machine has of a dataset.
-type Copy struct {
+// Replica describes the data that one machine has of a dataset.
+type Replica struct {
 	Machine  string
 	Term     *registry.Term      // the latest term on the machine's disk
 	HeldIn   *registry.Term      // the last term in which the machine was the primary
@@ -17,8 +17,8 @@ type Copy struct {
 	Newest   registry.SnapshotID // the newest complete snapshot; zero: there is none
 }
 
-func (c Copy) hasSnapshot() bool { return c.Newest != registry.SnapshotID{} }
-func (c Copy) hasData() bool     { return c.Writable || c.hasSnapshot() }
+func (c Replica) hasSnapshot() bool { return c.Newest != registry.SnapshotID{} }
+func (c Replica) hasData() bool     { return c.Writable || c.hasSnapshot() }
 
 // Role is the task that an order gives a machine.
 type Role string
@@ -33,7 +33,7 @@ const (
 
 // RoleIn returns the machine's role under an order, which must not be nil. A machine without data
 // follows an order of any term, because a new dataset of the same name counts its terms anew.
-func (c Copy) RoleIn(order *registry.Dataset) Role {
+func (c Replica) RoleIn(order *registry.Dataset) Role {
 	switch {
 	case order.Term.Compare(c.Term) < 0 && c.hasData():
 		return Refuse
@@ -49,14 +49,14 @@ func (c Copy) RoleIn(order *registry.Dataset) Role {
 
 // IsToDrop says that the machine is no longer to have a copy. Data stays during an election, which
 // may find that no other copy is left, and while the machine is retiring: no standby may have its writes.
-func (c Copy) IsToDrop(order *registry.Dataset) bool {
+func (c Replica) IsToDrop(order *registry.Dataset) bool {
 	mayBeNeeded := c.hasData() && (order.InElection() || slices.Contains(order.GetRetiring(), c.Machine))
 	return slices.Contains(order.GetDropped(), c.Machine) && !mayBeNeeded
 }
 
 // NextState returns the state that a machine must have on its disk before it acts under an order.
 // Storing that state closes all earlier terms.
-func NextState(stored *registry.DatasetCopy, order *registry.Dataset, machine string) *registry.DatasetCopy {
+func NextState(stored *registry.DatasetReplica, order *registry.Dataset, machine string) *registry.DatasetReplica {
 	next := proto.CloneOf(stored)
 	next.Term = order.Term
 	next.Volumes = order.Volumes
@@ -77,17 +77,17 @@ func NextState(stored *registry.DatasetCopy, order *registry.Dataset, machine st
 type Source string
 
 const (
-	WritableCopy   Source = "the writable copy"
-	NewestSnapshot Source = "the newest snapshot"
-	NewVolumes     Source = "new volumes"
-	NoSource       Source = "nothing" // the machine lacks the data, and must not serve
+	WritableReplica Source = "the writable copy"
+	NewestSnapshot  Source = "the newest snapshot"
+	NewVolumes      Source = "new volumes"
+	NoSource        Source = "nothing" // the machine lacks the data, and must not serve
 )
 
 // SourceFor returns the data with which the machine can be the primary of an order.
-func (c Copy) SourceFor(order *registry.Dataset) Source {
+func (c Replica) SourceFor(order *registry.Dataset) Source {
 	switch {
 	case c.Writable:
-		return WritableCopy
+		return WritableReplica
 	case order.Origin != "" && c.hasReachedOrigin(order):
 		return NewestSnapshot
 	case !order.Started && !c.hasSnapshot():
@@ -97,13 +97,13 @@ func (c Copy) SourceFor(order *registry.Dataset) Source {
 }
 
 // hasReachedOrigin also accepts a snapshot after the origin, which a hand-over may have brought.
-func (c Copy) hasReachedOrigin(order *registry.Dataset) bool {
+func (c Replica) hasReachedOrigin(order *registry.Dataset) bool {
 	return Precedes(registry.ParseSnapshotID(order.Origin), c.Newest.String())
 }
 
 // LacksOrigin says that a primary's copy is from before the snapshot with which it took over, as
 // after its disk was reverted.
-func (c Copy) LacksOrigin(order *registry.Dataset) bool {
+func (c Replica) LacksOrigin(order *registry.Dataset) bool {
 	if !c.Writable {
 		return c.hasSnapshot() && !c.hasReachedOrigin(order)
 	}
@@ -128,6 +128,6 @@ func Precedes(id registry.SnapshotID, name string) bool {
 
 // HasHandedOver says that a primary's successor has every write. final is the snapshot that the
 // primary took after its units had left; zero: it has taken none yet.
-func (c Copy) HasHandedOver(final, successorHas registry.SnapshotID) bool {
+func (c Replica) HasHandedOver(final, successorHas registry.SnapshotID) bool {
 	return final != registry.SnapshotID{} && successorHas == c.Newest
 }

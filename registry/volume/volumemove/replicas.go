@@ -6,8 +6,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// Copy is what the two machines say about the copy of a volume.
-type Copy struct {
+// Replica is what the two machines say about the copy of a volume.
+type Replica struct {
 	Name   string
 	Survey api.VolumeSurvey
 	Room   api.VolumeRoom
@@ -15,7 +15,7 @@ type Copy struct {
 
 // CheckCopies returns an error if the target can't take all the volumes whole. The notes say what
 // will be left out.
-func CheckCopies(copies []Copy, target string, dropAttributes bool) (notes []string, err error) {
+func CheckCopies(copies []Replica, target string, dropAttributes bool) (notes []string, err error) {
 	var names []string
 	var bytes, files int64
 	for _, c := range copies {
