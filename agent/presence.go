@@ -379,8 +379,8 @@ func (p *presence) register(ctx context.Context) error {
 // identity free, one gets it.
 func (p *presence) commit(ctx context.Context, alive registry.Record, ops []registry.Op) error {
 	removed := registry.RemovedKey(p.ID)
-	_, err := p.Store.Commit(ctx, []registry.Guard{{Key: removed}, {Key: registry.AliveKey(p.ID), Modified: alive.Modified}}, ops)
-	if !errors.Is(err, registry.ErrGuard) {
+	_, err := p.Store.Commit(ctx, []registry.Precondition{{Key: removed}, {Key: registry.AliveKey(p.ID), Modified: alive.Modified}}, ops)
+	if !errors.Is(err, registry.ErrPrecondition) {
 		return err
 	}
 	if _, mark, _ := readRecord[registry.Removed](ctx, p.Store, removed); mark.Key != "" {
@@ -416,9 +416,9 @@ func (p *presence) leave(ctx context.Context, shutdown bool) error {
 	away := &registry.Away{SinceUnixMs: time.Now().UnixMilli(), Shutdown: shutdown, Incarnation: p.Incarnation}
 	op := registry.Op{Key: registry.AwayKey(p.ID), Value: registry.Encode(away)}
 	told := p.fence.now()
-	_, err := p.Store.Commit(ctx, []registry.Guard{{Key: registry.RemovedKey(p.ID)}}, []registry.Op{op})
+	_, err := p.Store.Commit(ctx, []registry.Precondition{{Key: registry.RemovedKey(p.ID)}}, []registry.Op{op})
 	switch {
-	case errors.Is(err, registry.ErrGuard):
+	case errors.Is(err, registry.ErrPrecondition):
 		return nil // nobody waits for a machine that was removed
 	case err != nil:
 		return fmt.Errorf("mark machine %s away: %w", p.ID, err)

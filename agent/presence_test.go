@@ -148,8 +148,8 @@ type answersLate struct {
 	meanwhile func()
 }
 
-func (s *answersLate) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
-	revision, err := s.Store.Commit(ctx, guards, ops)
+func (s *answersLate) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+	revision, err := s.Store.Commit(ctx, preconditions, ops)
 	if s.meanwhile != nil {
 		s.meanwhile()
 		s.meanwhile = nil

@@ -25,13 +25,13 @@ type stall struct {
 	until  time.Time
 }
 
-func (s slowStore) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (s slowStore) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	stall := s.stall.Load()
 	stalled := stall != nil && len(ops) > 0 && strings.HasPrefix(ops[0].Key, stall.prefix)
 	if stalled && !backoff.Sleep(ctx, time.Until(stall.until)) {
 		return 0, ctx.Err()
 	}
-	return s.Store.Commit(ctx, guards, ops)
+	return s.Store.Commit(ctx, preconditions, ops)
 }
 
 // wantDelayedStart fails if the unit's generation is ever reported with a reason: clusterctl and

@@ -26,7 +26,7 @@ const (
 // committer writes changes under one leadership.
 type committer struct {
 	store  registry.Records
-	leader registry.Guard
+	leader registry.Precondition
 	log    *slog.Logger
 }
 
@@ -83,14 +83,14 @@ func batches(changes []state.Change, opsMax int) [][]state.Change {
 			machines++
 		}
 		bytes := registry.SizeOf(c.Ops...)
-		for _, g := range c.Guards {
+		for _, g := range c.Preconditions {
 			bytes += len(g.Key)
 		}
-		if i > first && (guards+len(c.Guards) > opsMax || ops+len(c.Ops) > opsMax || size+bytes > registry.BatchBytes || machines > spread) {
+		if i > first && (guards+len(c.Preconditions) > opsMax || ops+len(c.Ops) > opsMax || size+bytes > registry.BatchBytes || machines > spread) {
 			out = append(out, sorted[first:i:i])
 			first, guards, ops, size, machines = i, 1, 0, 0, 1
 		}
-		guards += len(c.Guards)
+		guards += len(c.Preconditions)
 		ops += len(c.Ops)
 		size += bytes
 	}
@@ -115,7 +115,7 @@ func byMachine(changes []state.Change) []state.Change {
 	return sorted
 }
 
-// write commits a batch. One whose guards don't hold is halved, until the
+// write commits a batch. One whose preconditions don't hold is halved, until the
 // outdated change stands alone; that one is dropped.
 func (k *committer) write(ctx context.Context, batch []state.Change) outcome {
 	if ctx.Err() != nil {
@@ -128,13 +128,13 @@ func (k *committer) write(ctx context.Context, batch []state.Change) outcome {
 			k.logChange(c)
 		}
 		return outcome{written: []registry.Revision{revision}}
-	case errors.Is(err, registry.ErrGuard) && !k.leads(ctx):
+	case errors.Is(err, registry.ErrPrecondition) && !k.leads(ctx):
 		return outcome{undone: units(batch), deposed: true}
-	case (errors.Is(err, registry.ErrGuard) || errors.Is(err, registry.ErrInvalid)) && len(batch) > 1:
+	case (errors.Is(err, registry.ErrPrecondition) || errors.Is(err, registry.ErrInvalid)) && len(batch) > 1:
 		first := k.write(ctx, batch[:len(batch)/2])
 		first.add(k.write(ctx, batch[len(batch)/2:]))
 		return first
-	case errors.Is(err, registry.ErrGuard):
+	case errors.Is(err, registry.ErrPrecondition):
 		k.log.Debug("change outdated", "change", batch[0].String())
 	case ctx.Err() == nil:
 		k.log.Warn("changes not written", "changes", len(batch), "first", batch[0].String(), "error", err)
@@ -146,20 +146,20 @@ func (k *committer) write(ctx context.Context, batch []state.Change) outcome {
 func (k *committer) try(ctx context.Context, batch []state.Change) (registry.Revision, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()
-	guards := make([]registry.Guard, 1, 1+2*len(batch))
-	guards[0] = k.leader
+	preconditions := make([]registry.Precondition, 1, 1+2*len(batch))
+	preconditions[0] = k.leader
 	guarded := make(map[string]bool, len(batch))
 	ops := make([]registry.Op, 0, 2*len(batch))
 	for _, c := range batch {
-		for _, g := range c.Guards {
+		for _, g := range c.Preconditions {
 			if !guarded[g.Key] {
 				guarded[g.Key] = true
-				guards = append(guards, g)
+				preconditions = append(preconditions, g)
 			}
 		}
 		ops = append(ops, c.Ops...)
 	}
-	return k.store.Commit(ctx, guards, ops)
+	return k.store.Commit(ctx, preconditions, ops)
 }
 
 // leads says whether the leadership still holds, as far as the registry answers.
@@ -168,7 +168,7 @@ func (k *committer) leads(ctx context.Context) bool {
 	defer cancel()
 	now, err := k.store.Range(ctx, registry.Single(k.leader.Key))
 	if err != nil {
-		return true // not known; the guard prevents any harm
+		return true // not known; the precondition prevents any harm
 	}
 	return len(now.Records) == 1 && now.Records[0].Modified == k.leader.Modified
 }

@@ -31,7 +31,7 @@ func (e *Engine) campaign(ctx context.Context, me *registry.Leader) (*registry.L
 
 // awaitAdmission waits while this program is below the floor. The copy may be behind, so it returns
 // the condition that the floor is still the same.
-func (e *Engine) awaitAdmission(ctx context.Context, own version.Number) registry.Guard {
+func (e *Engine) awaitAdmission(ctx context.Context, own version.Number) registry.Precondition {
 	for isFirst := true; ; isFirst = false {
 		changed := e.config.Cache.Changed()
 		view := e.config.Cache.View()
@@ -50,7 +50,7 @@ func (e *Engine) awaitAdmission(ctx context.Context, own version.Number) registr
 }
 
 // awaitOtherFloor returns when sameFloor no longer holds, or ctx ends.
-func (e *Engine) awaitOtherFloor(ctx context.Context, sameFloor registry.Guard) {
+func (e *Engine) awaitOtherFloor(ctx context.Context, sameFloor registry.Precondition) {
 	for ctx.Err() == nil {
 		changed := e.config.Cache.Changed()
 		if e.config.Cache.View().Unchanged(registry.FloorKey) != sameFloor {

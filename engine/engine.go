@@ -54,7 +54,7 @@ type Config struct {
 	// WhileLeading is other work that only the leader does. It is called each
 	// time this engine is elected, with the guard that every write of it must
 	// carry, and returns when ctx ends; nil: there is none.
-	WhileLeading func(ctx context.Context, guard registry.Guard)
+	WhileLeading func(ctx context.Context, precondition registry.Precondition)
 	// Metrics is told what this engine does; nil: nobody wants to know.
 	Metrics Meter
 }
@@ -163,7 +163,7 @@ func (e *Engine) lead(ctx context.Context, l *loop, leadership *registry.Leaders
 	defer cancel()
 	var side sync.WaitGroup
 	if also := e.config.WhileLeading; also != nil {
-		side.Go(func() { also(work, leadership.Guard()) })
+		side.Go(func() { also(work, leadership.Precondition()) })
 	}
 	l.lead(work, newTerm(e, leadership))
 	cancel()

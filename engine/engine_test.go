@@ -102,9 +102,9 @@ func TestWhileLeadingEndsBeforeTheLeadership(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		refused := make(chan error, 1)
 		mirror := registry.NewCache(w.store, []registry.Range{registry.Everything()}, w.log)
-		e, err := New(Config{Store: w.store, Cache: mirror, Machine: "m1", Log: w.log, WhileLeading: func(ctx context.Context, guard registry.Guard) {
+		e, err := New(Config{Store: w.store, Cache: mirror, Machine: "m1", Log: w.log, WhileLeading: func(ctx context.Context, precondition registry.Precondition) {
 			<-ctx.Done()
-			_, err := w.store.Commit(context.WithoutCancel(ctx), []registry.Guard{guard}, []registry.Op{{Key: "events/1"}})
+			_, err := w.store.Commit(context.WithoutCancel(ctx), []registry.Precondition{precondition}, []registry.Op{{Key: "events/1"}})
 			refused <- err
 		}})
 		must(t, err)
@@ -299,7 +299,7 @@ func TestManyUnitsAtOnce(t *testing.T) {
 func (w *world) committer() committer {
 	w.t.Helper()
 	w.put(registry.LeaderKey, &registry.Leader{Machine: "m1"})
-	leader := registry.Guard{Key: registry.LeaderKey, Modified: w.records(registry.Single(registry.LeaderKey))[0].Modified}
+	leader := registry.Precondition{Key: registry.LeaderKey, Modified: w.records(registry.Single(registry.LeaderKey))[0].Modified}
 	return committer{store: w.store, leader: leader, log: w.log}
 }
 
@@ -342,7 +342,7 @@ func TestBatchesStayWithinATransaction(t *testing.T) {
 		guards, ops := 1, 0
 		seen := map[registry.MachineID]bool{}
 		for _, c := range b {
-			guards, ops = guards+len(c.Guards), ops+len(c.Ops)
+			guards, ops = guards+len(c.Preconditions), ops+len(c.Ops)
 			seen[c.Machine] = true
 		}
 		machines, total = machines+len(seen), total+len(b)
@@ -378,18 +378,18 @@ type belated struct {
 	late  chan error
 }
 
-func (s *belated) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (s *belated) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if !strings.HasPrefix(ops[0].Key, registry.AssignmentsPrefix) {
-		return s.Store.Commit(ctx, guards, ops)
+		return s.Store.Commit(ctx, preconditions, ops)
 	}
 	if s.first == nil {
 		s.first = func() error {
-			_, err := s.Store.Commit(context.Background(), guards, ops)
+			_, err := s.Store.Commit(context.Background(), preconditions, ops)
 			return err
 		}
 		return 0, fmt.Errorf("write: %w", registry.ErrNoAnswer)
 	}
-	at, err := s.Store.Commit(ctx, guards, ops)
+	at, err := s.Store.Commit(ctx, preconditions, ops)
 	s.late <- s.first()
 	return at, err
 }
@@ -406,8 +406,8 @@ func TestLateWriteIsRefused(t *testing.T) {
 		synctest.Wait()
 		w.say("unit a.service launched g2 MachineMetadata=region=us")
 		time.Sleep(time.Minute)
-		if err := <-store.late; !errors.Is(err, registry.ErrGuard) {
-			t.Errorf("the late write: %v, want %v", err, registry.ErrGuard)
+		if err := <-store.late; !errors.Is(err, registry.ErrPrecondition) {
+			t.Errorf("the late write: %v, want %v", err, registry.ErrPrecondition)
 		}
 		w.settles("m2/a.service launched")
 	})

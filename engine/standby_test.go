@@ -205,11 +205,11 @@ type slow struct {
 	paused chan struct{} // closed: go on
 }
 
-func (s *slow) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (s *slow) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if strings.HasPrefix(ops[0].Key, registry.AssignmentsPrefix) {
 		<-s.paused
 	}
-	return s.Store.Commit(context.WithoutCancel(ctx), guards, ops)
+	return s.Store.Commit(context.WithoutCancel(ctx), preconditions, ops)
 }
 
 func TestLookWhileAssignmentsAreWritten(t *testing.T) {

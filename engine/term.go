@@ -16,7 +16,7 @@ import (
 // term is one leadership's work over the loop's index.
 type term struct {
 	commit      committer
-	fence       func(context.Context) (registry.Guard, error)
+	fence       func(context.Context) (registry.Precondition, error)
 	inspections <-chan inspection
 	unsure      bool          // a write without an answer may still commit
 	askAt       time.Time     // when the fence is tried again
@@ -32,10 +32,10 @@ type term struct {
 // before which nothing is decided: at first that of the election, since the
 // last leader's writes are all older, then that of our own last write.
 func newTerm(e *Engine, l *registry.Leadership) *term {
-	leader := l.Guard()
+	leader := l.Precondition()
 	return &term{
 		// Since its creation nothing has written the leader's record; a fence will.
-		commit:      committer{store: e.config.Store, leader: registry.Guard{Key: leader.Key, Modified: leader.Created}, log: e.log},
+		commit:      committer{store: e.config.Store, leader: registry.Precondition{Key: leader.Key, Modified: leader.Created}, log: e.log},
 		fence:       l.Fence,
 		inspections: e.inspections,
 		first:       e.timing.Retry,

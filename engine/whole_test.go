@@ -57,15 +57,15 @@ type unsure struct {
 	fates *rand.Rand
 }
 
-func (s *unsure) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (s *unsure) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	s.mu.Lock()
 	fate := s.fates.IntN(10)
 	s.mu.Unlock()
 	if s.calm.Load() || fate > 1 {
-		return s.Store.Commit(ctx, guards, ops)
+		return s.Store.Commit(ctx, preconditions, ops)
 	}
 	if fate == 1 {
-		_, _ = s.Store.Commit(ctx, guards, ops)
+		_, _ = s.Store.Commit(ctx, preconditions, ops)
 	}
 	return 0, fmt.Errorf("write: %w", registry.ErrNoAnswer)
 }

@@ -472,7 +472,7 @@ func (w *world) carryOut(changes []state.Change) string {
 	w.t.Helper()
 	var lines []string
 	for _, c := range changes {
-		if _, err := w.store.Commit(context.Background(), c.Guards, c.Ops); err != nil {
+		if _, err := w.store.Commit(context.Background(), c.Preconditions, c.Ops); err != nil {
 			w.t.Fatalf("%s: %v", c, err)
 		}
 		lines = append(lines, w.tell(c))

@@ -41,11 +41,11 @@ func Batches(ops []Op) iter.Seq[[]Op] {
 // CheckTransaction returns ErrInvalid for what no Store takes: more than
 // most operations or guards, an empty key, a key put twice, or put and deleted
 // at once.
-func CheckTransaction(guards []Guard, ops []Op, most int) error {
-	if len(guards) > most || len(ops) > most {
-		return fmt.Errorf("%d guards and %d operations, at most %d of each: %w", len(guards), len(ops), most, ErrInvalid)
+func CheckTransaction(preconditions []Precondition, ops []Op, most int) error {
+	if len(preconditions) > most || len(ops) > most {
+		return fmt.Errorf("%d guards and %d operations, at most %d of each: %w", len(preconditions), len(ops), most, ErrInvalid)
 	}
-	for _, g := range guards {
+	for _, g := range preconditions {
 		if g.Key == "" {
 			return fmt.Errorf("guard without a key: %w", ErrInvalid)
 		}

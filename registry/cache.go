@@ -251,9 +251,9 @@ func (v View) File(h unit.Hash) []byte {
 }
 
 // Unchanged is the condition that a record is still as the view has it, or still absent.
-func (v View) Unchanged(key string) Guard {
+func (v View) Unchanged(key string) Precondition {
 	rec, _ := v.Get(key)
-	return Guard{Key: key, Modified: rec.Modified}
+	return Precondition{Key: key, Modified: rec.Modified}
 }
 
 // Under goes through the records whose keys begin with prefix, each with the rest of its key.

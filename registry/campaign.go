@@ -15,37 +15,37 @@ import (
 // write made under it carries Guard, or that of the last Fence, so that none
 // commits later on.
 type Leadership struct {
-	store  Store
-	lease  LeaseID
-	guard  Guard
-	cancel context.CancelFunc
-	ended  sync.WaitGroup
-	done   chan struct{}
+	store        Store
+	lease        LeaseID
+	precondition Precondition
+	cancel       context.CancelFunc
+	ended        sync.WaitGroup
+	done         chan struct{}
 }
 
-// Guard is the condition that this leadership, and no later one, still holds.
-func (l *Leadership) Guard() Guard { return l.guard }
+// Precondition is the condition that this leadership, and no later one, still holds.
+func (l *Leadership) Precondition() Precondition { return l.precondition }
 
 // Fence stops writes whose answer was lost and that may still be on their way, by
 // writing the leader's record again. Writes guarded by the record's former modification
-// can't commit any more; later ones need the guard that Fence returns. It does not stop
-// writes guarded by Guard. An error is the registry's, or ErrGuard if another machine
-// leads; it comes with the guard of the record as it was read.
-func (l *Leadership) Fence(ctx context.Context) (Guard, error) {
+// can't commit any more; later ones need the precondition that Fence returns. It does not stop
+// writes guarded by Guard. An error is the registry's, or ErrPrecondition if another machine
+// leads; it comes with the precondition of the record as it was read.
+func (l *Leadership) Fence(ctx context.Context) (Precondition, error) {
 	now, err := l.store.Range(ctx, Single(LeaderKey))
 	if err != nil {
-		return Guard{}, fmt.Errorf("fence off late writes: %w", err)
+		return Precondition{}, fmt.Errorf("fence off late writes: %w", err)
 	}
-	if len(now.Records) == 0 || now.Records[0].Created != l.guard.Created {
-		return Guard{}, fmt.Errorf("fence off late writes: another engine leads: %w", ErrGuard)
+	if len(now.Records) == 0 || now.Records[0].Created != l.precondition.Created {
+		return Precondition{}, fmt.Errorf("fence off late writes: another engine leads: %w", ErrPrecondition)
 	}
 	rec := now.Records[0]
-	before := Guard{Key: LeaderKey, Modified: rec.Modified}
-	at, err := l.store.Commit(ctx, []Guard{before}, []Op{{Key: LeaderKey, Value: rec.Value, Lease: l.lease}})
+	before := Precondition{Key: LeaderKey, Modified: rec.Modified}
+	at, err := l.store.Commit(ctx, []Precondition{before}, []Op{{Key: LeaderKey, Value: rec.Value, Lease: l.lease}})
 	if err != nil {
 		return before, fmt.Errorf("fence off late writes: %w", err)
 	}
-	return Guard{Key: LeaderKey, Modified: at}, nil
+	return Precondition{Key: LeaderKey, Modified: at}, nil
 }
 
 // Done is closed once the lease may have run out: counted from before the last
@@ -83,7 +83,7 @@ func (l *Leadership) Resign(ctx context.Context) error {
 // ttl and is kept alive each keepAlive, which must be less than half of ttl. A
 // machine that was removed from the cluster never leads, and nor does one whose conditions fail.
 func Campaign(
-	ctx context.Context, store Store, me *Leader, ttl, keepAlive time.Duration, log *slog.Logger, conditions ...Guard,
+	ctx context.Context, store Store, me *Leader, ttl, keepAlive time.Duration, log *slog.Logger, conditions ...Precondition,
 ) (*Leadership, error) {
 	if keepAlive <= 0 || keepAlive*2 >= ttl {
 		return nil, fmt.Errorf("campaign: a keep-alive each %v is too rare for a lease of %v: %w", keepAlive, ttl, ErrInvalid)
@@ -118,7 +118,7 @@ type candidate struct {
 	keepAlive time.Duration
 	log       *slog.Logger
 
-	conditions []Guard
+	conditions []Precondition
 	refusals   int // of its claims, since it has last seen a leader
 }
 
@@ -142,7 +142,7 @@ func (c *candidate) try(ctx context.Context) (*Leadership, error) {
 	}
 	c.refusals++
 	if c.refusals > refusalsMax {
-		return nil, ErrGuard // so that Campaign pauses
+		return nil, ErrPrecondition // so that Campaign pauses
 	}
 	return nil, nil
 }
@@ -154,9 +154,9 @@ func (c *candidate) claim(ctx context.Context) (*Leadership, error) {
 	if err != nil {
 		return nil, err
 	}
-	vacant := Guard{Key: LeaderKey}
-	guards := append([]Guard{{Key: c.removed}, vacant}, c.conditions...)
-	_, err = c.store.Commit(ctx, guards, []Op{{Key: LeaderKey, Value: c.value, Lease: lease}})
+	vacant := Precondition{Key: LeaderKey}
+	preconditions := append([]Precondition{{Key: c.removed}, vacant}, c.conditions...)
+	_, err = c.store.Commit(ctx, preconditions, []Op{{Key: LeaderKey, Value: c.value, Lease: lease}})
 	won, lost := c.outcome(ctx, lease, err)
 	if won == nil {
 		c.dropLease(ctx, lease)
@@ -168,7 +168,7 @@ func (c *candidate) claim(ctx context.Context) (*Leadership, error) {
 // outcome finds out whether a commit whose answer was err made lease's holder
 // the leader: it reads what is there, as an unanswered commit may have been done.
 func (c *candidate) outcome(ctx context.Context, lease LeaseID, err error) (*Record, error) {
-	if errors.Is(err, ErrGuard) {
+	if errors.Is(err, ErrPrecondition) {
 		if mark, err := c.store.Range(ctx, Single(c.removed)); err == nil && len(mark.Records) > 0 {
 			return nil, ErrRemoved
 		}
@@ -211,11 +211,11 @@ func (c *candidate) awaitVacancy(ctx context.Context, after Revision) error {
 func (c *candidate) lead(lease LeaseID, won Record, asked time.Time) *Leadership {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &Leadership{
-		store:  c.store,
-		lease:  lease,
-		guard:  Guard{Key: LeaderKey, Created: won.Created},
-		cancel: cancel,
-		done:   make(chan struct{}),
+		store:        c.store,
+		lease:        lease,
+		precondition: Precondition{Key: LeaderKey, Created: won.Created},
+		cancel:       cancel,
+		done:         make(chan struct{}),
 	}
 	l.ended.Go(func() {
 		defer close(l.done)

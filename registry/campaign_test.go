@@ -85,7 +85,7 @@ func TestLateWriteOfAPausedLeaderFailsItsGuard(t *testing.T) {
 		first := &unkept{Store: store}
 		old := campaign(t, t.Context(), first, "m1")
 		write := func(l *registry.Leadership, value string) error {
-			_, err := store.Commit(t.Context(), []registry.Guard{l.Guard()}, []registry.Op{{Key: "assignments/m1/a.service", Value: []byte(value)}})
+			_, err := store.Commit(t.Context(), []registry.Precondition{l.Precondition()}, []registry.Op{{Key: "assignments/m1/a.service", Value: []byte(value)}})
 			return err
 		}
 		must(t, write(old, "old"))
@@ -94,7 +94,7 @@ func TestLateWriteOfAPausedLeaderFailsItsGuard(t *testing.T) {
 		if !over(old) {
 			t.Error("the second leads before the first knows that it doesn't")
 		}
-		if err := write(old, "late"); !errors.Is(err, registry.ErrGuard) {
+		if err := write(old, "late"); !errors.Is(err, registry.ErrPrecondition) {
 			t.Errorf("late write: got %v, want ErrGuard", err)
 		}
 		if err := write(next, "new"); err != nil {
@@ -195,11 +195,11 @@ type unhelpful struct {
 	err error
 }
 
-func (s *unhelpful) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (s *unhelpful) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if errors.Is(s.err, registry.ErrFull) {
 		return 0, s.err
 	}
-	at, err := s.Store.Commit(ctx, guards, ops)
+	at, err := s.Store.Commit(ctx, preconditions, ops)
 	if s.err != nil {
 		return 0, s.err
 	}
@@ -214,18 +214,18 @@ func TestFence(t *testing.T) {
 		store := &unhelpful{Store: mem.New(mem.Options{})}
 		l := campaign(t, t.Context(), store, "m1")
 		defer func() { _ = l.Resign(t.Context()) }()
-		write := func(under registry.Guard) error {
-			_, err := store.Store.Commit(t.Context(), []registry.Guard{under}, []registry.Op{{Key: "assignments/m1/a.service"}})
+		write := func(under registry.Precondition) error {
+			_, err := store.Store.Commit(t.Context(), []registry.Precondition{under}, []registry.Op{{Key: "assignments/m1/a.service"}})
 			return err
 		}
-		first := registry.Guard{Key: registry.LeaderKey, Modified: l.Guard().Created}
+		first := registry.Precondition{Key: registry.LeaderKey, Modified: l.Precondition().Created}
 		must(t, write(first))
 		second, err := l.Fence(t.Context())
 		must(t, err)
-		if err := write(first); !errors.Is(err, registry.ErrGuard) {
+		if err := write(first); !errors.Is(err, registry.ErrPrecondition) {
 			t.Errorf("a write from before the fence: %v", err)
 		}
-		if err := errors.Join(write(second), write(l.Guard())); err != nil {
+		if err := errors.Join(write(second), write(l.Precondition())); err != nil {
 			t.Errorf("writes after the fence: %v", err)
 		}
 		store.err = registry.ErrNoAnswer

@@ -56,8 +56,8 @@ func IsDNSSecret(view View, name string) bool {
 	return name != "" && Lookup[Ingress](view, IngressKey).GetDnsSecret() == name
 }
 
-// KeptGuardsKey is the key of the [KeptGuards].
-const KeptGuardsKey = "cluster/kept-guards"
+// KeptAccessRulesKey is the key of the [KeptAccessRules].
+const KeptAccessRulesKey = "cluster/kept-guards"
 
 // IngressChangeKey is the key of the [IngressChange].
 const IngressChangeKey = "cluster/last-ingress-change"

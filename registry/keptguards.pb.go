@@ -23,35 +23,35 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// KeptGuards is kept under cluster/kept-guards. It is about guards of routes that the units no longer
+// KeptAccessRules is kept under cluster/kept-guards. It is about guards of routes that the units no longer
 // have, although nobody has taken them out.
-type KeptGuards struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`                                                                                                                  // of the cluster, when the next three fields were written
-	Reported      []string               `protobuf:"bytes,3,rep,name=reported,proto3" json:"reported,omitempty"`                                                                                                             // the ingress machines that have reported to have no table
-	Witnessed     bool                   `protobuf:"varint,4,opt,name=witnessed,proto3" json:"witnessed,omitempty"`                                                                                                          // an ingress machine has reported the guards of its table
-	Settled       []string               `protobuf:"bytes,5,rep,name=settled,proto3" json:"settled,omitempty"`                                                                                                               // routes that have left lost, and that no late report brings back
-	Lost          map[string]*LostGuard  `protobuf:"bytes,6,rep,name=lost,proto3" json:"lost,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                           // by route: what a restore has undone; such a route is refused
-	DroppedUnixMs map[string]int64       `protobuf:"bytes,7,rep,name=dropped_unix_ms,json=droppedUnixMs,proto3" json:"dropped_unix_ms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by route: the time of the rollback whose guards an admin has dropped
+type KeptAccessRules struct {
+	state         protoimpl.MessageState     `protogen:"open.v1"`
+	Version       uint32                     `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Epoch         uint64                     `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`                                                                                                                  // of the cluster, when the next three fields were written
+	Reported      []string                   `protobuf:"bytes,3,rep,name=reported,proto3" json:"reported,omitempty"`                                                                                                             // the ingress machines that have reported to have no table
+	Witnessed     bool                       `protobuf:"varint,4,opt,name=witnessed,proto3" json:"witnessed,omitempty"`                                                                                                          // an ingress machine has reported the access rules of its table
+	Settled       []string                   `protobuf:"bytes,5,rep,name=settled,proto3" json:"settled,omitempty"`                                                                                                               // routes that have left lost, and that no late report brings back
+	Lost          map[string]*LostAccessRule `protobuf:"bytes,6,rep,name=lost,proto3" json:"lost,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                           // by route: what a restore has undone; such a route is refused
+	DroppedUnixMs map[string]int64           `protobuf:"bytes,7,rep,name=dropped_unix_ms,json=droppedUnixMs,proto3" json:"dropped_unix_ms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by route: the time of the rollback whose access rules an admin has dropped
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *KeptGuards) Reset() {
-	*x = KeptGuards{}
+func (x *KeptAccessRules) Reset() {
+	*x = KeptAccessRules{}
 	mi := &file_registry_keptguards_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *KeptGuards) String() string {
+func (x *KeptAccessRules) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*KeptGuards) ProtoMessage() {}
+func (*KeptAccessRules) ProtoMessage() {}
 
-func (x *KeptGuards) ProtoReflect() protoreflect.Message {
+func (x *KeptAccessRules) ProtoReflect() protoreflect.Message {
 	mi := &file_registry_keptguards_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -63,62 +63,62 @@ func (x *KeptGuards) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use KeptGuards.ProtoReflect.Descriptor instead.
-func (*KeptGuards) Descriptor() ([]byte, []int) {
+// Deprecated: Use KeptAccessRules.ProtoReflect.Descriptor instead.
+func (*KeptAccessRules) Descriptor() ([]byte, []int) {
 	return file_registry_keptguards_proto_rawDescGZIP(), []int{0}
 }
 
-func (x *KeptGuards) GetVersion() uint32 {
+func (x *KeptAccessRules) GetVersion() uint32 {
 	if x != nil {
 		return x.Version
 	}
 	return 0
 }
 
-func (x *KeptGuards) GetEpoch() uint64 {
+func (x *KeptAccessRules) GetEpoch() uint64 {
 	if x != nil {
 		return x.Epoch
 	}
 	return 0
 }
 
-func (x *KeptGuards) GetReported() []string {
+func (x *KeptAccessRules) GetReported() []string {
 	if x != nil {
 		return x.Reported
 	}
 	return nil
 }
 
-func (x *KeptGuards) GetWitnessed() bool {
+func (x *KeptAccessRules) GetWitnessed() bool {
 	if x != nil {
 		return x.Witnessed
 	}
 	return false
 }
 
-func (x *KeptGuards) GetSettled() []string {
+func (x *KeptAccessRules) GetSettled() []string {
 	if x != nil {
 		return x.Settled
 	}
 	return nil
 }
 
-func (x *KeptGuards) GetLost() map[string]*LostGuard {
+func (x *KeptAccessRules) GetLost() map[string]*LostAccessRule {
 	if x != nil {
 		return x.Lost
 	}
 	return nil
 }
 
-func (x *KeptGuards) GetDroppedUnixMs() map[string]int64 {
+func (x *KeptAccessRules) GetDroppedUnixMs() map[string]int64 {
 	if x != nil {
 		return x.DroppedUnixMs
 	}
 	return nil
 }
 
-// LostGuard is how a route was guarded before a restore.
-type LostGuard struct {
+// LostAccessRule is how a route was guarded before a restore.
+type LostAccessRule struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Guards          string                 `protobuf:"bytes,1,opt,name=guards,proto3" json:"guards,omitempty"`                                             // as in Route=
 	PasswordsUnixMs int64                  `protobuf:"varint,2,opt,name=passwords_unix_ms,json=passwordsUnixMs,proto3" json:"passwords_unix_ms,omitempty"` // when its secret was set
@@ -126,20 +126,20 @@ type LostGuard struct {
 	sizeCache       protoimpl.SizeCache
 }
 
-func (x *LostGuard) Reset() {
-	*x = LostGuard{}
+func (x *LostAccessRule) Reset() {
+	*x = LostAccessRule{}
 	mi := &file_registry_keptguards_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *LostGuard) String() string {
+func (x *LostAccessRule) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*LostGuard) ProtoMessage() {}
+func (*LostAccessRule) ProtoMessage() {}
 
-func (x *LostGuard) ProtoReflect() protoreflect.Message {
+func (x *LostAccessRule) ProtoReflect() protoreflect.Message {
 	mi := &file_registry_keptguards_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -151,19 +151,19 @@ func (x *LostGuard) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use LostGuard.ProtoReflect.Descriptor instead.
-func (*LostGuard) Descriptor() ([]byte, []int) {
+// Deprecated: Use LostAccessRule.ProtoReflect.Descriptor instead.
+func (*LostAccessRule) Descriptor() ([]byte, []int) {
 	return file_registry_keptguards_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *LostGuard) GetGuards() string {
+func (x *LostAccessRule) GetGuards() string {
 	if x != nil {
 		return x.Guards
 	}
 	return ""
 }
 
-func (x *LostGuard) GetPasswordsUnixMs() int64 {
+func (x *LostAccessRule) GetPasswordsUnixMs() int64 {
 	if x != nil {
 		return x.PasswordsUnixMs
 	}
@@ -174,23 +174,22 @@ var File_registry_keptguards_proto protoreflect.FileDescriptor
 
 const file_registry_keptguards_proto_rawDesc = "" +
 	"\n" +
-	"\x19registry/keptguards.proto\x12\x11clusterd.registry\"\xc0\x03\n" +
-	"\n" +
-	"KeptGuards\x12\x18\n" +
+	"\x19registry/keptguards.proto\x12\x11clusterd.registry\"\xd4\x03\n" +
+	"\x0fKeptAccessRules\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x1a\n" +
 	"\breported\x18\x03 \x03(\tR\breported\x12\x1c\n" +
 	"\twitnessed\x18\x04 \x01(\bR\twitnessed\x12\x18\n" +
-	"\asettled\x18\x05 \x03(\tR\asettled\x12;\n" +
-	"\x04lost\x18\x06 \x03(\v2'.clusterd.registry.KeptGuards.LostEntryR\x04lost\x12X\n" +
-	"\x0fdropped_unix_ms\x18\a \x03(\v20.clusterd.registry.KeptGuards.DroppedUnixMsEntryR\rdroppedUnixMs\x1aU\n" +
+	"\asettled\x18\x05 \x03(\tR\asettled\x12@\n" +
+	"\x04lost\x18\x06 \x03(\v2,.clusterd.registry.KeptAccessRules.LostEntryR\x04lost\x12]\n" +
+	"\x0fdropped_unix_ms\x18\a \x03(\v25.clusterd.registry.KeptAccessRules.DroppedUnixMsEntryR\rdroppedUnixMs\x1aZ\n" +
 	"\tLostEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
-	"\x05value\x18\x02 \x01(\v2\x1c.clusterd.registry.LostGuardR\x05value:\x028\x01\x1a@\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x127\n" +
+	"\x05value\x18\x02 \x01(\v2!.clusterd.registry.LostAccessRuleR\x05value:\x028\x01\x1a@\n" +
 	"\x12DroppedUnixMsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"O\n" +
-	"\tLostGuard\x12\x16\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"T\n" +
+	"\x0eLostAccessRule\x12\x16\n" +
 	"\x06guards\x18\x01 \x01(\tR\x06guards\x12*\n" +
 	"\x11passwords_unix_ms\x18\x02 \x01(\x03R\x0fpasswordsUnixMsB'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
@@ -208,15 +207,15 @@ func file_registry_keptguards_proto_rawDescGZIP() []byte {
 
 var file_registry_keptguards_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_registry_keptguards_proto_goTypes = []any{
-	(*KeptGuards)(nil), // 0: clusterd.registry.KeptGuards
-	(*LostGuard)(nil),  // 1: clusterd.registry.LostGuard
-	nil,                // 2: clusterd.registry.KeptGuards.LostEntry
-	nil,                // 3: clusterd.registry.KeptGuards.DroppedUnixMsEntry
+	(*KeptAccessRules)(nil), // 0: clusterd.registry.KeptAccessRules
+	(*LostAccessRule)(nil),  // 1: clusterd.registry.LostAccessRule
+	nil,                     // 2: clusterd.registry.KeptAccessRules.LostEntry
+	nil,                     // 3: clusterd.registry.KeptAccessRules.DroppedUnixMsEntry
 }
 var file_registry_keptguards_proto_depIdxs = []int32{
-	2, // 0: clusterd.registry.KeptGuards.lost:type_name -> clusterd.registry.KeptGuards.LostEntry
-	3, // 1: clusterd.registry.KeptGuards.dropped_unix_ms:type_name -> clusterd.registry.KeptGuards.DroppedUnixMsEntry
-	1, // 2: clusterd.registry.KeptGuards.LostEntry.value:type_name -> clusterd.registry.LostGuard
+	2, // 0: clusterd.registry.KeptAccessRules.lost:type_name -> clusterd.registry.KeptAccessRules.LostEntry
+	3, // 1: clusterd.registry.KeptAccessRules.dropped_unix_ms:type_name -> clusterd.registry.KeptAccessRules.DroppedUnixMsEntry
+	1, // 2: clusterd.registry.KeptAccessRules.LostEntry.value:type_name -> clusterd.registry.LostAccessRule
 	3, // [3:3] is the sub-list for method output_type
 	3, // [3:3] is the sub-list for method input_type
 	3, // [3:3] is the sub-list for extension type_name

@@ -11,8 +11,8 @@ import (
 var (
 	// ErrNotFound says that a record is not there.
 	ErrNotFound = errors.New("not in the registry")
-	// ErrGuard says that a transaction's guard did not hold; nothing was written.
-	ErrGuard = errors.New("the registry changed meanwhile")
+	// ErrPrecondition says that a transaction's guard did not hold; nothing was written.
+	ErrPrecondition = errors.New("the registry changed meanwhile")
 	// ErrCompacted says that a watch asked for revisions that are no longer kept:
 	// list again and watch from there.
 	ErrCompacted = errors.New("revision no longer kept")
@@ -41,7 +41,7 @@ var (
 // Undone says whether a Commit that ended with err has certainly written nothing,
 // and never will: after any other error it may have, or still may.
 func Undone(err error) bool {
-	return slices.ContainsFunc([]error{ErrGuard, ErrInvalid, ErrRefused, ErrFull}, func(sure error) bool { return errors.Is(err, sure) })
+	return slices.ContainsFunc([]error{ErrPrecondition, ErrInvalid, ErrRefused, ErrFull}, func(sure error) bool { return errors.Is(err, sure) })
 }
 
 // Unanswered says whether a call to the registry ran out of its own time, or of its caller's.
@@ -88,9 +88,9 @@ type Listing struct {
 	KeysOnly bool     // leave the values out
 }
 
-// Guard is a condition of a transaction. Exactly one of the two is compared:
+// Precondition is a condition of a transaction. Exactly one of the two is compared:
 // Created when it is set, else Modified, where 0 means that the key is absent.
-type Guard struct {
+type Precondition struct {
 	Key      string
 	Created  Revision
 	Modified Revision
@@ -148,8 +148,8 @@ type Records interface {
 	// After any error, continue after the last part that was delivered.
 	List(ctx context.Context, r Range, how Listing, each func(Part)) error
 	// Commit does all ops in one transaction if all guards hold, else none and
-	// returns ErrGuard. It returns the revision after it.
-	Commit(ctx context.Context, guards []Guard, ops []Op) (Revision, error)
+	// returns ErrPrecondition. It returns the revision after it.
+	Commit(ctx context.Context, preconditions []Precondition, ops []Op) (Revision, error)
 	// OpsMax is how many operations, and how many guards, Commit takes: OpsMin or more.
 	OpsMax() int
 }

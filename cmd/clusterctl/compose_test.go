@@ -47,7 +47,7 @@ func obey(ts *testscript.TestScript, _ bool, _ []string) {
 			for _, rec := range snapshot.Records {
 				if done[rec.Key] != rec.Modified {
 					done[rec.Key] = rec.Modified
-					_, _ = c.store.Commit(ctx, []registry.Guard{{Key: rec.Key, Modified: rec.Modified}}, carriedOut(rec)) // a newer change has its own turn
+					_, _ = c.store.Commit(ctx, []registry.Precondition{{Key: rec.Key, Modified: rec.Modified}}, carriedOut(rec)) // a newer change has its own turn
 				}
 			}
 			watching, stop := context.WithCancel(ctx)

@@ -20,8 +20,8 @@ import (
 // begins with "slow" is left as it is.
 type releasingStore struct{ *mem.Store }
 
-func (s releasingStore) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
-	revision, err := s.Store.Commit(ctx, guards, ops)
+func (s releasingStore) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+	revision, err := s.Store.Commit(ctx, preconditions, ops)
 	i := slices.IndexFunc(ops, func(op registry.Op) bool { return strings.HasPrefix(op.Key, registry.SetsPrefix) })
 	if err != nil || i < 0 {
 		return revision, err

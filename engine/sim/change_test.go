@@ -221,7 +221,7 @@ func (m *machine) remove() {
 	if leader, err := registry.Decode[registry.Leader](m.latest[registry.LeaderKey]); err == nil && leader.Machine == string(m.id) {
 		ops = append(ops, registry.Op{Delete: registry.Single(registry.LeaderKey)})
 	}
-	if _, err := m.commit([]registry.Guard{{Key: registry.AliveKey(m.id)}}, ops); err != nil {
+	if _, err := m.commit([]registry.Precondition{{Key: registry.AliveKey(m.id)}}, ops); err != nil {
 		m.meanwhile(time.Second, m.remove)
 		return
 	}

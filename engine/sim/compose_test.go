@@ -176,7 +176,7 @@ func (w *world) release(d directory, want registry.ReleasePhase, within time.Dur
 	for _, text := range slices.Compact(slices.Sorted(maps.Values(d))) {
 		ops = append(ops, registry.Op{Key: registry.FileKey(unit.HashOf([]byte(text))), Value: []byte(text)})
 	}
-	if _, err := w.commit([]registry.Guard{p.Guard}, ops); err != nil {
+	if _, err := w.commit([]registry.Precondition{p.Precondition}, ops); err != nil {
 		panic(err)
 	}
 	w.run(0) // the next release must see this one, even if no time passes

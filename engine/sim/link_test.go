@@ -139,14 +139,14 @@ func (l *link) List(ctx context.Context, r registry.Range, how registry.Listing,
 	return nil
 }
 
-func (l *link) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (l *link) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	text := "write"
 	for _, op := range ops {
 		text += " " + op.Key + op.Delete.From
 	}
 	var at registry.Revision
 	err := l.call(ctx, text, func() (err error) {
-		if at, err = l.commit(guards, ops); err == nil {
+		if at, err = l.commit(preconditions, ops); err == nil {
 			l.actsFor(text)
 		}
 		return err
@@ -158,13 +158,13 @@ func (l *link) Commit(ctx context.Context, guards []registry.Guard, ops []regist
 }
 
 // commit is the registry's handling of a transaction. A full registry takes deletions only.
-func (w *world) commit(guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (w *world) commit(preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	for _, op := range ops {
 		if w.full && op.Key != "" {
 			return 0, fmt.Errorf("write: %w", registry.ErrFull)
 		}
 	}
-	return w.store.Commit(context.Background(), guards, ops)
+	return w.store.Commit(context.Background(), preconditions, ops)
 }
 
 func (l *link) OpsMax() int { return registry.OpsMin }

@@ -238,7 +238,7 @@ func (d *driver) apply(step operation.Step) bool {
 	if len(step.Ops) == 0 {
 		return false
 	}
-	if _, err := d.commit(step.Guards, step.Ops); err != nil {
+	if _, err := d.commit(step.Preconditions, step.Ops); err != nil {
 		return false
 	}
 	for _, op := range step.Ops {

@@ -164,8 +164,8 @@ func (w *world) apply(who string, d directory, back bool) {
 	}
 	r := w.dice(who + " writes")
 	w.after(r.upTo(pick(r, 5*latency, time.Second)), func() {
-		switch _, err := w.commit([]registry.Guard{p.Guard}, ops); {
-		case errors.Is(err, registry.ErrGuard):
+		switch _, err := w.commit([]registry.Precondition{p.Precondition}, ops); {
+		case errors.Is(err, registry.ErrPrecondition):
 			w.apply(who, d, back)
 		case errors.Is(err, registry.ErrNoAnswer), errors.Is(err, registry.ErrFull):
 			w.after(3*time.Second, func() { w.apply(who, d, back) })

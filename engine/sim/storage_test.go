@@ -277,7 +277,7 @@ func (s *storageStory) remove() {
 	now := status.New(s.machines[i].run.mirror.View(), nil, status.Health{}, time.Now())
 	plan, err := machines.PlanRemoval(now, s.home.name, true, machines.Mark{Who: "operator", At: time.Now()})
 	if err == nil {
-		_, err = s.commit(plan.Guards, plan.Ops)
+		_, err = s.commit(plan.Preconditions, plan.Ops)
 	}
 	if err != nil {
 		s.broken("remove %s: %v", s.home.name, err)

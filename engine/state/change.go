@@ -13,25 +13,25 @@ import (
 
 // Change is what is written together or not at all.
 type Change struct {
-	Unit    unit.Name          // empty for files
-	Set     string             // the set that it is about, instead of a unit; empty: none
-	Machine registry.MachineID // the one it is for; empty for none
-	Guards  []registry.Guard
-	Ops     []registry.Op
-	Leaves  registry.MachineID // where it was; empty unless it moves
-	Note    string             // for the log
-	Reason  string
-	Event   string // its kind in clusterctl events; empty: it only cleans up after an event
+	Unit          unit.Name          // empty for files
+	Set           string             // the set that it is about, instead of a unit; empty: none
+	Machine       registry.MachineID // the one it is for; empty for none
+	Preconditions []registry.Precondition
+	Ops           []registry.Op
+	Leaves        registry.MachineID // where it was; empty unless it moves
+	Note          string             // for the log
+	Reason        string
+	Event         string // its kind in clusterctl events; empty: it only cleans up after an event
 }
 
-// Guard adds the condition that a record was last modified then; 0: that it doesn't exist.
-func (c *Change) Guard(key string, modified registry.Revision) {
-	c.Guards = append(c.Guards, registry.Guard{Key: key, Modified: modified})
+// Require adds the condition that a record was last modified then; 0: that it doesn't exist.
+func (c *Change) Require(key string, modified registry.Revision) {
+	c.Preconditions = append(c.Preconditions, registry.Precondition{Key: key, Modified: modified})
 }
 
-// Put writes a record, with a guard.
+// Put writes a record, with a precondition.
 func (c *Change) Put(key string, m registry.Message, modified registry.Revision) {
-	c.Guard(key, modified)
+	c.Require(key, modified)
 	c.Ops = append(c.Ops, registry.Op{Key: key, Value: registry.Encode(m)})
 }
 
@@ -42,9 +42,9 @@ func (c *Change) Place(id registry.MachineID, name unit.Name, a *registry.Assign
 	c.Ops = append(c.Ops, registry.Op{Key: registry.AssignmentKey(id, name), Value: registry.Encode(a)})
 }
 
-// Delete deletes a record, with a guard.
+// Delete deletes a record, with a precondition.
 func (c *Change) Delete(key string, modified registry.Revision) {
-	c.Guard(key, modified)
+	c.Require(key, modified)
 	c.Ops = append(c.Ops, registry.Op{Delete: registry.Single(key)})
 }
 
@@ -57,10 +57,10 @@ func (c *Change) Touches(key string) bool {
 	return slices.ContainsFunc(c.Ops, func(op registry.Op) bool { return op.Key == key || op.Delete.From == key })
 }
 
-// Guarded adds the condition that the unit's record is still the one decided on.
-func (c Change) Guarded(u *Unit) Change {
+// Requires adds the condition that the unit's record is still the one decided on.
+func (c Change) Requires(u *Unit) Change {
 	if len(c.Ops) > 0 {
-		c.Guard(registry.UnitKey(u.Name), u.Modified)
+		c.Require(registry.UnitKey(u.Name), u.Modified)
 	}
 	return c
 }

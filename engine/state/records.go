@@ -217,7 +217,7 @@ func ReadEvent[T any, P registry.MessageOf[T]](rd *Records, e registry.Event) P 
 	return Read[T, P](rd, e.Record)
 }
 
-// Modified is the guard of a record after e: 0 when it is gone.
+// Modified is the precondition of a record after e: 0 when it is gone.
 func Modified(e registry.Event) registry.Revision {
 	if e.Deleted {
 		return 0

@@ -88,7 +88,7 @@ func ProblemOf(err error) *Problem {
 		out.Status = http.StatusNotFound
 	case errors.Is(err, registry.ErrRefused):
 		out.Status = http.StatusForbidden
-	case errors.Is(err, registry.ErrGuard):
+	case errors.Is(err, registry.ErrPrecondition):
 		out.Status = http.StatusConflict
 	}
 	return out

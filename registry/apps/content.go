@@ -27,14 +27,14 @@ type View interface {
 const partBytes = registry.BatchBytes / 2
 
 // Read returns a set's record, which is empty if there is none, and the guard that it is unchanged.
-func Read(view Records, set string) (*registry.Set, registry.Guard, error) {
+func Read(view Records, set string) (*registry.Set, registry.Precondition, error) {
 	rec, there := view.Get(registry.SetKey(set))
-	guard := registry.Guard{Key: registry.SetKey(set), Modified: rec.Modified}
+	precondition := registry.Precondition{Key: registry.SetKey(set), Modified: rec.Modified}
 	if !there {
-		return &registry.Set{}, guard, nil
+		return &registry.Set{}, precondition, nil
 	}
 	record, err := registry.Decode[registry.Set](rec)
-	return record, guard, err
+	return record, precondition, err
 }
 
 // Latest returns a set's newest release; nil if it has none.

@@ -44,11 +44,11 @@ type Request struct {
 
 // Proposal is what has to be written to begin a release.
 type Proposal struct {
-	Release *registry.Release
-	Content *registry.ReleaseContent
-	Files   []registry.Op // to be written first; they have no effect by themselves
-	Guard   registry.Guard
-	Set     []registry.Op // none: the release that is under way is the same, and is in Release
+	Release      *registry.Release
+	Content      *registry.ReleaseContent
+	Files        []registry.Op // to be written first; they have no effect by themselves
+	Precondition registry.Precondition
+	Set          []registry.Op // none: the release that is under way is the same, and is in Release
 }
 
 // member is a unit of a release.
@@ -65,7 +65,7 @@ type member struct {
 // are, and goes back to what they had before both. Waiting releases are canceled, unless the new one
 // is the first of them.
 func Propose(view View, r Request) (Proposal, error) {
-	record, guard, err := Read(view, r.Set)
+	record, precondition, err := Read(view, r.Set)
 	if err != nil {
 		return Proposal{}, err
 	}
@@ -81,7 +81,7 @@ func Propose(view View, r Request) (Proposal, error) {
 	present := unitsOf(view, r.Set, r.Units)
 	members := compare(view, r, present, unfinished(latest, underWay, present))
 	addEarlierDigests(members, r.Units, present)
-	p := Proposal{Release: release, Guard: guard}
+	p := Proposal{Release: release, Precondition: precondition}
 	if p.Content, err = arrange(members, r.Text); err != nil {
 		return Proposal{}, err
 	}
@@ -102,7 +102,7 @@ func Propose(view View, r Request) (Proposal, error) {
 	trimQueue(record)
 	record.ShortNames = r.ShortNames
 	record.ClosedNames = r.ClosedNames
-	p.Set = []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}
+	p.Set = []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}}
 	return p, nil
 }
 

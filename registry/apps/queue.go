@@ -52,7 +52,7 @@ func Due(s *registry.Set) *registry.Release {
 // Enqueue is [Propose] for a release that has to wait. r.Release has its Turn, and removes are the units
 // that it may remove. The proposal's content is what the release would do to the present units.
 func Enqueue(view View, r Request, removes []unit.Name) (Proposal, error) {
-	record, guard, err := Read(view, r.Set)
+	record, precondition, err := Read(view, r.Set)
 	if err != nil {
 		return Proposal{}, err
 	}
@@ -62,7 +62,7 @@ func Enqueue(view View, r Request, removes []unit.Name) (Proposal, error) {
 		return Proposal{Release: last, Content: lastContent}, nil
 	}
 	members := compare(view, r, unitsOf(view, r.Set, r.Units), nil)
-	p := Proposal{Release: proto.CloneOf(r.Release), Guard: guard}
+	p := Proposal{Release: proto.CloneOf(r.Release), Precondition: precondition}
 	p.Content, err = arrange(members, r.Text)
 	if err != nil {
 		return Proposal{}, err
@@ -84,7 +84,7 @@ func Enqueue(view View, r Request, removes []unit.Name) (Proposal, error) {
 		return Proposal{}, api.Conflict("set %s: %d releases wait already, and no more fit; try again later, or replace them all with --interrupt",
 			r.Set, len(Waiting(record))-1)
 	}
-	p.Set = []registry.Op{{Key: guard.Key, Value: value}}
+	p.Set = []registry.Op{{Key: precondition.Key, Value: value}}
 	return p, nil
 }
 

@@ -17,15 +17,15 @@ const touchedMax = 32
 //
 // A rollback that was planned before must not be committed afterwards, nor this after a rollback. So
 // it is guarded by the units and sets that name the image, and changes a key that guards each rollback.
-func (r *Room) GiveUp(v Verdict, record *Record) (guards []registry.Guard, ops []registry.Op) {
+func (r *Room) GiveUp(v Verdict, record *Record) (preconditions []registry.Precondition, ops []registry.Op) {
 	view := r.p.View
-	guards = []registry.Guard{view.Unchanged(registry.ImageKey(record.ID))}
+	preconditions = []registry.Precondition{view.Unchanged(registry.ImageKey(record.ID))}
 	ops = []registry.Op{
 		{Delete: registry.Single(registry.ImageKey(record.ID))},
 		{Delete: registry.Single(registry.ImageOrdersOf(r.machine) + record.ID)},
 	}
 	if len(v.Mentions) == 0 || !record.IsPushed() {
-		return guards, ops
+		return preconditions, ops
 	}
 	ops = append(ops, registry.Op{Key: registry.GivenUpImagesPrefix + record.ID, Value: registry.Encode(record.Image)})
 	ops = append(ops, registry.Op{Key: registry.LastImageKey, Value: []byte(record.ID)})
@@ -35,15 +35,15 @@ func (r *Room) GiveUp(v Verdict, record *Record) (guards []registry.Guard, ops [
 		sets = append(sets, registry.SetKey(m.Set))
 	}
 	for _, key := range firstDistinct(units) {
-		guards = append(guards, view.Unchanged(key))
+		preconditions = append(preconditions, view.Unchanged(key))
 	}
 	for _, key := range firstDistinct(sets) {
 		if rec, isThere := view.Get(key); isThere {
-			guards = append(guards, view.Unchanged(key))
+			preconditions = append(preconditions, view.Unchanged(key))
 			ops = append(ops, registry.Op{Key: key, Value: rec.Value})
 		}
 	}
-	return guards, ops
+	return preconditions, ops
 }
 
 func firstDistinct(keys []string) []string {

@@ -53,9 +53,9 @@ func newShop(t *testing.T) *shop {
 	return s
 }
 
-func (s *shop) commit(guards []registry.Guard, ops ...registry.Op) {
+func (s *shop) commit(preconditions []registry.Precondition, ops ...registry.Op) {
 	s.Helper()
-	if _, err := s.store.Commit(s.Context(), guards, ops); err != nil {
+	if _, err := s.store.Commit(s.Context(), preconditions, ops); err != nil {
 		s.Fatal(err)
 	}
 }
@@ -163,19 +163,19 @@ func TestOnlyTheUnitsMachineKeepsAPulledImage(t *testing.T) {
 
 func TestAGivenUpImageIsKnownUntilItIsPushedAgain(t *testing.T) {
 	s := newShop(t)
-	giveUp := func(n int) ([]registry.Guard, []registry.Op) {
+	giveUp := func(n int) ([]registry.Precondition, []registry.Op) {
 		room := RoomOf(s.snapshot(), "m1")
 		v := room.Judge(refOf(n), Asker{})
 		return room.GiveUp(v, v.Records[0])
 	}
 	isGone := func(n int) bool { return FindGivenUp(s.snapshot(), "web.service", "shop", s.unit.History[5-n]) != "" }
 	rollback := s.snapshot().View.Unchanged(registry.LastImageKey)
-	guards, ops := giveUp(1)
-	s.commit(guards, ops...)
+	preconditions, ops := giveUp(1)
+	s.commit(preconditions, ops...)
 	if !isGone(1) || isGone(2) {
 		t.Errorf("gone are the first: %v, the second: %v", isGone(1), isGone(2))
 	}
-	if _, err := s.store.Commit(s.Context(), []registry.Guard{rollback}, ops[:1]); err == nil {
+	if _, err := s.store.Commit(s.Context(), []registry.Precondition{rollback}, ops[:1]); err == nil {
 		t.Error("a rollback that was planned before is committed")
 	}
 	s.push(1, 100*hourMs, nil)
@@ -183,10 +183,10 @@ func TestAGivenUpImageIsKnownUntilItIsPushedAgain(t *testing.T) {
 		t.Error("it is gone after its push")
 	}
 
-	guards, ops = giveUp(2)
+	preconditions, ops = giveUp(2)
 	registry.AddVersion(s.unit, s.unit.History[3])
 	s.put(registry.UnitKey("web.service"), s.unit)
-	if _, err := s.store.Commit(s.Context(), guards, ops); err == nil {
+	if _, err := s.store.Commit(s.Context(), preconditions, ops); err == nil {
 		t.Error("an image is given up after a rollback to it")
 	}
 }

@@ -19,18 +19,18 @@ type Confirmation struct {
 	Missing []string `json:"missing,omitempty"` // the host names of the machines that may serve earlier guards
 }
 
-// ConfirmCall asks no machine unless the caller sees a route with a guard or confirm=; with secret=,
+// ConfirmCall asks no machine unless the caller sees a route with an access rule or confirm=; with secret=,
 // one that takes its passwords from there.
 var ConfirmCall = api.Call[api.None, Confirmation]{Method: "GET", Path: "/routes/confirmation", Query: "secret", Allow: api.ForOperators | api.ForDeployers,
 	Summary: "Wait until all ingress machines have the present guards"}
 
-// GuardSum identifies whom a table keeps out, and which answers it holds; empty: none.
+// AccessRuleSum identifies whom a table keeps out, and which answers it holds; empty: none.
 // Viewers see it, so no password goes into it.
-type GuardSum string
+type AccessRuleSum string
 
-// GuardSum covers guards and confirm=. t may be nil. Machines of two releases compare their sums
+// AccessRuleSum covers guards and confirm=. t may be nil. Machines of two releases compare their sums
 // during an upgrade, so the same table must keep the same sum.
-func (t *Table) GuardSum() GuardSum {
+func (t *Table) AccessRuleSum() AccessRuleSum {
 	if t == nil {
 		return ""
 	}
@@ -38,7 +38,7 @@ func (t *Table) GuardSum() GuardSum {
 }
 
 // sumOfAlways covers confirm=always, confirm-get= and TCP routes.
-func (t *Table) sumOfAlways() GuardSum {
+func (t *Table) sumOfAlways() AccessRuleSum {
 	var lines []byte
 	for _, h := range t.Hosts {
 		for _, r := range h.Routes {
@@ -58,11 +58,11 @@ func (t *Table) sumOfAlways() GuardSum {
 	if lines == nil {
 		return ""
 	}
-	return GuardSum(fmt.Sprintf("/%x", sha256.Sum256(lines)))
+	return AccessRuleSum(fmt.Sprintf("/%x", sha256.Sum256(lines)))
 }
 
 // sumOfConfirms leaves out the primaries: a proxy that asks a former one gets no confirmation.
-func (t *Table) sumOfConfirms() GuardSum {
+func (t *Table) sumOfConfirms() AccessRuleSum {
 	confirming := map[route.Host]bool{}
 	for _, h := range t.Hosts {
 		if slices.ContainsFunc(h.Routes, func(r Route) bool { return r.Confirm }) {
@@ -84,11 +84,11 @@ func (t *Table) sumOfConfirms() GuardSum {
 			}
 		}
 	}
-	return GuardSum("+" + hex.EncodeToString(sum.Sum(nil)))
+	return AccessRuleSum("+" + hex.EncodeToString(sum.Sum(nil)))
 }
 
 // sumOfGuards covers the guarded routes and their public exceptions.
-func (t *Table) sumOfGuards() GuardSum {
+func (t *Table) sumOfGuards() AccessRuleSum {
 	guarded := map[route.Host]bool{}
 	for _, h := range t.Hosts {
 		if slices.ContainsFunc(h.Routes, Route.IsGuarded) {
@@ -107,10 +107,10 @@ func (t *Table) sumOfGuards() GuardSum {
 			}
 		}
 	}
-	return GuardSum(hex.EncodeToString(sum.Sum(nil)))
+	return AccessRuleSum(hex.EncodeToString(sum.Sum(nil)))
 }
 
-// Confirms reports whether a proxy admits nobody against these guards, even after a power cut.
-func (s Status) Confirms(guards GuardSum) bool {
+// Confirms reports whether a proxy admits nobody against these access rules, even after a power cut.
+func (s Status) Confirms(guards AccessRuleSum) bool {
 	return s.Guards == guards && !s.SavedIsStale
 }

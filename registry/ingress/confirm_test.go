@@ -33,14 +33,14 @@ func TestGuardSum(t *testing.T) {
 		sent, received := table(), &Table{}
 		c.change(sent)
 		text, _ := json.Marshal(sent)
-		if err := json.Unmarshal(text, received); err != nil || received.GuardSum() != sent.GuardSum() {
+		if err := json.Unmarshal(text, received); err != nil || received.AccessRuleSum() != sent.AccessRuleSum() {
 			t.Errorf("%s: the proxy has another sum: %v", c.name, err)
 		}
-		if differs := sent.GuardSum() != table().GuardSum(); differs != c.differs {
+		if differs := sent.AccessRuleSum() != table().AccessRuleSum(); differs != c.differs {
 			t.Errorf("%s: the sum differs: %v", c.name, differs)
 		}
 	}
-	if sum := (&Table{Hosts: table().Hosts[1:]}).GuardSum(); sum != "" {
+	if sum := (&Table{Hosts: table().Hosts[1:]}).AccessRuleSum(); sum != "" {
 		t.Errorf("without guards, the sum is %s", sum)
 	}
 }
@@ -63,8 +63,8 @@ func TestConfirms(t *testing.T) {
 }
 
 func TestGuardSumCoversConfirmedWrites(t *testing.T) {
-	sum := func(confirm bool, datasets ...Dataset) GuardSum {
-		return (&Table{Hosts: []Host{{Name: "x.test", Routes: []Route{{Path: "/", Confirm: confirm, Datasets: datasets}}}}}).GuardSum()
+	sum := func(confirm bool, datasets ...Dataset) AccessRuleSum {
+		return (&Table{Hosts: []Host{{Name: "x.test", Routes: []Route{{Path: "/", Confirm: confirm, Datasets: datasets}}}}}).AccessRuleSum()
 	}
 	rows := Dataset{Name: "rows"}
 	if sum(true) == sum(false) || sum(true, rows) == sum(true, rows, Dataset{Name: "files"}) {
@@ -76,9 +76,9 @@ func TestGuardSumCoversConfirmedWrites(t *testing.T) {
 }
 
 func TestGuardSumCoversAlways(t *testing.T) {
-	sum := func(always, get bool) GuardSum {
+	sum := func(always, get bool) AccessRuleSum {
 		r := Route{Path: "/", Confirm: true, ConfirmAlways: always, ConfirmGet: get}
-		return (&Table{Hosts: []Host{{Name: "x.test", Routes: []Route{r}}}}).GuardSum()
+		return (&Table{Hosts: []Host{{Name: "x.test", Routes: []Route{r}}}}).AccessRuleSum()
 	}
 	if sum(true, false) == sum(false, false) || sum(true, true) == sum(true, false) {
 		t.Error("a proxy can miss confirm=always or confirm-get= unnoticed")

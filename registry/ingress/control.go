@@ -32,9 +32,9 @@ type Status struct {
 	Silent   time.Duration         `json:"silent"`             // since a control machine last answered, or since its start
 	Problems map[route.Host]string `json:"problems,omitempty"` // why a host's certificate is missing or not renewed
 
-	Guards       GuardSum `json:"guards,omitempty"`       // of its table
-	Unsaved      string   `json:"unsaved,omitempty"`      // why its disk lacks that table
-	SavedIsStale bool     `json:"savedIsStale,omitempty"` // its disk has a table with other guards
+	Guards       AccessRuleSum `json:"guards,omitempty"`       // of its table
+	Unsaved      string        `json:"unsaved,omitempty"`      // why its disk lacks that table
+	SavedIsStale bool          `json:"savedIsStale,omitempty"` // its disk has a table with other access rules
 
 	Failing []RouteFailure `json:"failing,omitempty"` // sorted by route
 

@@ -31,7 +31,7 @@ type Table struct {
 	Revision       int64          `json:"revision"`      // of the registry when the table was made
 	ACME           ACME           `json:"acme,omitzero"` // zero: the cluster's own authority signs
 	TrustedProxies []netip.Prefix `json:"trustedProxies,omitempty"`
-	GuardEpoch     uint64         `json:"guardEpoch,omitempty"` // that its guards are from
+	GuardEpoch     uint64         `json:"guardEpoch,omitempty"` // that its access rules are from
 	Hosts          []Host         `json:"hosts"`
 
 	// TCP are the ports of TCP routes, each with one route. They need no certificate.
@@ -106,7 +106,7 @@ type Route struct {
 	Uniting       bool `json:"uniting,omitempty"`       // writes wait until its application has one dataset
 	GoesAlone     bool `json:"goesAlone,omitempty"`     // a dataset's last standby is confirmed dead
 
-	// A caller must pass each guard that is set.
+	// A caller must pass each access rule that is set.
 	Allow     []netip.Prefix `json:"allow,omitempty"`     // see [route.Guards]
 	Passwords string         `json:"passwords,omitempty"` // in htpasswd format
 	Auth      route.Auth     `json:"auth,omitzero"`
@@ -117,7 +117,7 @@ type Route struct {
 	// Refused says why nobody is served. It is for operators, not for callers.
 	Refused string `json:"refused,omitempty"`
 
-	// These describe the guards, so that their loss in a restore is noticed.
+	// These describe the access rules, so that their loss in a restore is noticed.
 	Guards          string `json:"guards,omitempty"`          // as in Route=
 	PasswordsUnixMs int64  `json:"passwordsUnixMs,omitempty"` // when their secret was set
 }

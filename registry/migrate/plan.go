@@ -14,8 +14,8 @@ import (
 
 // write is one record to store, if the records that it was made from are unchanged.
 type write struct {
-	op     registry.Op
-	guards []registry.Guard
+	op            registry.Op
+	preconditions []registry.Precondition
 }
 
 // plan is what a store needs, as it was read.
@@ -85,30 +85,30 @@ func list(ctx context.Context, store registry.Records, prefixes []string, each f
 
 func (p *plan) add(source, next registry.Record) {
 	w := write{op: registry.Op{Key: next.Key, Value: next.Value, Lease: next.Lease}}
-	w.guards = append(w.guards, registry.Guard{Key: source.Key, Modified: source.Modified})
+	w.preconditions = append(w.preconditions, registry.Precondition{Key: source.Key, Modified: source.Modified})
 	if next.Key != source.Key {
-		w.guards = append(w.guards, p.unchanged(next.Key))
+		w.preconditions = append(w.preconditions, p.unchanged(next.Key))
 	}
 	p.writes = append(p.writes, w)
 }
 
 // unchanged is the condition that a record of the background is as it was read, or still absent.
-func (p *plan) unchanged(key string) registry.Guard {
-	return registry.Guard{Key: key, Modified: p.background[key].Modified}
+func (p *plan) unchanged(key string) registry.Precondition {
+	return registry.Precondition{Key: key, Modified: p.background[key].Modified}
 }
 
 // commit returns how many records it has written. The schema's number comes last, so that it is
 // never stored ahead of a record.
 func (p *plan) commit(ctx context.Context, store registry.Records) (written int, err error) {
-	sameCluster := []registry.Guard{p.unchanged(registry.ClusterKey), p.unchanged(registry.FloorKey)}
+	sameCluster := []registry.Precondition{p.unchanged(registry.ClusterKey), p.unchanged(registry.FloorKey)}
 	var conflict error
 	for rest := p.writes; len(rest) > 0; {
-		guards, ops := nextBatch(rest, sameCluster)
+		preconditions, ops := nextBatch(rest, sameCluster)
 		rest = rest[len(ops):]
-		switch _, err := store.Commit(ctx, guards, ops); {
+		switch _, err := store.Commit(ctx, preconditions, ops); {
 		case err == nil:
 			written += len(ops)
-		case errors.Is(err, registry.ErrGuard): // one busy record must not hold up the other batches
+		case errors.Is(err, registry.ErrPrecondition): // one busy record must not hold up the other batches
 			conflict = err
 		default:
 			return written, fmt.Errorf("migrate records: %w", err)
@@ -120,25 +120,25 @@ func (p *plan) commit(ctx context.Context, store registry.Records) (written int,
 	}
 	schema := registry.Op{Key: SchemaKey, Value: []byte(strconv.Itoa(len(steps)))}
 	obsolete := registry.Op{Delete: registry.Single(strictKey)}
-	guards := append(sameCluster, p.unchanged(SchemaKey))
-	if _, err := store.Commit(ctx, guards, []registry.Op{schema, obsolete}); err != nil {
+	preconditions := append(sameCluster, p.unchanged(SchemaKey))
+	if _, err := store.Commit(ctx, preconditions, []registry.Op{schema, obsolete}); err != nil {
 		return written, fmt.Errorf("store the number of the schema: %w", err)
 	}
 	return written, nil
 }
 
 // nextBatch returns a transaction that every store takes, with the first write and those that fit.
-func nextBatch(writes []write, always []registry.Guard) (guards []registry.Guard, ops []registry.Op) {
-	guards = slices.Clone(always)
+func nextBatch(writes []write, always []registry.Precondition) (preconditions []registry.Precondition, ops []registry.Op) {
+	preconditions = slices.Clone(always)
 	size := 0
 	for _, w := range writes {
 		size += registry.SizeOf(w.op)
-		isTooLarge := len(guards)+len(w.guards) > registry.OpsMin || size > registry.BatchBytes
+		isTooLarge := len(preconditions)+len(w.preconditions) > registry.OpsMin || size > registry.BatchBytes
 		if isTooLarge && len(ops) > 0 {
 			break
 		}
-		guards = append(guards, w.guards...)
+		preconditions = append(preconditions, w.preconditions...)
 		ops = append(ops, w.op)
 	}
-	return guards, ops
+	return preconditions, ops
 }

@@ -64,7 +64,7 @@ func (s *Store) attempt(ctx context.Context) (written int, _ error) {
 		return 0, err
 	}
 	written, err = p.commit(ctx, s.Store)
-	isRefused := registry.Undone(err) && !errors.Is(err, registry.ErrGuard)
+	isRefused := registry.Undone(err) && !errors.Is(err, registry.ErrPrecondition)
 	if err != nil && !isRefused {
 		return written, err
 	}

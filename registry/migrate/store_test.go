@@ -43,13 +43,13 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-func (r *rig) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (r *rig) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if r.before != nil {
 		if err := r.before(); err != nil {
 			return 0, err
 		}
 	}
-	return r.Store.Commit(ctx, guards, ops)
+	return r.Store.Commit(ctx, preconditions, ops)
 }
 
 func (r *rig) must(err error) {

@@ -206,8 +206,8 @@ type meddled struct {
 	once   sync.Once
 }
 
-func (m *meddled) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
-	at, err := m.Store.Commit(ctx, guards, ops)
+func (m *meddled) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+	at, err := m.Store.Commit(ctx, preconditions, ops)
 	m.once.Do(m.meddle)
 	return at, err
 }

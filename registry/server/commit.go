@@ -31,7 +31,7 @@ const (
 // A write without an answer may have been done, as on a slow disk, or dropped, as in an election.
 // So each transaction also writes a random receipt, and the history of that key tells which it
 // was. The records themselves can't tell: another caller may have written the same, or newer ones.
-func (c *Control) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (c *Control) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if rec, ok := c.Cache.Get(registry.ClusterKey); ok {
 		if _, err := registry.Decode[registry.Cluster](rec); err != nil {
 			return 0, api.Conflict("nothing is changed in a cluster that this machine's clusterd can't read: %v", err)
@@ -41,18 +41,18 @@ func (c *Control) Commit(ctx context.Context, guards []registry.Guard, ops []reg
 	if err := version.Check(version.Current, version.ParseFloor(lowest.Value)); err != nil {
 		return 0, err
 	}
-	if len(ops) == 0 || max(len(ops), len(guards)) >= c.Store.OpsMax() { // no need or no room for a receipt
-		return c.send(ctx, guards, ops)
+	if len(ops) == 0 || max(len(ops), len(preconditions)) >= c.Store.OpsMax() { // no need or no room for a receipt
+		return c.send(ctx, preconditions, ops)
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.wait, commitWait))
 	defer cancel()
 	for sent := 1; ; sent++ {
 		before, receipt := c.Cache.Revision(), []byte(rand.Text())
 		at, err := c.send(ctx,
-			append(slices.Clip(guards), registry.Guard{Key: canceledKey(receipt)}),
+			append(slices.Clip(preconditions), registry.Precondition{Key: canceledKey(receipt)}),
 			append(slices.Clip(ops), registry.Op{Key: registry.ReceiptKey, Value: receipt}))
 		if errors.Is(err, registry.ErrFull) && onlyDeletes(ops) { // a full etcd refuses just the receipt
-			return c.send(ctx, guards, ops)
+			return c.send(ctx, preconditions, ops)
 		}
 		if !registry.Unanswered(err) {
 			return at, err
@@ -101,10 +101,10 @@ func (c *Control) cancelReceipt(ctx context.Context, receipt []byte) error {
 	return err
 }
 
-func (c *Control) send(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (c *Control) send(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	ctx, cancel := context.WithTimeout(ctx, handler.WriteWait)
 	defer cancel()
-	return c.Store.Commit(ctx, guards, ops)
+	return c.Store.Commit(ctx, preconditions, ops)
 }
 
 // awaitReceipt repeats findReceipt until the registry answers.

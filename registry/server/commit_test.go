@@ -26,19 +26,19 @@ type scripted struct {
 	beforeCancel func() // may be nil
 }
 
-func (s *scripted) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (at registry.Revision, err error) {
+func (s *scripted) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (at registry.Revision, err error) {
 	if len(ops) == 1 && strings.HasPrefix(ops[0].Key, registry.CanceledPrefix) {
 		if s.beforeCancel != nil {
 			s.beforeCancel()
 		}
-		return s.Store.Commit(ctx, guards, ops)
+		return s.Store.Commit(ctx, preconditions, ops)
 	}
 	n := int(s.calls.Add(1)) - 1
 	if n >= len(s.steps) {
-		return s.Store.Commit(ctx, guards, ops)
+		return s.Store.Commit(ctx, preconditions, ops)
 	}
 	err = s.steps[n](func() (err error) {
-		at, err = s.Store.Commit(context.WithoutCancel(ctx), guards, ops)
+		at, err = s.Store.Commit(context.WithoutCancel(ctx), preconditions, ops)
 		return err
 	})
 	return at, err
@@ -124,11 +124,11 @@ func TestDelayedWriteIsAppliedOnce(t *testing.T) {
 // fullStore refuses each transaction with a put, as etcd does when its quota is used up.
 type fullStore struct{ registry.Store }
 
-func (s fullStore) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (s fullStore) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if slices.ContainsFunc(ops, func(op registry.Op) bool { return op.Key != "" }) {
 		return 0, registry.ErrFull
 	}
-	return s.Store.Commit(ctx, guards, ops)
+	return s.Store.Commit(ctx, preconditions, ops)
 }
 
 func TestFullRegistryTakesDeletions(t *testing.T) {

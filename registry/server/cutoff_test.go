@@ -17,11 +17,11 @@ type cutOff struct {
 	after int
 }
 
-func (c *cutOff) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (c *cutOff) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if c.after--; c.after < 0 {
 		return 0, fmt.Errorf("write: %w", registry.ErrNoAnswer)
 	}
-	return c.Store.Commit(ctx, guards, ops)
+	return c.Store.Commit(ctx, preconditions, ops)
 }
 
 // TestApplyIsCutOff after each of its transactions. No unit has a text whose files

@@ -25,12 +25,12 @@ import (
 // asked, and that reports changes late.
 type forgetful struct{ registry.Store }
 
-func (f forgetful) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (f forgetful) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	lost := rand.N(60)
 	if lost == 0 {
 		return 0, registry.ErrNoAnswer
 	}
-	at, err := f.Store.Commit(ctx, guards, ops)
+	at, err := f.Store.Commit(ctx, preconditions, ops)
 	if lost == 1 {
 		return 0, registry.ErrNoAnswer
 	}

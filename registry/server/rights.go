@@ -213,12 +213,12 @@ var errViewLags = errors.New("the registry has the revocation")
 // has all of them.
 func (s *Server) restoreRevocations(ctx context.Context, c *binding, view registry.View) bool {
 	for name, until := range s.lostRevocations(view) {
-		_, err := c.writer.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		_, err := c.writer.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 			if !lacksRevocation(p.View, name, until) {
 				return nil, nil, errViewLags
 			}
-			_, guards, ops, err := operators.PlanRevocation(p.View, name, "", operators.RestoredWhy, until)
-			return guards, ops, err
+			_, preconditions, ops, err := operators.PlanRevocation(p.View, name, "", operators.RestoredWhy, until)
+			return preconditions, ops, err
 		})
 		if errors.Is(err, errViewLags) {
 			continue

@@ -116,7 +116,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		releases.Routes(applier),
 		repositories.Routes(e, w),
 		rotations.Handlers{Env: e, Writer: w, Authority: c.Authority}.Routes(),
-		routes.Routes(e, seen, w, c.ingress, c.certificatesOf, setup.AddressProblems(e, remote, s.Ingress), setup.GuardGaps(e, remote, s.Ingress)),
+		routes.Routes(e, seen, w, c.ingress, c.certificatesOf, setup.AddressProblems(e, remote, s.Ingress), setup.AccessRuleGaps(e, remote, s.Ingress)),
 		routes.ConfirmRoutes(c.ingress, setup.Unconfirmed(e, remote, s.Ingress)),
 		secrets.Routes(e, seen, w, c.Authority, applier.Write),
 		sessions.Handlers{Env: e, Writer: w}.Routes(),

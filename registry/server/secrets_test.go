@@ -201,9 +201,9 @@ func TestRemovedSecretMeetsSubmit(t *testing.T) {
 		t.Fatalf("the secret: %v, %v", before.Records, err)
 	}
 	r.mustSubmit(usesDB, api.TargetLaunched, "a.service", "b.service")
-	guard := registry.Guard{Key: registry.SecretKey("db"), Modified: before.Records[0].Modified}
-	if _, err := r.store.Commit(r.ctx, []registry.Guard{guard}, []registry.Op{{Delete: registry.Single(guard.Key)}}); !errors.Is(err, registry.ErrGuard) {
-		t.Errorf("the removal: %v, want %v", err, registry.ErrGuard)
+	precondition := registry.Precondition{Key: registry.SecretKey("db"), Modified: before.Records[0].Modified}
+	if _, err := r.store.Commit(r.ctx, []registry.Precondition{precondition}, []registry.Op{{Delete: registry.Single(precondition.Key)}}); !errors.Is(err, registry.ErrPrecondition) {
+		t.Errorf("the removal: %v, want %v", err, registry.ErrPrecondition)
 	}
 	if got := r.setSecret("db", "one"); got != "revision 1 changed false" {
 		t.Errorf("the secret afterwards: %s", got)

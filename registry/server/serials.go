@@ -66,12 +66,12 @@ func (s *Server) restoreSerials(ctx context.Context, c *binding, view registry.V
 		if _, ops, _ := operators.PlanLostRevocation(view, key, expires, s.Now()); len(ops) == 0 {
 			continue // LearnOperators has logged a record that can't be read
 		}
-		_, err := c.writer.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-			guards, ops, err := operators.PlanLostRevocation(p.View, key, expires, s.Now())
+		_, err := c.writer.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
+			preconditions, ops, err := operators.PlanLostRevocation(p.View, key, expires, s.Now())
 			if err == nil && len(ops) == 0 {
 				err = errViewLags
 			}
-			return guards, ops, err
+			return preconditions, ops, err
 		})
 		if errors.Is(err, errViewLags) {
 			continue

@@ -313,10 +313,10 @@ func TestRemoveControlMachine(t *testing.T) {
 	}
 	must(t, r.cache.Fresh(r.ctx))
 	first, second := plan("beta"), plan("gamma")
-	if _, err := r.store.Commit(r.ctx, first.Guards, first.Ops); err != nil {
+	if _, err := r.store.Commit(r.ctx, first.Preconditions, first.Ops); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.store.Commit(r.ctx, second.Guards, second.Ops); !errors.Is(err, registry.ErrGuard) {
+	if _, err := r.store.Commit(r.ctx, second.Preconditions, second.Ops); !errors.Is(err, registry.ErrPrecondition) {
 		t.Errorf("two at once: %v", err)
 	}
 	control(machineB, "beta")
@@ -364,12 +364,12 @@ type muteStore struct {
 	rest func() error
 }
 
-func (s *muteStore) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (s *muteStore) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if s.rest != nil {
 		return 0, registry.ErrNoAnswer
 	}
 	s.rest = func() error {
-		_, err := s.Store.Commit(context.Background(), guards, ops)
+		_, err := s.Store.Commit(context.Background(), preconditions, ops)
 		return err
 	}
 	if !s.late {

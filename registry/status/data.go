@@ -238,7 +238,7 @@ func (p *Snapshot) LostWith(m registry.MachineID) []api.DataProblem {
 
 // PlanLoss returns what records the data that is given up with a machine, for the transaction
 // that removes it; nothing if no unit would miss any.
-func (p *Snapshot) PlanLoss(m registry.MachineID) ([]registry.Guard, []registry.Op) {
+func (p *Snapshot) PlanLoss(m registry.MachineID) ([]registry.Precondition, []registry.Op) {
 	// The units of a volume with backups wait, and its dataset says why.
 	lost := slices.DeleteFunc(p.LostWith(m), func(l api.DataProblem) bool { return l.Restore != "" })
 	if len(lost) == 0 {
@@ -259,23 +259,23 @@ func (p *Snapshot) PlanLoss(m registry.MachineID) ([]registry.Guard, []registry.
 		}
 	}
 	next.Volumes = next.Volumes[:min(len(next.Volumes), LossesMax)]
-	return []registry.Guard{p.View.Unchanged(registry.LossKey(m))}, []registry.Op{{Key: registry.LossKey(m), Value: registry.Encode(next)}}
+	return []registry.Precondition{p.View.Unchanged(registry.LossKey(m))}, []registry.Op{{Key: registry.LossKey(m), Value: registry.Encode(next)}}
 }
 
 // planGivingUp returns the transaction that tells a machine to forget data which it is missing; nothing if
 // it misses none of that name.
-func (p *Snapshot) planGivingUp(m registry.MachineID, name string) ([]registry.Guard, []registry.Op) {
+func (p *Snapshot) planGivingUp(m registry.MachineID, name string) ([]registry.Precondition, []registry.Op) {
 	key := registry.VolumeKey(m, name)
 	v := registry.Lookup[registry.Volume](p.View, key)
 	if !v.GetMissing() || v.GivenUp {
 		return nil, nil
 	}
 	v.GivenUp = true
-	return []registry.Guard{p.View.Unchanged(key)}, []registry.Op{{Key: key, Value: registry.Encode(v)}}
+	return []registry.Precondition{p.View.Unchanged(key)}, []registry.Op{{Key: key, Value: registry.Encode(v)}}
 }
 
 // PlanAcknowledgement returns the transaction that acknowledges one problem.
-func (p *Snapshot) PlanAcknowledgement(problem api.DataProblem) (guards []registry.Guard, ops []registry.Op, err error) {
+func (p *Snapshot) PlanAcknowledgement(problem api.DataProblem) (preconditions []registry.Precondition, ops []registry.Op, err error) {
 	if problem.Kind == api.DataLost {
 		key, next := registry.LossKey(problem.From.Machine), p.loss(problem.From.Machine)
 		next.Volumes = slices.DeleteFunc(next.Volumes, func(v *registry.LostVolume) bool { return v.Name == problem.Volume })
@@ -283,11 +283,11 @@ func (p *Snapshot) PlanAcknowledgement(problem api.DataProblem) (guards []regist
 		if len(next.Volumes) == 0 {
 			op = registry.Op{Delete: registry.Single(key)}
 		}
-		return []registry.Guard{p.View.Unchanged(key)}, []registry.Op{op}, nil
+		return []registry.Precondition{p.View.Unchanged(key)}, []registry.Op{op}, nil
 	}
 	if problem.Kind == api.DataMissing {
-		guards, ops = p.planGivingUp(problem.From.Machine, problem.Volume)
-		return guards, ops, nil
+		preconditions, ops = p.planGivingUp(problem.From.Machine, problem.Volume)
+		return preconditions, ops, nil
 	}
 	for _, on := range problem.On {
 		key, next := registry.SettingsKey(on.Machine), &registry.Settings{}
@@ -306,8 +306,8 @@ func (p *Snapshot) PlanAcknowledgement(problem api.DataProblem) (guards []regist
 		}
 		if !maps.Equal(acknowledged, next.Acknowledged) && len(ops) < registry.OpsMin {
 			next.Acknowledged = acknowledged
-			guards, ops = append(guards, p.View.Unchanged(key)), append(ops, registry.Op{Key: key, Value: registry.Encode(next)})
+			preconditions, ops = append(preconditions, p.View.Unchanged(key)), append(ops, registry.Op{Key: key, Value: registry.Encode(next)})
 		}
 	}
-	return guards, ops, nil
+	return preconditions, ops, nil
 }

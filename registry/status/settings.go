@@ -30,19 +30,19 @@ func ReadSettings(m registry.MachineID, rec registry.Record) (*registry.Settings
 
 // PlanSettings returns the change of a machine's settings that an operator asks for, and the
 // conditions under which it may be written.
-func (p *Snapshot) PlanSettings(text string, change api.SettingsChange) (guard registry.Guard, op registry.Op, err error) {
+func (p *Snapshot) PlanSettings(text string, change api.SettingsChange) (precondition registry.Precondition, op registry.Op, err error) {
 	m, err := p.Find(text)
 	if err != nil {
-		return guard, op, err
+		return precondition, op, err
 	}
 	if err := checkMetadata(p.CalledUniquely(m), change); err != nil {
-		return guard, op, err
+		return precondition, op, err
 	}
 	rec, present := p.View.Get(registry.SettingsKey(m))
 	next := &registry.Settings{}
 	if present {
 		if next, err = ReadSettings(m, rec); err != nil && (next == nil || change.Cordon == nil || change.Drain == nil) {
-			return guard, op, api.Conflict("set machine %s: %v", p.CalledUniquely(m), err)
+			return precondition, op, api.Conflict("set machine %s: %v", p.CalledUniquely(m), err)
 		}
 	}
 	if change.Cordon != nil {
@@ -57,10 +57,10 @@ func (p *Snapshot) PlanSettings(text string, change api.SettingsChange) (guard r
 	}
 	changeMetadata(next, change)
 	if n := len(next.Metadata) + len(next.MetadataRemoved); n > metadataMax && len(change.Metadata)+len(change.Unset) > 0 {
-		return guard, op, api.BadRequest("set machine %s: operators would set %d keys of its metadata; the limit is %d, put the rest into its clusterd.conf", p.CalledUniquely(m), n, metadataMax)
+		return precondition, op, api.BadRequest("set machine %s: operators would set %d keys of its metadata; the limit is %d, put the rest into its clusterd.conf", p.CalledUniquely(m), n, metadataMax)
 	}
-	guard = registry.Guard{Key: registry.SettingsKey(m), Modified: rec.Modified}
-	return guard, registry.Op{Key: guard.Key, Value: registry.Encode(next)}, nil
+	precondition = registry.Precondition{Key: registry.SettingsKey(m), Modified: rec.Modified}
+	return precondition, registry.Op{Key: precondition.Key, Value: registry.Encode(next)}, nil
 }
 
 // Limits of the metadata that operators set.

@@ -13,9 +13,9 @@ import (
 
 // Rise is the part of a transaction that raises the floor. The zero value leaves the floor as it is.
 type Rise struct {
-	Guards []registry.Guard
-	Ops    []registry.Op
-	Notes  []string // tell the user of the consequence
+	Preconditions []registry.Precondition
+	Ops           []registry.Op
+	Notes         []string // tell the user of the consequence
 }
 
 // namesMax bounds the machines that a refusal names.
@@ -35,8 +35,8 @@ func Raise(view registry.View) (Rise, error) {
 	}
 	record := &registry.Floor{Release: uint32(Current)}
 	rise := Rise{
-		Guards: []registry.Guard{view.Unchanged(registry.FloorKey)},
-		Ops:    []registry.Op{{Key: registry.FloorKey, Value: registry.Encode(record)}},
+		Preconditions: []registry.Precondition{view.Unchanged(registry.FloorKey)},
+		Ops:           []registry.Op{{Key: registry.FloorKey, Value: registry.Encode(record)}},
 	}
 	for range view.Range(registry.Prefix(registry.UnitsPrefix)) { // a new cluster has nothing to go back to
 		note := fmt.Sprintf("this raises the cluster's floor to %v: machines can't be downgraded afterwards", Current)
@@ -72,23 +72,23 @@ func refuseBesideEarlier(view registry.View) error {
 }
 
 // committer is the Commit of a store or of a handler.
-type committer func(context.Context, []registry.Guard, []registry.Op) (registry.Revision, error)
+type committer func(context.Context, []registry.Precondition, []registry.Op) (registry.Revision, error)
 
 // Commit writes a transaction together with the rise, and clears r, so that a request's further
 // transactions can use it, too. If the transaction has no room left, the floor rises just before it.
 func (r *Rise) Commit(
-	ctx context.Context, commit committer, guards []registry.Guard, ops []registry.Op,
+	ctx context.Context, commit committer, preconditions []registry.Precondition, ops []registry.Op,
 ) (registry.Revision, error) {
 	if len(r.Ops) == 0 {
-		return commit(ctx, guards, ops)
+		return commit(ctx, preconditions, ops)
 	}
-	allGuards := slices.Concat(guards, r.Guards)
+	allGuards := slices.Concat(preconditions, r.Preconditions)
 	allOps := slices.Concat(ops, r.Ops)
 	if max(len(allGuards), len(allOps)) > registry.OpsMin {
-		if _, err := commit(ctx, r.Guards, r.Ops); err != nil {
+		if _, err := commit(ctx, r.Preconditions, r.Ops); err != nil {
 			return 0, err
 		}
-		allGuards = guards
+		allGuards = preconditions
 		allOps = ops
 	}
 	at, err := commit(ctx, allGuards, allOps)

@@ -109,8 +109,8 @@ func (h *Hook) answer(ctx context.Context, view registry.View) (asked bool) {
 	call, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
 	// After a restore, the view's revisions would mean other probes.
-	guards := []registry.Guard{view.Unchanged(registry.ClusterKey)}
-	_, err := h.env.Store.Commit(call, guards, []registry.Op{{Key: registry.FindingsKey(h.env.Machine), Value: value}})
+	preconditions := []registry.Precondition{view.Unchanged(registry.ClusterKey)}
+	_, err := h.env.Store.Commit(call, preconditions, []registry.Op{{Key: registry.FindingsKey(h.env.Machine), Value: value}})
 	if err != nil && !h.failing && ctx.Err() == nil {
 		h.env.Log.Warn("paths and devices not reported yet", "error", err)
 	}

@@ -38,7 +38,7 @@ func (h *Hook) claim(ctx context.Context, u unit.Name, names []string, isArrival
 	if names = h.unclaimed(names, isArrival); len(names) == 0 {
 		return nil
 	}
-	guard, err := h.assignedHere(ctx, u)
+	precondition, err := h.assignedHere(ctx, u)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (h *Hook) claim(ctx context.Context, u unit.Name, names []string, isArrival
 		for _, name := range some {
 			ops = append(ops, registry.Op{Key: registry.VolumeKey(h.env.Machine, name), Value: registry.Encode(records[name])})
 		}
-		if _, err := h.env.Store.Commit(ctx, []registry.Guard{guard}, ops); err != nil {
+		if _, err := h.env.Store.Commit(ctx, []registry.Precondition{precondition}, ops); err != nil {
 			h.ReportAgain() // it may have been written
 			return err
 		}
@@ -96,20 +96,20 @@ func (h *Hook) recordOf(name string) *registry.Volume {
 }
 
 // assignedHere returns the guard that a unit is still assigned to this machine.
-func (h *Hook) assignedHere(ctx context.Context, u unit.Name) (registry.Guard, error) {
+func (h *Hook) assignedHere(ctx context.Context, u unit.Name) (registry.Precondition, error) {
 	key := registry.AssignmentKey(h.env.Machine, u)
 	snapshot, err := h.env.Store.Range(ctx, registry.Single(key))
 	if err != nil {
-		return registry.Guard{}, err
+		return registry.Precondition{}, err
 	}
 	if len(snapshot.Records) == 0 {
-		return registry.Guard{}, errReassigned
+		return registry.Precondition{}, errReassigned
 	}
 	a, err := registry.Decode[registry.Assignment](snapshot.Records[0])
 	if err == nil && a.Target == registry.Target_GONE {
 		err = errReassigned
 	}
-	return registry.Guard{Key: key, Modified: snapshot.Records[0].Modified}, err
+	return registry.Precondition{Key: key, Modified: snapshot.Records[0].Modified}, err
 }
 
 // reportStart reports the volumes and directories that a unit is about to use. For those that the
@@ -123,7 +123,7 @@ func (h *Hook) reportStart(ctx context.Context, u unit.Name, names []string, isA
 	claiming, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
 	switch err := h.claim(claiming, u, names, isArrival); {
-	case registry.Unanswered(err), errors.Is(err, registry.ErrGuard):
+	case registry.Unanswered(err), errors.Is(err, registry.ErrPrecondition):
 		return fmt.Errorf("%w: report its new volumes to the registry: %w", hook.ErrDelayed, err)
 	case err != nil:
 		return fmt.Errorf("report its new volumes to the registry: %w", err)

@@ -55,11 +55,11 @@ type failing struct {
 	err error
 }
 
-func (f *failing) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (f *failing) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if f.err != nil {
 		return 0, f.err
 	}
-	return f.Store.Commit(ctx, guards, ops)
+	return f.Store.Commit(ctx, preconditions, ops)
 }
 
 func TestNewVolumeIsReportedBeforeTheStart(t *testing.T) {
@@ -115,9 +115,9 @@ func (oneVolume) List() ([]Volume, error) { return []Volume{{Name: "pgdata"}}, n
 // failingOnce is a registry whose first commit fails.
 type failingOnce struct{ failing }
 
-func (f *failingOnce) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (f *failingOnce) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	defer func() { f.err = nil }()
-	return f.failing.Commit(ctx, guards, ops)
+	return f.failing.Commit(ctx, preconditions, ops)
 }
 
 func TestFirstReportWaitsForARestoredRegistry(t *testing.T) {
@@ -248,12 +248,12 @@ type forgetful struct {
 	commits int
 }
 
-func (f *forgetful) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (f *forgetful) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if f.commits++; f.commits > 10 {
 		return 0, errors.New("that is enough")
 	}
 	defer f.hook.ReportAgain()
-	return f.Store.Commit(ctx, guards, ops)
+	return f.Store.Commit(ctx, preconditions, ops)
 }
 
 // TestVolumesAreToldOnce even if the registry is read again meanwhile.

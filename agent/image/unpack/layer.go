@@ -175,7 +175,7 @@ func Plain(ctx context.Context, in io.Reader, size int64, limits Limits) (io.Rea
 	return struct {
 		io.Reader
 		io.Closer
-	}{&counted{r: plain, guard: &guard{limits: limits.withDefaults()}, sum: sha256.New()}, plain}, nil
+	}{&counted{r: plain, ratioLimit: &ratioLimit{limits: limits.withDefaults()}, sum: sha256.New()}, plain}, nil
 }
 
 // source reads the blob, counts and hashes it, and keeps the error it ended with.
@@ -214,14 +214,14 @@ func (s *source) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// guard compares what comes out with the blob's whole size. A good layer may begin
+// ratioLimit compares what comes out with the blob's whole size. A good layer may begin
 // with a thousand times as many bytes as were read by then: a file of zeros does.
-type guard struct {
+type ratioLimit struct {
 	limits    Limits
 	blob, out int64 // bytes
 }
 
-func (g *guard) add(n int64) error {
+func (g *ratioLimit) add(n int64) error {
 	g.out += n
 	switch {
 	case g.out > g.limits.BytesMax:
@@ -234,17 +234,17 @@ func (g *guard) add(n int64) error {
 
 // counted is the unpacked stream on its way through guard and hash.
 type counted struct {
-	r      *ahead
-	guard  *guard
-	sum    hash.Hash
-	framer *framer
+	r          *ahead
+	ratioLimit *ratioLimit
+	sum        hash.Hash
+	framer     *framer
 }
 
 func (c *counted) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
 	c.sum.Write(p[:n])
-	c.guard.blob = c.r.size()
-	if bad := c.guard.add(int64(n)); bad != nil {
+	c.ratioLimit.blob = c.r.size()
+	if bad := c.ratioLimit.add(int64(n)); bad != nil {
 		return n, bad
 	}
 	if bad := c.framer.saw(p[:n]); bad != nil {

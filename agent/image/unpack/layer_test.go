@@ -501,7 +501,7 @@ func FuzzLayer(f *testing.F) {
 // TestGoodLayerOfZerosAlone: "useradd -u 1000000" leaves a layer whose lastlog is 292 MB
 // of almost only zeros.
 func TestGoodLayerOfZerosAlone(t *testing.T) {
-	g := guard{limits: Limits{}.withDefaults(), blob: 290 << 10}
+	g := ratioLimit{limits: Limits{}.withDefaults(), blob: 290 << 10}
 	if err := g.add(292_000_292); err != nil {
 		t.Error(err)
 	}

@@ -37,15 +37,15 @@ const earlyBytesMin = 1 << 20
 type tree struct {
 	room *diskspace.Meter
 
-	root    int // the layer's directory
-	guard   *guard
-	framer  *framer
-	report  *Report
-	own     bool // we are not root: no owners, no trusted attributes
-	dirs    map[string]meta
-	waiting int64          // bytes in dirs
-	depths  map[uint64]int // of directories, by inode: through links a name can be deeper than it looks
-	buf     []byte
+	root       int // the layer's directory
+	ratioLimit *ratioLimit
+	framer     *framer
+	report     *Report
+	own        bool // we are not root: no owners, no trusted attributes
+	dirs       map[string]meta
+	waiting    int64          // bytes in dirs
+	depths     map[uint64]int // of directories, by inode: through links a name can be deeper than it looks
+	buf        []byte
 
 	// The directory that was used last, since most entries share it with their neighbour.
 	lastPath string
@@ -61,13 +61,13 @@ type meta struct {
 	implied  bool // a directory that the archive left out
 }
 
-func openTree(dir string, g *guard) (*tree, error) {
+func openTree(dir string, g *ratioLimit) (*tree, error) {
 	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", dir, err)
 	}
 	return &tree{
-		root: fd, lastFD: -1, guard: g, own: os.Geteuid() != 0,
+		root: fd, lastFD: -1, ratioLimit: g, own: os.Geteuid() != 0,
 		report: &Report{crcs: map[uint64]uint32{}},
 		dirs:   map[string]meta{}, depths: map[uint64]int{}, buf: make([]byte, 256<<10),
 	}, nil
@@ -80,8 +80,8 @@ func (t *tree) close() {
 
 // count counts something that is about to be made.
 func (t *tree) count() error {
-	if t.report.Entries++; t.report.Entries > t.guard.limits.EntriesMax {
-		return fmt.Errorf("%w: more than %d entries", ErrBomb, t.guard.limits.EntriesMax)
+	if t.report.Entries++; t.report.Entries > t.ratioLimit.limits.EntriesMax {
+		return fmt.Errorf("%w: more than %d entries", ErrBomb, t.ratioLimit.limits.EntriesMax)
 	}
 	return t.room.Create()
 }
@@ -210,8 +210,8 @@ func (t *tree) later(name string, m meta) error {
 	for attr, value := range m.xattrs {
 		t.waiting += int64(len(attr) + len(value))
 	}
-	if t.waiting > t.guard.limits.MemoryBytesMax {
-		return fmt.Errorf("%w: names and attributes of directories take more than %d bytes", ErrBomb, t.guard.limits.MemoryBytesMax)
+	if t.waiting > t.ratioLimit.limits.MemoryBytesMax {
+		return fmt.Errorf("%w: names and attributes of directories take more than %d bytes", ErrBomb, t.ratioLimit.limits.MemoryBytesMax)
 	}
 	t.dirs[name] = m
 	return nil
@@ -288,8 +288,8 @@ func (t *tree) copy(fd int, body io.Reader) (uint32, error) {
 		}
 		sum = crc32.Update(sum, castagnoli(), data)
 		t.report.Bytes += int64(n)
-		if bytesOver := t.report.Bytes - t.guard.out; bytesOver > 0 {
-			if bad := t.guard.add(bytesOver); bad != nil {
+		if bytesOver := t.report.Bytes - t.ratioLimit.out; bytesOver > 0 {
+			if bad := t.ratioLimit.add(bytesOver); bad != nil {
 				return 0, bad
 			}
 		}

@@ -81,12 +81,12 @@ func layer(in *source, dir string, limits Limits, want Want) (*Report, image.Dig
 		return nil, "", fmt.Errorf("decompress: %w", err)
 	}
 	defer plain.Close()
-	guard := &guard{limits: limits}
+	guard := &ratioLimit{limits: limits}
 	framer, err := newFramer(want.Frame)
 	if err != nil {
 		return nil, "", err
 	}
-	diff := &counted{r: plain, guard: guard, sum: sha256.New(), framer: framer}
+	diff := &counted{r: plain, ratioLimit: guard, sum: sha256.New(), framer: framer}
 	t, err := openTree(dir, guard)
 	if err != nil {
 		return nil, "", err

@@ -20,8 +20,8 @@ import (
 // served by a process of the machine, as with docker's default network: a firewall
 // has to let them in.
 
-// guard is a firewall that drops what the machine wasn't told to accept.
-type guard struct {
+// firewall is a firewall that drops what the machine wasn't told to accept.
+type firewall struct {
 	name   string
 	family nftables.TableFamily
 	table  string
@@ -29,7 +29,7 @@ type guard struct {
 	allow  string // how to allow a port
 }
 
-var guards = []guard{
+var guards = []firewall{
 	{"firewalld", nftables.TableFamilyINet, "firewalld", "filter_IN_", "firewall-cmd --permanent --add-port=%d/%s && firewall-cmd --reload"},
 	{"ufw", nftables.TableFamilyIPv6, "filter", "ufw6-user-input", "ufw allow %d/%s"},
 }
@@ -72,7 +72,7 @@ func reachable(addresses string) bool {
 
 // firstBlocked is the first of the ports that the firewall lets nobody reach; nil where it
 // isn't active.
-func (g guard) firstBlocked(c *nftables.Conn, ports []network.Forward) *network.Forward {
+func (g firewall) firstBlocked(c *nftables.Conn, ports []network.Forward) *network.Forward {
 	chains, err := c.ListChainsOfTableFamily(g.family)
 	if err != nil {
 		return nil

@@ -1,4 +1,4 @@
-// Package closer calls the service that closes the ports behind guards; see package agent/service/closed.
+// Package closer calls the service that closes the ports behind access rules; see package agent/service/closed.
 package closer
 
 import (

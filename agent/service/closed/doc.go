@@ -1,5 +1,5 @@
-// Package closed keeps other hosts and containers from the ports behind the guards of routes. A caller could
-// otherwise pass the guard by leaving out the ingress.
+// Package closed keeps other hosts and containers from the ports behind the access rules of routes. A caller could
+// otherwise pass the access rule by leaving out the ingress.
 //
 // clusterd writes each unit's [Ports] into a [Directory]. clusterd-ingress-closed.service has the privilege
 // to make the rules, and puts them back after a firewall has flushed them. A connection to its socket

@@ -20,7 +20,7 @@ type redirection string
 func (r redirection) Error() string { return "redirected to " + string(r) }
 
 // admit returns the route of the request, or the answer to give instead. Each attempt to reach an
-// instance calls it, so a request that waits or is sent again meets the guards of the newest table.
+// instance calls it, so a request that waits or is sent again meets the access rules of the newest table.
 func (x *exchange) admit(r *routing) (*target, error) {
 	if x.onBehalfOf != nil {
 		return x.serviceRoute(r)
@@ -60,7 +60,7 @@ func forwardsLeft(in *http.Request) (left uint64, limited bool) {
 	return left, err == nil
 }
 
-// guardedHeader returns the header for a program that has a guard on one of its routes.
+// guardedHeader returns the header for a program that has an access rule on one of its routes.
 func (x *exchange) guardedHeader(template http.Header) http.Header {
 	h := maps.Clone(template)
 	x.target.reserved.Remove(h)
@@ -78,7 +78,7 @@ func (x *exchange) guardedHeader(template http.Header) http.Header {
 	return h
 }
 
-// isShutOut reports whether the guards of r forbid a request that an earlier table has admitted.
+// isShutOut reports whether the access rules of r forbid a request that an earlier table has admitted.
 func (x *exchange) isShutOut(r *routing) bool {
 	targets := r.routesOf(x.host)
 	if x.onBehalfOf != nil || !slices.ContainsFunc(targets, (*target).isGuarded) {
@@ -134,7 +134,7 @@ func (x *exchange) addCookies() {
 	}
 }
 
-// keepFromSharedCaches forbids a CDN to store an answer, which it would give to callers that no guard has seen.
+// keepFromSharedCaches forbids a CDN to store an answer, which it would give to callers that no access rule has seen.
 func keepFromSharedCaches(h http.Header) {
 	directives := []string{"private"}
 	for _, directive := range elements(h["Cache-Control"]) {
@@ -150,7 +150,7 @@ func keepFromSharedCaches(h http.Header) {
 
 func (t *target) isGuarded() bool { return t.guard != nil }
 
-// amongGuards returns the route for u, which leads to t, on a host that may have guards.
+// amongGuards returns the route for u, which leads to t, on a host that may have access rules.
 func (t *target) amongGuards(targets []*target, u *url.URL) (*target, *refusal) {
 	if !slices.ContainsFunc(targets, (*target).isGuarded) {
 		return t, nil
@@ -160,7 +160,7 @@ func (t *target) amongGuards(targets []*target, u *url.URL) (*target, *refusal) 
 	if t.evadesGuard(targets, raw, readings) {
 		return nil, ambiguousPath
 	}
-	// Programs take /admin.json and /admin.php for /admin, so its guard applies to them.
+	// Programs take /admin.json and /admin.php for /admin, so its access rule applies to them.
 	found := t
 	for _, other := range targets {
 		addsExtension := func(path string) bool {
@@ -181,7 +181,7 @@ func (t *target) amongGuards(targets []*target, u *url.URL) (*target, *refusal) 
 	return found, nil
 }
 
-// evadesGuard reports whether a program may take a raw path, which leads to t, for one with other guards.
+// evadesGuard reports whether a program may take a raw path, which leads to t, for one with other access rules.
 func (t *target) evadesGuard(targets []*target, raw string, readings []string) bool {
 	for _, other := range targets {
 		if other == t || other.guard == nil {
@@ -198,7 +198,7 @@ func (t *target) evadesGuard(targets []*target, raw string, readings []string) b
 	return readings == nil
 }
 
-// reserveHeaders spreads the reserved headers of each guard over the other routes of its host and
+// reserveHeaders spreads the reserved headers of each access rule over the other routes of its host and
 // of its units. A program can't tell by which route a header came.
 func (r *routing) reserveHeaders() {
 	ofUnit := map[unit.Name]accessrule.Headers{}

@@ -94,7 +94,7 @@ func writeJSON[T evidence.Findings | ingress.Status | traffic.Counted](w http.Re
 func (p *Proxy) Status() ingress.Status {
 	s := ingress.Status{Problems: p.Certificates.Problems(), Failing: p.outages.Failing()}
 	if table := p.routing.Load().table; table != nil {
-		s.Revision, s.Guards = table.Revision, table.GuardSum()
+		s.Revision, s.Guards = table.Revision, table.AccessRuleSum()
 	}
 	s.TCP = p.ports.State()
 	s.Failing = append(s.Failing, p.ports.Failing()...)

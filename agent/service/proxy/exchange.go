@@ -34,13 +34,13 @@ type exchange struct {
 	grpc   bool
 	body   *body // nil: it has none
 
-	passed *accessrule.Guard // the last guard that admitted the request
-	pass   *accessrule.Pass  // from that guard
+	passed *accessrule.Checker // the last guard that admitted the request
+	pass   *accessrule.Pass    // from that guard
 	// onBehalfOf is set for a request to an authentication service, which has no client of its own.
 	onBehalfOf *exchange
 	isProbe    bool             // the proxy itself has made the request
 	watches    [2]*outage.Watch // that wait for its outcome: of all requests, and of writes
-	awaits     ingress.Cause    // what is at fault if it gets no response; zero before it has passed the guards
+	awaits     ingress.Cause    // what is at fault if it gets no response; zero before it has passed the access rules
 
 	target *target
 	flight *flight             // the attempt under way

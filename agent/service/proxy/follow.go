@@ -63,7 +63,7 @@ type follower struct {
 	received   bool // the table that is held came from the relay
 	skips      int
 	warned     bool
-	reportedTo uint64 // the epoch whose registry has the last report of guards
+	reportedTo uint64 // the epoch whose registry has the last report of access rules
 }
 
 // follow makes one call. It hangs up on an older table, so that another control machine may answer.
@@ -93,16 +93,16 @@ func (f *follower) follow(ctx context.Context) error {
 	return errors.New("the control machine ended the call")
 }
 
-// owesReport reports whether next is of a restored registry that doesn't know the guards of held.
+// owesReport reports whether next is of a restored registry that doesn't know the access rules of held.
 func (f *follower) owesReport(held, next *ingress.Table) bool {
 	isRestored := held != nil && next.GuardEpoch > held.GuardEpoch
-	return isRestored && next.GuardEpoch != f.reportedTo && len(held.GuardReport().Hosts) > 0
+	return isRestored && next.GuardEpoch != f.reportedTo && len(held.AccessRuleReport().Hosts) > 0
 }
 
 func (f *follower) reportAndFollow(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, reportWait)
 	defer cancel()
-	receipt, err := ingress.ReportGuardsCall.Do(bounded, f.p.Relay, f.p.routing.Load().table.GuardReport())
+	receipt, err := ingress.ReportAccessRulesCall.Do(bounded, f.p.Relay, f.p.routing.Load().table.AccessRuleReport())
 	if err != nil {
 		return err
 	}

@@ -15,17 +15,17 @@ func TestRestoredTableWaitsForTheReport(t *testing.T) {
 	table := func(epoch uint64, guards string) ingress.Table {
 		return ingress.Table{Epoch: epoch, GuardEpoch: epoch, Hosts: []ingress.Host{{Name: "shop.test", Routes: []ingress.Route{{Path: "/", Guards: guards}}}}}
 	}
-	reports, receipts := make(chan ingress.GuardReport), make(chan uint64)
+	reports, receipts := make(chan ingress.AccessRuleReport), make(chan uint64)
 	control := http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if !strings.HasSuffix(req.URL.Path, ingress.ReportGuardsCall.Path) {
+		if !strings.HasSuffix(req.URL.Path, ingress.ReportAccessRulesCall.Path) {
 			json.NewEncoder(w).Encode(table(3, ""))
 			return
 		}
-		var report ingress.GuardReport
+		var report ingress.AccessRuleReport
 		json.NewDecoder(req.Body).Decode(&report)
 		reports <- report
 		if epoch := <-receipts; epoch != 0 {
-			json.NewEncoder(w).Encode(ingress.GuardReceipt{Epoch: epoch})
+			json.NewEncoder(w).Encode(ingress.AccessRuleReceipt{Epoch: epoch})
 		} else {
 			w.WriteHeader(http.StatusInternalServerError)
 		}

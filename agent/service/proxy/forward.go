@@ -188,7 +188,7 @@ func (x *exchange) begin(ctx context.Context, cancel context.CancelCauseFunc) er
 		if err != nil {
 			return err
 		}
-		if p.routing.Load() != r { // a guard may take seconds
+		if p.routing.Load() != r { // an access rule may take seconds
 			continue
 		}
 		unconfirmable := x.noteDatasets(t)

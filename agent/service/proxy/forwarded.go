@@ -33,7 +33,7 @@ func (p *Proxy) IsTrustedHandshake(hello *tls.ClientHelloInfo) bool {
 	return p.routing.Load().callerOf(&http.Request{}, clients.Of(hello.Context())).trusted
 }
 
-// known returns the client for guards, which must not take a proxy for its caller.
+// known returns the client for access rules, which must not take a proxy for its caller.
 func (c caller) known() netip.Addr {
 	if c.unknown {
 		return netip.Addr{}

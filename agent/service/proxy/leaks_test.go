@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// The program goes on believing these headers while its guard can't be applied.
+// The program goes on believing these headers while its access rule can't be applied.
 func TestRefusedRouteStillReservesItsIdentityHeaders(t *testing.T) {
 	r := newRig(t)
 	program := r.witness("shop")
@@ -75,7 +75,7 @@ func TestGuardCoversItsPathWithAnExtension(t *testing.T) {
 	}
 }
 
-// A CDN would hand a stored answer to callers whom no guard has seen.
+// A CDN would hand a stored answer to callers whom no access rule has seen.
 func TestProxyInFrontMayNotStoreGuardedAnswers(t *testing.T) {
 	r := newRig(t)
 	r.options = options{"shop.test": {Allow: append(networks("127.0.0.1/32"), office...)}}

@@ -17,7 +17,7 @@ func isPreflight(in *http.Request, origins route.Origins) bool {
 	return asks && origins.Has(in.Header.Get("Origin"))
 }
 
-// answerPreflight allows the request, which then meets the guards. The program is not asked: anybody
+// answerPreflight allows the request, which then meets the access rules. The program is not asked: anybody
 // can send a preflight, and many programs answer OPTIONS with the page itself.
 func (x *exchange) answerPreflight() {
 	h := x.Header()

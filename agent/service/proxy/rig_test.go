@@ -175,7 +175,7 @@ func (r *rig) client(http2 bool) *http.Client {
 
 type routes map[string][]ingress.Instance
 
-// options has the guards and redirects of routes.
+// options has the access rules and redirects of routes.
 type options map[string]ingress.Route
 
 // tableOf makes a table. A route whose instances are nil is stopped.

@@ -25,8 +25,8 @@ type routing struct {
 type target struct {
 	path       string
 	loosePath  string
-	foldedPath string // only with a guard
-	guard      *accessrule.Guard
+	foldedPath string // only with an access rule
+	guard      *accessrule.Checker
 	reserved   accessrule.Headers // removed from its requests
 	redirect   route.Host
 	preflight  route.Origins

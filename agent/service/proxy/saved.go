@@ -25,12 +25,12 @@ type disk struct {
 // saved describes that file.
 type saved struct {
 	isAbsent bool
-	guards   ingress.GuardSum
+	guards   ingress.AccessRuleSum
 	problem  string // why it lacks the newest table
 }
 
 // lacks reports whether the file could undo some guards.
-func (s saved) lacks(guards ingress.GuardSum) bool {
+func (s saved) lacks(guards ingress.AccessRuleSum) bool {
 	return !s.isAbsent && guards != "" && guards != s.guards
 }
 
@@ -60,14 +60,14 @@ func (p *Proxy) resume(from savedTable) {
 // load serves the last table of an earlier process.
 func (p *Proxy) load() error {
 	table, err := readTable(p.StateDir)
-	p.saved.Store(&saved{isAbsent: errors.Is(err, fs.ErrNotExist), guards: table.GuardSum()})
+	p.saved.Store(&saved{isAbsent: errors.Is(err, fs.ErrNotExist), guards: table.AccessRuleSum()})
 	spare, _ := readTable(p.RunDir) // there is none while the disk works
 	if spare.Table != nil && (table.Table == nil || !spare.OlderThan(table.Table)) {
 		p.resume(spare)
 		p.markUnsaved()
 		return nil
 	}
-	if err == nil { // a file that can't be changed may have missed a guard
+	if err == nil { // a file that can't be changed may have missed an access rule
 		err = p.disk.chmod(filepath.Join(p.StateDir, tableFile), 0o600)
 	}
 	if err == nil {
@@ -87,7 +87,7 @@ func (p *Proxy) markUnsaved() {
 // retries a write that fails.
 func (p *Proxy) saveTables(ctx context.Context) {
 	var pause <-chan time.Time
-	var tried ingress.GuardSum
+	var tried ingress.AccessRuleSum
 	for isDue, isLast := false, false; !isLast; {
 		select {
 		case <-p.unsaved:
@@ -99,17 +99,17 @@ func (p *Proxy) saveTables(ctx context.Context) {
 		}
 		routing := p.routing.Load()
 		table := routing.table
-		mayWait := pause != nil && table.GuardSum() == tried
+		mayWait := pause != nil && table.AccessRuleSum() == tried
 		if isDue && !mayWait && !p.isRetired.Load() { // the file of a retired proxy is its successor's
 			next := p.save(savedTable{table, routing.baselines()}, *p.saved.Load())
 			p.saved.Store(&next)
-			isDue, tried, pause = next.problem != "", table.GuardSum(), time.After(time.Second)
+			isDue, tried, pause = next.problem != "", table.AccessRuleSum(), time.After(time.Second)
 		}
 	}
 }
 
 // save keeps a table that the disk refuses in the runtime directory, and then removes a file that
-// lacks its guards.
+// lacks its access rules.
 func (p *Proxy) save(table savedTable, file saved) saved {
 	text, _ := json.Marshal(table) // it came as JSON
 	name, spare := filepath.Join(p.StateDir, tableFile), filepath.Join(p.RunDir, tableFile)
@@ -118,7 +118,7 @@ func (p *Proxy) save(table savedTable, file saved) saved {
 		_ = os.Remove(spare) // mostly there is none
 	}
 	if err == nil {
-		return saved{guards: table.GuardSum()}
+		return saved{guards: table.AccessRuleSum()}
 	}
 	if file.problem == "" {
 		p.Log.Warn("routes not saved", "reason", err)
@@ -127,7 +127,7 @@ func (p *Proxy) save(table savedTable, file saved) saved {
 	if cause, ok := errors.AsType[*fs.PathError](err); ok {
 		file.problem = cause.Err.Error()
 	}
-	if file.lacks(table.GuardSum()) {
+	if file.lacks(table.AccessRuleSum()) {
 		err := p.disk.remove(name)
 		file.isAbsent = err == nil || errors.Is(err, fs.ErrNotExist)
 	}

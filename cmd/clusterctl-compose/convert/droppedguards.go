@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// noteDroppedGuards finds the guards that a service has from labels or from the cluster's declarations,
+// noteDroppedGuards finds the access rules that a service has from labels or from the cluster's declarations,
 // and that its Route in x-cluster lacks. The unit shows no trace of them.
 func (p *project) noteDroppedGuards(wishes []routes.Wish) {
 	for _, s := range p.services {
@@ -28,7 +28,7 @@ func (p *project) noteDroppedGuards(wishes []routes.Wish) {
 	}
 }
 
-// describeGuards also describes a label that was not understood, and so may be a guard.
+// describeGuards also describes a label that was not understood, and so may be an access rule.
 func describeGuards(w routes.Wish) []string {
 	known := route.Guards{Allow: w.Allow, Password: w.Password, Auth: route.Auth{URL: w.Auth.URL}}
 	guards := strings.Fields(known.String())

@@ -13,7 +13,7 @@ import (
 
 // leftOut is what remains of the services whose work the cluster does.
 type leftOut struct {
-	proxies []*service // their labels may define middlewares, and guard hosts
+	proxies []*service // their labels may define middlewares, and access rule hosts
 	// unread is the proxy, with the part of it, that may guard all routes; empty: none does.
 	unread      string
 	needsEnable bool
@@ -62,7 +62,7 @@ func (p *project) leaveOut() {
 }
 
 // heedOtherProfiles reads the proxies that are not chosen: the labels were written for them, and
-// may rely on their guards.
+// may rely on their access rules.
 func (p *project) heedOtherProfiles() {
 	found := replaced.Find(p.AllServices())
 	for _, name := range slices.Sorted(maps.Keys(p.DisabledServices)) {

@@ -46,14 +46,14 @@ func (as *Assigner) changesOf(u *state.Unit, d placement.Decision) []state.Chang
 			}
 			as.putOn(u, id, &main)
 			if len(d.On) > 1 {
-				add(main.Guarded(u))
+				add(main.Requires(u))
 				main = state.Change{Note: main.Note, Reason: d.Reason}
 			}
 		}
 		for _, id := range d.Off {
 			as.takeOff(u, id, &main)
 			if len(d.Off) > 1 {
-				add(main.Guarded(u))
+				add(main.Requires(u))
 				main = state.Change{Note: main.Note, Reason: d.Reason}
 			}
 		}
@@ -61,16 +61,16 @@ func (as *Assigner) changesOf(u *state.Unit, d placement.Decision) []state.Chang
 		if !waits {
 			as.answerMove(u, d, &main)
 		}
-		add(main.Guarded(u))
+		add(main.Requires(u))
 		add(as.Images.NoteDigests(u))
 	} else if trouble := as.Records.Trouble[u.Name]; trouble != "" && u.Wanted(as.Cluster) {
 		c := state.Change{Note: "unit can't be decided", Event: registry.EventPending, Reason: trouble}
 		c.SetPending(u, &registry.Pending{Version: registry.RecordVersion, Generation: u.Record.GetGeneration(), Text: trouble})
-		add(c.Guarded(u))
+		add(c.Requires(u))
 	}
 	if u.Modified == 0 && u.Pended != 0 {
 		c := state.Change{Note: "pending record collected"}
-		c.Guard(registry.UnitKey(u.Name), 0)
+		c.Require(registry.UnitKey(u.Name), 0)
 		c.Delete(registry.PendingKey(u.Name), u.Pended)
 		add(c)
 	}
@@ -174,7 +174,7 @@ func (as *Assigner) putOn(u *state.Unit, id registry.MachineID, c *state.Change)
 	}
 	c.Put(registry.AssignmentKey(id, u.Name), want, has.Modified)
 	if c.Event == registry.EventUpdated {
-		as.Rollouts.GuardDown(u, id, c)
+		as.Rollouts.RequireDown(u, id, c)
 	}
 }
 
@@ -214,22 +214,22 @@ func (as *Assigner) takeOff(u *state.Unit, id registry.MachineID, c *state.Chang
 	}
 	wanted := u.Wanted(as.Cluster)
 	if wanted && m.Registered() {
-		as.Volumes.GuardUnmadeVolumes(u, id, c)
+		as.Volumes.RequireUnmadeVolumes(u, id, c)
 	}
 	switch {
 	case !m.Registered():
 		c.Delete(registry.AssignmentKey(id, u.Name), has.Modified)
-		c.Guard(registry.MachineKey(id), 0)
+		c.Require(registry.MachineKey(id), 0)
 	case m.Known.State == placement.Lost && wanted:
 		c.Delete(registry.AssignmentKey(id, u.Name), has.Modified)
-		c.Guard(registry.AliveKey(id), 0)
+		c.Require(registry.AliveKey(id), 0)
 	default:
 		departing := as.departing(u, id)
 		departing.ForIngress = has.GetForIngress()
 		c.Put(registry.AssignmentKey(id, u.Name), departing, has.Modified)
 		if m.Known.Drained && wanted {
-			c.Guard(registry.SettingsKey(id), m.Set)
-			c.Guard(registry.RebootKey(id), m.Reboot.Modified)
+			c.Require(registry.SettingsKey(id), m.Set)
+			c.Require(registry.RebootKey(id), m.Reboot.Modified)
 		}
 	}
 }
@@ -272,7 +272,7 @@ func (as *Assigner) cleanUp(u *state.Unit, id registry.MachineID, d placement.De
 	switch {
 	case assigned && !m.Registered():
 		c.Note = "assignment to a removed machine taken away"
-		c.Guard(registry.MachineKey(id), 0)
+		c.Require(registry.MachineKey(id), 0)
 		c.Delete(registry.AssignmentKey(id, u.Name), a.Modified)
 	case a.GetLingers() && u.Record != nil && !as.StandIns.Lingers(u, id):
 		return as.endLingering(u, id)
@@ -288,7 +288,7 @@ func (as *Assigner) cleanUp(u *state.Unit, id registry.MachineID, d placement.De
 	case assigned || !observed:
 	case !m.Registered() && !m.Living:
 		c.Note = "observation of a removed machine collected"
-		c.Guard(registry.MachineKey(id), 0)
+		c.Require(registry.MachineKey(id), 0)
 		c.Delete(registry.ObservedKey(id, u.Name), o.Modified)
 	case o.Observed == nil || !m.Living || !m.Registered():
 	case (o.Incarnation != m.Alive.GetIncarnation() || !state.HoldsUnit(o)) && !as.mayOutliveRecord(u, id, d):
@@ -298,7 +298,7 @@ func (as *Assigner) cleanUp(u *state.Unit, id registry.MachineID, d placement.De
 		c.Note, c.Reason = "unclaimed unit taken off", "the registry takes precedence"
 		c.Event = registry.EventTakenOff
 		c.Put(registry.AssignmentKey(id, u.Name), as.gone(u), 0)
-		return c.Guarded(u)
+		return c.Requires(u)
 	}
 	return c
 }
@@ -393,5 +393,5 @@ func (as *Assigner) endLingering(u *state.Unit, id registry.MachineID) state.Cha
 	}
 	c := state.Change{Machine: id, Note: "old copy stops"}
 	c.Put(registry.AssignmentKey(id, u.Name), as.gone(u), u.Assigned.At(id).Modified)
-	return c.Guarded(u)
+	return c.Requires(u)
 }

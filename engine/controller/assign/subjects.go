@@ -14,7 +14,7 @@ type Subjects struct {
 	Rollouts interface {
 		Waiting(*state.Unit, registry.MachineID) *registry.Assignment
 		GenerationNow(*state.Unit) uint64
-		GuardDown(*state.Unit, registry.MachineID, *state.Change)
+		RequireDown(*state.Unit, registry.MachineID, *state.Change)
 		NoteObstacle(placement.Decision) bool
 		Stalled(unit.Name) string
 		Withholds(*state.Unit) bool
@@ -67,7 +67,7 @@ type Subjects struct {
 	// Volumes keeps a unit with its data.
 	Volumes interface {
 		AwaitsPredecessor(*state.Unit, placement.Decision) bool
-		GuardUnmadeVolumes(*state.Unit, registry.MachineID, *state.Change)
+		RequireUnmadeVolumes(*state.Unit, registry.MachineID, *state.Change)
 		Inherit(unit.Name, registry.MachineID, *registry.Assignment)
 		Waits(unit.Name) string
 		Moving(unit.Name) bool

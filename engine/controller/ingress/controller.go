@@ -38,7 +38,7 @@ func New(s *state.State, overlays Overlays) *Controller {
 func (in *Controller) Attach(h *controller.Hooks) {
 	h.Watch(registry.IngressKey, in.apply)
 	h.Watch(registry.NetworksPrefix, in.applyNetwork)
-	h.Watch(registry.KeptGuardsKey, in.applyKeptGuards)
+	h.Watch(registry.KeptAccessRulesKey, in.applyKeptGuards)
 	h.UnitLoaded.Add(in.note)
 	h.UnitSynced.Add(in.note)
 	h.DescribeMachine.Add(in.describe)

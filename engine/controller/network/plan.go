@@ -115,9 +115,9 @@ func (p networkPlan) changes() (changes []state.Change) {
 // join makes one change of several. If it doesn't commit, the network's unit is synced again.
 func (p networkPlan) join(parts []state.Change) state.Change {
 	c := state.Change{Unit: p.stored.name.Service(), Note: "network's addresses changed"}
-	c.Guard(registry.NetworkKey(p.stored.name), p.stored.modified)
+	c.Require(registry.NetworkKey(p.stored.name), p.stored.modified)
 	for _, part := range parts {
-		c.Guards, c.Ops = append(c.Guards, part.Guards...), append(c.Ops, part.Ops...)
+		c.Preconditions, c.Ops = append(c.Preconditions, part.Preconditions...), append(c.Ops, part.Ops...)
 	}
 	return c
 }
@@ -157,7 +157,7 @@ func (p networkPlan) sliceChanges() (changes []state.Change) {
 			c.Delete(key, p.stored.revisions[key])
 		}
 		if p.stored.revisions[key] != 0 && !p.tunnels.doubted[id] { // otherwise that record is being deleted
-			c.Guard(registry.TunnelKey(id), p.tunnels.get(id).modified)
+			c.Require(registry.TunnelKey(id), p.tunnels.get(id).modified)
 		}
 		changes = append(changes, c)
 	}

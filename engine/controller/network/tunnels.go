@@ -93,7 +93,7 @@ func (ts *tunnels) collect(epoch uint64) (changes []state.Change) {
 			continue
 		}
 		c := state.Change{Machine: id, Note: "tunnel of a removed machine collected"}
-		c.Guard(registry.MachineKey(id), 0)
+		c.Require(registry.MachineKey(id), 0)
 		c.Delete(registry.TunnelKey(id), ts.of[id].modified)
 		changes = append(changes, c)
 	}

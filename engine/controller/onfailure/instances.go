@@ -57,7 +57,7 @@ func submitInstance(rd *state.Records, name, user unit.Name, handler bool, made 
 		why = whyHandler(user)
 	}
 	c := state.Change{Unit: name, Note: "instance submitted", Reason: why}
-	c.Guard(rec.Key, rec.Modified)
+	c.Require(rec.Key, rec.Modified)
 	instance := &registry.Unit{
 		Version: registry.RecordVersion, Target: registry.Target_INACTIVE, Generation: 1,
 		Who: u.Record.GetWho(), Why: why, ChangedUnixMs: u.Record.GetChangedUnixMs(),
@@ -129,7 +129,7 @@ func (hs *Controller) update(name unit.Name) state.Change {
 		next.ChangedUnixMs = of.ChangedUnixMs
 		copyTemplate(next, of, true)
 		c.Note, c.Reason = "handler updated", string(template)+" has a new text"
-		c.Guard(rec.Key, rec.Modified)
+		c.Require(rec.Key, rec.Modified)
 		c.Put(registry.UnitKey(u.Name), next, u.Modified)
 	}
 	return c

@@ -84,11 +84,11 @@ func (ps *Controller) applyMachine(_ string, e registry.Event) {
 func (ps *Controller) Decide(now time.Time) (changes []state.Change) {
 	maps.DeleteFunc(ps.tried, func(_ string, at time.Time) bool { return !now.Before(at) })
 	for _, c := range slices.Concat(ps.ask(now), ps.collect()) {
-		if key := c.Guards[0].Key; ps.tried[key].IsZero() {
+		if key := c.Preconditions[0].Key; ps.tried[key].IsZero() {
 			changes, ps.tried[key] = append(changes, c), now.Add(ps.Timing.Retry)
 		}
 	}
-	slices.SortFunc(changes, func(a, b state.Change) int { return cmp.Compare(a.Guards[0].Key, b.Guards[0].Key) })
+	slices.SortFunc(changes, func(a, b state.Change) int { return cmp.Compare(a.Preconditions[0].Key, b.Preconditions[0].Key) })
 	if ps.news {
 		ps.Queue.Mark(ps.Cluster.WaitingForSubjects()...)
 		ps.news = false

@@ -255,7 +255,7 @@ func (rs *Controller) write(r *releaseState, w steps.Write, now time.Time) state
 	w.Record = u.Record
 	generation := registry.NextGeneration(lastGeneration(u), &registry.Cluster{Epoch: rs.Identity.Epoch})
 	c := state.Change{Unit: w.Name, Note: "unit changed by a release", Reason: fmt.Sprintf("release %d of %s: %s", r.Number, r.Set, w.Action)}
-	c.Guard(registry.SetKey(r.Set), r.modified)
+	c.Require(registry.SetKey(r.Set), r.modified)
 	c.Put(registry.UnitKey(w.Name), steps.Record(r.Release, w, releaseFiles{rs.State}, generation, now), u.Modified)
 	return c
 }

@@ -465,13 +465,13 @@ func (ro *Controller) GenerationNow(u *state.Unit) uint64 {
 	return u.Record.GetGeneration()
 }
 
-// GuardDown updates an instance that doesn't serve only if that is still so. Such instances take a new
+// RequireDown updates an instance that doesn't serve only if that is still so. Such instances take a new
 // version together, so a late write could stop all of them after they have come up.
-func (ro *Controller) GuardDown(u *state.Unit, id registry.MachineID, c *state.Change) {
+func (ro *Controller) RequireDown(u *state.Unit, id registry.MachineID, c *state.Change) {
 	o := u.Observed.At(id)
 	serves := ro.Machines.IsCurrent(id, o) && ro.Files.Report(u, id).Serves() && o.Generation >= u.Assigned.At(id).GetGeneration()
 	if ro.mayTake(unitInstance{u.Name, id}) && !serves {
-		c.Guard(registry.ObservedKey(id, u.Name), o.Modified)
+		c.Require(registry.ObservedKey(id, u.Name), o.Modified)
 	}
 }
 

@@ -63,7 +63,7 @@ func (s *secrets) blame(g *group, verdict rolling.Step) (found bool) {
 	}
 	if found = len(c.Ops) > 0; found && len(s.blamed.Ops) == 0 { // another group has its turn in the next pass
 		c.Unit, c.Note, c.Reason = u.Name, "secret taken back", verdict.Why
-		s.blamed = c.Guarded(u)
+		s.blamed = c.Requires(u)
 	}
 	return found
 }

@@ -334,7 +334,7 @@ func (ss *standIns) End(s *state.Unit, id registry.MachineID) state.Change {
 	gone := &registry.Assignment{Version: registry.RecordVersion, File: a.GetFile(), Target: registry.Target_GONE, Generation: a.GetGeneration()}
 	switch {
 	case a.Modified != 0 && m.Known.State == placement.Lost:
-		c.Guard(registry.AliveKey(id), 0)
+		c.Require(registry.AliveKey(id), 0)
 		c.Delete(key, a.Modified)
 	case a.Leaving():
 	case a.Modified != 0 && ss.handover(u, id).Ends():
@@ -343,7 +343,7 @@ func (ss *standIns) End(s *state.Unit, id registry.MachineID) state.Change {
 		gone.File, gone.Generation = o.File, o.Generation
 		c.Put(key, gone, 0)
 	}
-	return c.Guarded(u)
+	return c.Requires(u)
 }
 
 // standsAlone says that a stand-in without an assignment serves while its unit is starting.

@@ -243,14 +243,14 @@ func together(a, b state.Change) state.Change {
 	if a.Event == "" {
 		a, b = b, a
 	}
-	a.Guards, a.Ops = append(a.Guards, b.Guards...), append(a.Ops, b.Ops...)
+	a.Preconditions, a.Ops = append(a.Preconditions, b.Preconditions...), append(a.Ops, b.Ops...)
 	return a
 }
 
 func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch uint64, now time.Time) (c state.Change) {
 	for _, id := range slices.Sorted(maps.Keys(d.reports)) {
 		if m := ds.Machines.ByID[registry.MachineID(id)]; m == nil || !m.Registered() && !m.Living {
-			c.Guard(registry.MachineKey(registry.MachineID(id)), 0)
+			c.Require(registry.MachineKey(registry.MachineID(id)), 0)
 			c.Ops = append(c.Ops, registry.Op{Delete: registry.Single(registry.ReplicaReportsOf(registry.MachineID(id)) + d.name)})
 		}
 	}
@@ -310,7 +310,7 @@ func (ds *Controller) write(d *datasetEntry, next *registry.Dataset, c *state.Ch
 	case next == nil:
 		c.Delete(registry.DatasetKey(d.name), d.modified)
 	default:
-		c.Guard(registry.DatasetKey(d.name), d.modified)
+		c.Require(registry.DatasetKey(d.name), d.modified)
 		c.Ops = append(c.Ops, next.Puts(d.name)...)
 	}
 	for _, id := range d.rec.Machines() {
@@ -321,7 +321,7 @@ func (ds *Controller) write(d *datasetEntry, next *registry.Dataset, c *state.Ch
 	// A primary that has just returned may be writing again.
 	if former := registry.MachineID(d.rec.GetPrimary()); d.rec != nil && next.GetPrimary() != string(former) {
 		if m := ds.Machines.ByID[former]; m == nil || !m.Living {
-			c.Guard(registry.AliveKey(former), 0)
+			c.Require(registry.AliveKey(former), 0)
 		}
 	}
 }

@@ -71,14 +71,14 @@ func (ds *Controller) writesElsewhere(u *state.Unit, to registry.MachineID) bool
 	return false
 }
 
-// GuardUnmadeVolumes lets a unit leave a machine only if that has not made its volumes meanwhile.
+// RequireUnmadeVolumes lets a unit leave a machine only if that has not made its volumes meanwhile.
 // The machine in turn reports a new volume only while it has the assignment, and before the unit
 // starts. So either the unit never wrote there, or placement knows of the data.
-func (ds *Controller) GuardUnmadeVolumes(u *state.Unit, id registry.MachineID, c *state.Change) {
+func (ds *Controller) RequireUnmadeVolumes(u *state.Unit, id registry.MachineID, c *state.Change) {
 	for _, name := range ds.Cluster.UnmadeVolumes(u.Name, id) {
 		key := registry.VolumeKey(id, name)
 		if _, there := ds.Records.Get(key); !there { // one that is there can't be read
-			c.Guard(key, 0)
+			c.Require(key, 0)
 		}
 	}
 }

@@ -207,7 +207,7 @@ type counting struct {
 	commits, ops, bytes, listings atomic.Int64
 }
 
-func (s *counting) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (s *counting) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	s.commits.Add(1)
 	s.ops.Add(int64(len(ops)))
 	for _, op := range ops {
@@ -216,7 +216,7 @@ func (s *counting) Commit(ctx context.Context, guards []registry.Guard, ops []re
 			s.committed.now(number(unit.Name(op.Key[strings.LastIndexByte(op.Key, '/')+1:])))
 		}
 	}
-	return s.Store.Commit(ctx, guards, ops)
+	return s.Store.Commit(ctx, preconditions, ops)
 }
 
 func (s *counting) Range(ctx context.Context, r registry.Range) (registry.Snapshot, error) {

@@ -77,13 +77,13 @@ func (s *frozen) KeepAlive(ctx context.Context, id registry.LeaseID) (time.Durat
 	}
 }
 
-func (s *frozen) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (s *frozen) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if !strings.HasPrefix(ops[0].Key, registry.AssignmentsPrefix) {
-		return s.Store.Commit(ctx, guards, ops)
+		return s.Store.Commit(ctx, preconditions, ops)
 	}
 	s.held <- struct{}{}
 	<-s.goOn
-	r, err := s.Store.Commit(context.WithoutCancel(ctx), guards, ops)
+	r, err := s.Store.Commit(context.WithoutCancel(ctx), preconditions, ops)
 	s.late <- err
 	return r, err
 }
@@ -105,8 +105,8 @@ func TestPausedLeaderOverEtcd(t *testing.T) {
 	before := c.count("")
 	revision := c.revision()
 	close(pause.goOn)
-	if err := <-pause.late; !errors.Is(err, registry.ErrGuard) {
-		t.Fatalf("the late write: %v, want %v", err, registry.ErrGuard)
+	if err := <-pause.late; !errors.Is(err, registry.ErrPrecondition) {
+		t.Fatalf("the late write: %v, want %v", err, registry.ErrPrecondition)
 	}
 	if after := c.revision(); after != revision || c.count("") != before {
 		t.Fatalf("revision %d after the late write, %d before", after, revision)

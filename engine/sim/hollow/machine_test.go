@@ -173,11 +173,11 @@ func (e *ear) Watch(ctx context.Context, r registry.Range, after registry.Revisi
 	return out
 }
 
-func (e *ear) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (e *ear) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if e.fleet.config.Mute && len(ops) > 0 && strings.HasPrefix(ops[0].Key, registry.ObservedPrefix) {
 		return 0, nil
 	}
-	return e.Store.Commit(ctx, guards, ops)
+	return e.Store.Commit(ctx, preconditions, ops)
 }
 
 // instant is a service manager that does at once what it is asked.

@@ -99,11 +99,11 @@ func (c *cord) dead() error {
 	return nil
 }
 
-func (c *cord) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (c *cord) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if err := c.dead(); err != nil {
 		return 0, err
 	}
-	return c.Store.Commit(ctx, guards, ops)
+	return c.Store.Commit(ctx, preconditions, ops)
 }
 
 func (c *cord) KeepAlive(ctx context.Context, id registry.LeaseID) (time.Duration, error) {

@@ -4,8 +4,8 @@ var mutants = []mutant{
 	{
 		what: "a deposed leader goes on writing",
 		file: "engine/commit.go",
-		old:  "	guards[0] = k.leader\n",
-		new:  "	guards = guards[:0]\n",
+		old:  "	preconditions[0] = k.leader\n",
+		new:  "	preconditions = preconditions[:0]\n",
 		seed: 53,
 	},
 	{
@@ -34,7 +34,7 @@ var mutants = []mutant{
 	{
 		what: "records are written whatever they say by now",
 		file: "engine/state/change.go",
-		old:  "	c.Guard(key, modified)\n	c.Ops = append(c.Ops, registry.Op{Key: key, Value: registry.Encode(m)})",
+		old:  "	c.Precondition(key, modified)\n	c.Ops = append(c.Ops, registry.Op{Key: key, Value: registry.Encode(m)})",
 		new:  "	c.Ops = append(c.Ops, registry.Op{Key: key, Value: registry.Encode(m)})",
 		seed: 14,
 	},
@@ -316,7 +316,7 @@ var mutants = []mutant{
 	{
 		what: "a superseded release goes on writing",
 		file: "engine/controller/release/controller.go",
-		old:  "	c.Guard(registry.SetKey(r.Set), r.modified)\n",
+		old:  "	c.Require(registry.SetKey(r.Set), r.modified)\n",
 		new:  "",
 		seed: 10, tale: releases,
 	},

@@ -16,8 +16,8 @@ func PlanGivenUp(p *status.Snapshot) (changes []Change) {
 		if _, isBack := p.View.Get(registry.ImageKey(mark.ID)); isNamed && !isBack {
 			continue
 		}
-		guard := registry.Guard{Key: registry.GivenUpImagesPrefix + mark.ID, Modified: mark.Modified}
-		changes = append(changes, Change{Guard: guard, Ops: []registry.Op{{Delete: registry.Single(guard.Key)}}})
+		precondition := registry.Precondition{Key: registry.GivenUpImagesPrefix + mark.ID, Modified: mark.Modified}
+		changes = append(changes, Change{Precondition: precondition, Ops: []registry.Op{{Delete: registry.Single(precondition.Key)}}})
 	}
 	return changes
 }

@@ -21,10 +21,10 @@ const (
 
 // Change is one transaction.
 type Change struct {
-	Guard registry.Guard // of the image's record
-	Ops   []registry.Op
-	Note  string // for the log; empty: nothing
-	Image string
+	Precondition registry.Precondition // of the image's record
+	Ops          []registry.Op
+	Note         string // for the log; empty: nothing
+	Image        string
 }
 
 // State is what a plan is made from.
@@ -42,11 +42,11 @@ func Plan(s State) (changes []Change) {
 	for _, key := range orphans {
 		m, id, isOrder := registry.CutImageKey(key[len(registry.ImageMachinesPrefix):])
 		if isOrder || s.isUnregistered(m) { // a machine withdraws its own reports
-			changes = append(changes, Change{Guard: registry.Guard{Key: registry.ImageKey(id)}, Ops: []registry.Op{{Delete: registry.Single(key)}}})
+			changes = append(changes, Change{Precondition: registry.Precondition{Key: registry.ImageKey(id)}, Ops: []registry.Op{{Delete: registry.Single(key)}}})
 		}
 	}
 	for _, r := range all {
-		c := Change{Guard: registry.Guard{Key: registry.ImageKey(r.ID), Modified: r.Modified}, Image: r.Ref.Familiar()}
+		c := Change{Precondition: registry.Precondition{Key: registry.ImageKey(r.ID), Modified: r.Modified}, Image: r.Ref.Familiar()}
 		if c.Ops, c.Note = s.age(r); c.Ops != nil {
 			changes = append(changes, c)
 			continue
@@ -63,7 +63,7 @@ func Plan(s State) (changes []Change) {
 			}
 		}
 		for ops := range slices.Chunk(c.Ops, registry.OpsMin-2) {
-			changes = append(changes, Change{Guard: c.Guard, Ops: ops})
+			changes = append(changes, Change{Precondition: c.Precondition, Ops: ops})
 		}
 	}
 	return changes

@@ -23,7 +23,7 @@ const (
 )
 
 // Run carries out plans until ctx ends. Each write has the leader's guard.
-func Run(ctx context.Context, copied *registry.Cache, store registry.Records, leads registry.Guard, log *slog.Logger) {
+func Run(ctx context.Context, copied *registry.Cache, store registry.Records, leads registry.Precondition, log *slog.Logger) {
 	files, missing := status.NewFiles(), map[registry.MachineID]time.Time{}
 	var searchAt time.Time
 	for pause := time.Duration(0); backoff.Sleep(ctx, pause); {
@@ -35,7 +35,7 @@ func Run(ctx context.Context, copied *registry.Cache, store registry.Records, le
 		}
 		var again <-chan time.Time
 		for ops := range slices.Chunk(PlanStandbys(s.View), registry.OpsMin-2) {
-			commit(ctx, store, leads, []Change{{Guard: s.View.Unchanged(registry.ClusterKey), Ops: ops}}, log)
+			commit(ctx, store, leads, []Change{{Precondition: s.View.Unchanged(registry.ClusterKey), Ops: ops}}, log)
 			again = time.After(usersEvery)
 		}
 		if _, inUse := s.View.Get(registry.ImagesInUseKey); inUse {
@@ -67,14 +67,14 @@ func Run(ctx context.Context, copied *registry.Cache, store registry.Records, le
 }
 
 // commit leaves what fails to the next pass.
-func commit(ctx context.Context, store registry.Records, leads registry.Guard, changes []Change, log *slog.Logger) {
+func commit(ctx context.Context, store registry.Records, leads registry.Precondition, changes []Change, log *slog.Logger) {
 	for _, c := range changes {
 		limited, cancel := context.WithTimeout(ctx, commitMax)
-		_, err := store.Commit(limited, []registry.Guard{leads, c.Guard}, c.Ops)
+		_, err := store.Commit(limited, []registry.Precondition{leads, c.Precondition}, c.Ops)
 		switch cancel(); {
 		case err == nil && c.Note != "":
 			log.Info(c.Note, "image", c.Image)
-		case err != nil && !errors.Is(err, registry.ErrGuard):
+		case err != nil && !errors.Is(err, registry.ErrPrecondition):
 			log.Debug("keepers of images not written", "error", err)
 			return
 		}

@@ -28,7 +28,7 @@ func TestNoImageExpiresBeforeTheUnitsAreRead(t *testing.T) {
 		paused := storetest.PausedList{Store: store, Before: registry.UnitsPrefix, Resume: resume}
 		copied := registry.NewCache(paused, []registry.Range{registry.Everything()}, log)
 		go copied.Run(t.Context())
-		go Run(t.Context(), copied, store, registry.Guard{Key: registry.LeaderKey}, log)
+		go Run(t.Context(), copied, store, registry.Precondition{Key: registry.LeaderKey}, log)
 		aMinuteLater := func() []registry.Record {
 			<-time.After(time.Minute)
 			found, err := store.Range(t.Context(), registry.Single(key))

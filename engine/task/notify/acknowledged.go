@@ -49,8 +49,8 @@ func (c Config) endAcknowledgements(ctx context.Context, view registry.View, see
 		if seen.now.Sub(since) < clearTime {
 			continue
 		}
-		guards := []registry.Guard{c.Leader, view.Unchanged(id.Key())}
-		if _, err := c.Store.Commit(ctx, guards, []registry.Op{{Delete: registry.Single(id.Key())}}); err != nil {
+		preconditions := []registry.Precondition{c.Leader, view.Unchanged(id.Key())}
+		if _, err := c.Store.Commit(ctx, preconditions, []registry.Op{{Delete: registry.Single(id.Key())}}); err != nil {
 			c.Log.Warn("acknowledgement not ended", "problem", id, "error", err)
 			return // the next look tries again
 		}

@@ -29,7 +29,7 @@ type courier struct {
 	Config
 	name      string
 	receiver  *registry.Receiver
-	unchanged registry.Guard // holds until the receiver is removed or replaced
+	unchanged registry.Precondition // holds until the receiver is removed or replaced
 
 	sending atomic.Pointer[attempt] // nil: no delivery is under way
 
@@ -47,7 +47,7 @@ func (c *courier) start(ctx context.Context, running *sync.WaitGroup, seen track
 	}
 	running.Go(func() {
 		defer c.busy.Store(false)
-		if err := c.serve(ctx, seen); err != nil && ctx.Err() == nil && !errors.Is(err, registry.ErrGuard) {
+		if err := c.serve(ctx, seen); err != nil && ctx.Err() == nil && !errors.Is(err, registry.ErrPrecondition) {
 			c.Log.Warn("notifications wait for the registry", "receiver", c.name, "error", err)
 		}
 	})
@@ -132,7 +132,7 @@ func (c *courier) sync(ctx context.Context) error {
 	if proto.Equal(c.state, c.saved) {
 		return nil
 	}
-	_, err := c.Store.Commit(ctx, []registry.Guard{c.Leader, c.unchanged}, []registry.Op{{Key: key, Value: registry.Encode(c.state)}})
+	_, err := c.Store.Commit(ctx, []registry.Precondition{c.Leader, c.unchanged}, []registry.Op{{Key: key, Value: registry.Encode(c.state)}})
 	if err == nil {
 		c.saved = c.state
 	} else if errors.Is(err, registry.ErrFull) { // messages matter most then; a later call writes the record

@@ -22,9 +22,9 @@ func (c Config) narrowAcknowledgements(ctx context.Context, view registry.View, 
 		}
 		a.Code = string(p.Code)
 		a.Subject = p.Subject
-		guards := []registry.Guard{c.Leader, view.Unchanged(p.ID.Key())}
+		preconditions := []registry.Precondition{c.Leader, view.Unchanged(p.ID.Key())}
 		ops := []registry.Op{{Delete: registry.Single(p.ID.Key())}, {Key: p.OwnID().Key(), Value: registry.Encode(a)}}
-		if _, err := c.Store.Commit(ctx, guards, ops); err != nil {
+		if _, err := c.Store.Commit(ctx, preconditions, ops); err != nil {
 			c.Log.Warn("acknowledgement not carried over", "problem", p.ID, "error", err)
 			return // the next look tries again
 		}

@@ -30,7 +30,7 @@ type Config struct {
 	Cluster string // its id
 	Cache   *registry.Cache
 	Store   registry.Records
-	Leader  registry.Guard // holds while this machine leads
+	Leader  registry.Precondition // holds while this machine leads
 	// Find returns the cluster's problems as they are now, or an error.
 	Find func(context.Context) ([]attention.Problem, error)
 	// Send delivers a message, or pings a heartbeat. Its error is shown to viewers.

@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// bypass is one way around a guard. It doesn't name the unit, so that a further instance or a
+// bypass is one way around an access rule. It doesn't name the unit, so that a further instance or a
 // renamed unit is no news.
 type bypass struct {
 	guarded route.Route
@@ -72,7 +72,7 @@ func (t table) leadsAround(open, guarded route.Route) bool {
 	return serves(open) && serves(guarded)
 }
 
-// guardedPorts returns the ports of the program to which routes with a guard lead.
+// guardedPorts returns the ports of the program to which routes with an access rule lead.
 func (u Unit) guardedPorts() (ports []uint16) {
 	for _, r := range u.Rules {
 		if r.Forwards() && isGuarded(r) {

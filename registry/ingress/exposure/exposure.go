@@ -111,7 +111,7 @@ func sharedAddress(r route.Rule) string {
 	return warning
 }
 
-// table has the rule of each route. Where units differ, a guard wins, as it does in the ingress.
+// table has the rule of each route. Where units differ, an access rule wins, as it does in the ingress.
 type table struct {
 	rules map[route.Route]route.Rule
 	hosts map[route.Host]bool

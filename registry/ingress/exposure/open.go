@@ -23,7 +23,7 @@ type Site struct {
 func (a Access) MayBeOpen() bool { return len(a.Ports)+len(a.guardedPorts()) > 0 }
 
 // Uncovers returns the guarded routes that a unit's next file lacks, although it keeps their ports. The
-// machine closes such a port only because of the guard.
+// machine closes such a port only because of the access rule.
 func (a Access) Uncovers(next Access, isOnMachine bool) (routes []route.Route) {
 	for _, r := range a.Rules {
 		port := a.portOf(r)

@@ -28,7 +28,7 @@ type Port struct {
 	Name      string // such as "5432/tcp"
 	Written   string // the value of --publish; empty: --publish-all
 	Reach     Reach
-	IsGuarded bool // a route with a guard leads to it
+	IsGuarded bool // a route with an access rule leads to it
 
 	inside publish.Port // only the container's side; zero if a variable hides that
 }
@@ -84,7 +84,7 @@ func AccessOf(name unit.Name, f *unit.File) Access {
 		port.IsGuarded = slices.ContainsFunc(a.guardedPorts(), port.leadsTo)
 		a.Ports = append(a.Ports, port)
 	}
-	for _, written := range f.IndirectRunFlags("publish") { // a guard closes no port of a script's container
+	for _, written := range f.IndirectRunFlags("publish") { // an access rule closes no port of a script's container
 		a.Ports = append(a.Ports, readPort(name, written))
 	}
 	publishesAll := len(f.RunFlags("publish-all")) > 0 && f.Listening(name, &unit.Options{}).PublishesAll

@@ -25,7 +25,7 @@ type Setting struct {
 	HidesUnits    bool // the lists lack those of other sets
 }
 
-// Reliances says what a change does to the services and proxies on which guards rely.
+// Reliances says what a change does to the services and proxies on which access rules rely.
 func Reliances(before, after []Unit, s Setting) (effects []api.RouteEffect) {
 	was, is := servicesOf(before), servicesOf(after)
 	for _, r := range is.sorted {

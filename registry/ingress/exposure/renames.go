@@ -9,7 +9,7 @@ import (
 )
 
 // Rename is a route that a unit gives up while it gets new routes to the same program. The rules have
-// the guards and the confirm= that are in force for them, whichever unit has written those.
+// the access rules and the confirm= that are in force for them, whichever unit has written those.
 type Rename struct {
 	From route.Rule
 	// To is never empty. A file doesn't say which new route replaces which, so it has all that may.
@@ -37,7 +37,7 @@ func Renames(before, after []Unit) (all []Rename) {
 	return all
 }
 
-// LostGuards returns the guards that the first new route lacks; none if some new route has them all.
+// LostGuards returns the access rules that the first new route lacks; none if some new route has them all.
 func (r Rename) LostGuards() route.Guards {
 	keeps := func(to route.Rule) bool { return lacking(r.From.Guards, to.Guards).IsZero() }
 	if slices.ContainsFunc(r.To, keeps) {
@@ -98,7 +98,7 @@ func (u Unit) forwardsTo(port uint16) bool {
 	return slices.ContainsFunc(u.Rules, func(r route.Rule) bool { return r.Forwards() && u.portOf(r) == port })
 }
 
-// inForce gives a rule the guards of another unit with its route, and the confirm= of a shorter path.
+// inForce gives a rule the access rules of another unit with its route, and the confirm= of a shorter path.
 func (t table) inForce(r route.Rule) route.Rule {
 	if !isGuarded(r) {
 		r.Guards = t.rules[r.Route].Guards

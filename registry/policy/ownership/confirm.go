@@ -64,7 +64,7 @@ type confirmDrop struct {
 	isKept bool   // by another unit with the route
 }
 
-// dropsConfirm lets a unit go on relying on another one that keeps the option, as with guards.
+// dropsConfirm lets a unit go on relying on another one that keeps the option, as with access rules.
 func (s *setRoutes) dropsConfirm(request route.Route) confirmDrop {
 	was := s.confirmingBefore(request)
 	is := s.after.confirming(request)

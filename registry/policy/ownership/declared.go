@@ -95,7 +95,7 @@ func (d Declared) IsExternalSecret(name string) bool {
 // A volume that the set can't own is left out.
 func Declare(
 	view registry.View, set string, asked *registry.DeclaredData, byDeployer bool,
-) (guards []registry.Guard, ops []registry.Op) {
+) (preconditions []registry.Precondition, ops []registry.Op) {
 	l := New(view, nil)
 	d := DeclaredBy(view, set)
 	next := &registry.DeclaredData{}
@@ -136,16 +136,16 @@ func Declare(
 	next.ExternalVolumes = merge(next.ExternalVolumes, isVolumeGone, own, external)
 	next.Secrets = merge(next.Secrets, isSecretGone, asked.ExternalSecrets, secrets)
 	next.ExternalSecrets = merge(next.ExternalSecrets, isSecretGone, secrets, asked.ExternalSecrets)
-	if guards, ops = storeDeclared(view, set, next); len(ops) == 0 {
+	if preconditions, ops = storeDeclared(view, set, next); len(ops) == 0 {
 		return nil, nil
 	}
 	for other, record := range others {
 		moreGuards, moreOps := storeDeclared(view, other, record)
-		guards = append(guards, moreGuards...)
+		preconditions = append(preconditions, moreGuards...)
 		ops = append(ops, moreOps...)
 	}
-	guard, op := l.Serialize(set) // of two sets that declare a volume at once, one is judged again
-	return append(guards, guard), append(ops, op)
+	precondition, op := l.Serialize(set) // of two sets that declare a volume at once, one is judged again
+	return append(preconditions, precondition), append(ops, op)
 }
 
 // mayDeclare says whether a set owns a volume that it declares. A declaration of another set is void
@@ -182,22 +182,22 @@ func without(names, others []string) []string {
 }
 
 // storeDeclared returns the write that replaces a set's record, if it differs. An empty record is deleted.
-func storeDeclared(view registry.View, set string, next *registry.DeclaredData) ([]registry.Guard, []registry.Op) {
+func storeDeclared(view registry.View, set string, next *registry.DeclaredData) ([]registry.Precondition, []registry.Op) {
 	key := registry.DeclaredDataKey(set)
 	_, exists := view.Get(key)
-	guards := []registry.Guard{view.Unchanged(key)}
+	preconditions := []registry.Precondition{view.Unchanged(key)}
 	isEmpty := len(next.Volumes)+len(next.Secrets)+len(next.ExternalVolumes)+len(next.ExternalSecrets) == 0
 	switch {
 	case isEmpty && exists:
-		return guards, []registry.Op{{Delete: registry.Single(key)}}
+		return preconditions, []registry.Op{{Delete: registry.Single(key)}}
 	case isEmpty, proto.Equal(next, declaredData(view, set)):
 		return nil, nil
 	}
-	return guards, []registry.Op{{Key: key, Value: registry.Encode(next)}}
+	return preconditions, []registry.Op{{Key: key, Value: registry.Encode(next)}}
 }
 
 // releaseDeclared returns the write that ends the ownership of a volume that is gone.
-func (l *Ledger) releaseDeclared(volume string) ([]registry.Guard, []registry.Op) {
+func (l *Ledger) releaseDeclared(volume string) ([]registry.Precondition, []registry.Op) {
 	name := status.DeclaredName(volume)
 	set := status.DeclaringSets(l.view)[name]
 	if set == "" || l.isInUse(set, name) || l.isInUse(set, volume) {
@@ -210,7 +210,7 @@ func (l *Ledger) releaseDeclared(volume string) ([]registry.Guard, []registry.Op
 
 // TrimDeclared returns the write that ends a purge's work on a set's record. The set stays the owner of
 // the volumes that were kept. A mark as external stays where a second purge would otherwise delete the data.
-func TrimDeclared(view registry.View, set string) ([]registry.Guard, []registry.Op) {
+func TrimDeclared(view registry.View, set string) ([]registry.Precondition, []registry.Op) {
 	next := declaredData(view, set)
 	if next == nil {
 		return nil, nil

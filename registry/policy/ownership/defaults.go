@@ -28,7 +28,7 @@ func AwaitsDefaults(view registry.View, set string) bool {
 
 // Defaults returns the writes that go with the listing of a deployer's certificate for these sets.
 // Limits that an admin has set already stay.
-func Defaults(view registry.View, sets []string) (guards []registry.Guard, ops []registry.Op, err error) {
+func Defaults(view registry.View, sets []string) (preconditions []registry.Precondition, ops []registry.Op, err error) {
 	for _, set := range sets {
 		if !AwaitsDefaults(view, set) {
 			continue
@@ -44,10 +44,10 @@ func Defaults(view registry.View, sets []string) (guards []registry.Guard, ops [
 		g.RecordBytes = cmp.Or(g.RecordBytes, quota.DefaultRecordBytes)
 		g.ImageBytes = cmp.Or(g.ImageBytes, quota.DefaultImageBytes)
 		g.WorkersOnly = g.WorkersOnly || CanSpareControlMachines(view) && isEmpty(view, set)
-		guards = append(guards, view.Unchanged(key))
+		preconditions = append(preconditions, view.Unchanged(key))
 		ops = append(ops, registry.Op{Key: key, Value: registry.Encode(g)})
 	}
-	return guards, ops, nil
+	return preconditions, ops, nil
 }
 
 // CanSpareControlMachines says whether a new set can be kept off the control machines at no cost. That

@@ -38,7 +38,7 @@ func (l *Ledger) Judge(m Member, content func(unit.Hash) []byte) []unit.SyntaxEr
 }
 
 // JudgeRunning returns the lines that give a running container more than a deployer's may have.
-// What a program inside it can't use, such as its backups and its guards, does not count.
+// What a program inside it can't use, such as its backups and its access rules, does not count.
 func JudgeRunning(view registry.View, m Member) []unit.SyntaxError {
 	l := New(view, nil)
 	l.running = true
@@ -180,12 +180,12 @@ func (l *Ledger) judgeUnit(m Member, need confine.Need) (what, fix string) {
 	return "", ""
 }
 
-// Serialize returns a guard and a write for the transaction of a judged change. Names have no
+// Serialize returns an access rule and a write for the transaction of a judged change. Names have no
 // records that could be guarded, so of two deployers who take one name at once, this makes one
 // fail and be judged again.
-func (l *Ledger) Serialize(set string) (registry.Guard, registry.Op) {
+func (l *Ledger) Serialize(set string) (registry.Precondition, registry.Op) {
 	rec, _ := l.view.Get(registry.LastClaimKey)
-	return registry.Guard{Key: registry.LastClaimKey, Modified: rec.Modified},
+	return registry.Precondition{Key: registry.LastClaimKey, Modified: rec.Modified},
 		registry.Op{Key: registry.LastClaimKey, Value: registry.Encode(&registry.Owner{Set: set})}
 }
 

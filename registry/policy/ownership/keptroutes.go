@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// A route that a deployer has removed can come back without its guard or its confirm=, since nothing
+// A route that a deployer has removed can come back without its access rule or its confirm=, since nothing
 // remembers them. In an isolated set, the removal itself is therefore refused.
 
 func (l *Ledger) keepsRoutes(set string) bool {
@@ -17,8 +17,8 @@ func (l *Ledger) keepsRoutes(set string) bool {
 	return g.GetIsolated() && !g.GetMayUnprotect()
 }
 
-// protectionOf returns the guards or the confirm= that would end with a rule; empty if none would.
-// next are the rules that will get the request. A guard that the grant requires comes back with the route.
+// protectionOf returns the access rules or the confirm= that would end with a rule; empty if none would.
+// next are the rules that will get the request. An access rule that the grant requires comes back with the route.
 func (s *setRoutes) protectionOf(request route.Route, old unitRule, next []unitRule) string {
 	guards := s.notRuledByGrant(request, old.Guards)
 	switch {

@@ -11,7 +11,7 @@ import (
 )
 
 // judgeNamed refuses a deployer's allow= that begins to name containers or machines. That
-// weakens the guard, although the networks are within those that the route has, or must have.
+// weakens the access rule, although the networks are within those that the route has, or must have.
 func (l *Ledger) judgeNamed(set string) (refused []unit.SyntaxError) {
 	s := l.routesOf(set)
 	if len(s.after.guarded()) == 0 {
@@ -32,7 +32,7 @@ func (l *Ledger) judgeNamed(set string) (refused []unit.SyntaxError) {
 	return refused
 }
 
-// boundsOf returns the guards that a rule may not weaken for a request; none if its allow= stays as it is.
+// boundsOf returns the access rules that a rule may not weaken for a request; none if its allow= stays as it is.
 func (s *setRoutes) boundsOf(view registry.View, request route.Route, next unitRule) (bounds []route.Guards) {
 	for _, old := range s.before.match(request) {
 		if old.unit == next.unit && slices.Equal(old.Allow, next.Allow) {

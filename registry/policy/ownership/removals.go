@@ -12,12 +12,12 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// keepsGuards refuses to weaken the guards with which a rule serves a request now. Who has written
-// a guard is not known: operators and deployers apply the same files.
+// keepsGuards refuses to weaken the access rules with which a rule serves a request now. Who has written
+// an access rule is not known: operators and deployers apply the same files.
 func (l *Ledger) keepsGuards(set string, request route.Route, old unitRule) []unit.SyntaxError {
 	const fix = "keep that guard, or ask an operator to make this change"
 	s := l.routesOf(set)
-	// A guard that only an operator could bring back doesn't go with its route, nor for allow=none.
+	// An access rule that only an operator could bring back doesn't go with its route, nor for allow=none.
 	foreign := l.foreignGuards(set, old.Rule, s.before)
 	if !foreign.IsZero() && len(s.after.match(request)) == 0 {
 		return []unit.SyntaxError{{File: string(old.unit), What: fmt.Sprintf("a deployer may not remove %s, to which an operator has given %s", request, foreign), Fix: fix}}
@@ -44,8 +44,8 @@ func (l *Ledger) keepsGuards(set string, request route.Route, old unitRule) []un
 		Fix: fmt.Sprintf("%s, or an admin to run: clusterctl grant --set %s --may-unprotect", fix, set)}}
 }
 
-// opener returns a rule that will serve a request with guards that don't suffice. A unit may go on
-// relying on the old rule's unit, since the ingress applies the guards of all units of a route.
+// opener returns a rule that will serve a request with access rules that don't suffice. A unit may go on
+// relying on the old rule's unit, since the ingress applies the access rules of all units of a route.
 func (s *setRoutes) opener(request route.Route, old unitRule, suffice func(route.Guards) bool) (unitRule, bool) {
 	serving := s.after.match(request)
 	oldStays := slices.ContainsFunc(serving, func(r unitRule) bool { return r.unit == old.unit && suffice(r.Guards) })
@@ -59,7 +59,7 @@ func (s *setRoutes) opener(request route.Route, old unitRule, suffice func(route
 	return unitRule{}, false
 }
 
-// notRuledByGrant leaves out the kinds of guards for which an admin has said what a request needs.
+// notRuledByGrant leaves out the kinds of access rules for which an admin has said what a request needs.
 func (s *setRoutes) notRuledByGrant(request route.Route, g route.Guards) route.Guards {
 	for _, r := range s.required {
 		if !Covers(r.Route, request) {

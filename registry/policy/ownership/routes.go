@@ -46,7 +46,7 @@ func (l *Ledger) judgeRoute(set string, r route.Rule) (what, fix string) {
 	return "", ""
 }
 
-// foreignGuards returns the guards of a rule that a deployer could not add. own are the set's routes.
+// foreignGuards returns the access rules of a rule that a deployer could not add. own are the set's routes.
 func (l *Ledger) foreignGuards(set string, r route.Rule, own routeTable) (foreign route.Guards) {
 	routes := l.routesOf(set)
 	isAllowed := func(option string) bool {
@@ -78,7 +78,7 @@ func AuthHost(url string) route.Host {
 	return host
 }
 
-// decidesLogins says whether whoever routes a host decides who passes a guard that is not the set's own.
+// decidesLogins says whether whoever routes a host decides who passes an access rule that is not the set's own.
 func (l *Ledger) decidesLogins(set string, host route.Host) bool {
 	if l.authHosts == nil {
 		l.authHosts = map[route.Host][]string{}

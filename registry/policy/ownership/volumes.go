@@ -50,9 +50,9 @@ func (l *Ledger) mayUseVolume(set, volume string) bool {
 }
 
 // ClaimVolumes returns the writes that give a unit's set the free volumes that the unit names,
-// with a guard for each, in the same order. They must be committed with the unit, or before it:
+// with an access rule for each, in the same order. They must be committed with the unit, or before it:
 // once a machine has created the volume, it is no longer free.
-func (l *Ledger) ClaimVolumes(m Member) (guards []registry.Guard, ops []registry.Op) {
+func (l *Ledger) ClaimVolumes(m Member) (preconditions []registry.Precondition, ops []registry.Op) {
 	if m.Set == "" {
 		return nil, nil
 	}
@@ -62,22 +62,22 @@ func (l *Ledger) ClaimVolumes(m Member) (guards []registry.Guard, ops []registry
 		// Without the record, another set's unit could later get the implicit volume that this unit mounts.
 		isOwnImplicit := !isOwned && implicit.Is(volume) && l.mayUseVolume(m.Set, volume)
 		if isOwnImplicit || l.isFree(m.Set, volume) {
-			guards = append(guards, registry.Guard{Key: key})
+			preconditions = append(preconditions, registry.Precondition{Key: key})
 			ops = append(ops, registry.Op{Key: key, Value: registry.Encode(&registry.Owner{Set: m.Set})})
 		}
 	}
-	return guards, ops
+	return preconditions, ops
 }
 
 // ReleaseVolume returns the writes that remove a volume's owner, if its last copy is gone. The
 // owner stays while a unit of the set names the volume, because its next start creates it again.
-func ReleaseVolume(view registry.View, volume string) ([]registry.Guard, []registry.Op) {
+func ReleaseVolume(view registry.View, volume string) ([]registry.Precondition, []registry.Op) {
 	l := New(view, nil)
-	guards, ops := l.releaseDeclared(volume)
+	preconditions, ops := l.releaseDeclared(volume)
 	key := registry.VolumeOwnerKey(volume)
 	_, isOwned := view.Get(key)
 	if !isOwned || l.isInUse(registry.Lookup[registry.Owner](view, key).GetSet(), volume) {
-		return guards, ops
+		return preconditions, ops
 	}
-	return append(guards, view.Unchanged(key)), append(ops, registry.Op{Delete: registry.Single(key)})
+	return append(preconditions, view.Unchanged(key)), append(ops, registry.Op{Delete: registry.Single(key)})
 }

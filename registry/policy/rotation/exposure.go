@@ -35,8 +35,8 @@ func Entrust(view registry.View, m registry.MachineID) Step {
 	}
 	last.Former = slices.Delete(last.Former, at, at+1)
 	return Step{
-		Guards: []registry.Guard{view.Unchanged(registry.RotatedKey)},
-		Ops:    []registry.Op{{Key: registry.RotatedKey, Value: registry.Encode(last)}},
+		Preconditions: []registry.Precondition{view.Unchanged(registry.RotatedKey)},
+		Ops:           []registry.Op{{Key: registry.RotatedKey, Value: registry.Encode(last)}},
 	}
 }
 

@@ -19,9 +19,9 @@ const Patience = time.Hour
 
 // Step is one transaction of a rotation. The zero value does nothing.
 type Step struct {
-	Guards []registry.Guard
-	Ops    []registry.Op
-	Event  string // for the log of events; may be empty
+	Preconditions []registry.Precondition
+	Ops           []registry.Op
+	Event         string // for the log of events; may be empty
 }
 
 // MayBegin refuses a rotation that could not end.
@@ -54,7 +54,7 @@ func Begin(r *registry.Rotation, caller *registry.KeyReport) Step {
 		ofCaller = registry.Op{Key: registry.CallerReportKey, Value: registry.Encode(caller)}
 	}
 	return Step{
-		Guards: []registry.Guard{{Key: registry.RotationKey}},
+		Preconditions: []registry.Precondition{{Key: registry.RotationKey}},
 		Ops: []registry.Op{
 			{Key: registry.RotationKey, Value: registry.Encode(r)}, ofCaller,
 			{Delete: registry.Single(registry.UndoneRotationKey)},
@@ -81,9 +81,9 @@ func enter(p *status.Snapshot, r *registry.Rotation, phase registry.RotationPhas
 	r.Phase = phase
 	r.PhaseUnixMs = p.Now.UnixMilli()
 	return Step{
-		Guards: []registry.Guard{p.View.Unchanged(registry.RotationKey)},
-		Ops:    []registry.Op{{Key: registry.RotationKey, Value: registry.Encode(r)}},
-		Event:  "rotation of the keys, " + PhaseWords(r),
+		Preconditions: []registry.Precondition{p.View.Unchanged(registry.RotationKey)},
+		Ops:           []registry.Op{{Key: registry.RotationKey, Value: registry.Encode(r)}},
+		Event:         "rotation of the keys, " + PhaseWords(r),
 	}
 }
 
@@ -165,7 +165,7 @@ func Describe(awaited []Awaited) string {
 
 func finish(p *status.Snapshot, r *registry.Rotation, authority *pki.Authority) Step {
 	step := Step{
-		Guards: []registry.Guard{p.View.Unchanged(registry.RotationKey)},
+		Preconditions: []registry.Precondition{p.View.Unchanged(registry.RotationKey)},
 		Ops: []registry.Op{
 			{Delete: registry.Single(registry.RotationKey)},
 			{Delete: registry.Prefix(registry.KeyReportsPrefix)},

@@ -80,7 +80,7 @@ func resealSome(view registry.View, cluster string, authority *pki.Authority) (s
 			if value == nil {
 				continue
 			}
-			step.Guards = append(step.Guards, view.Unchanged(rec.Key))
+			step.Preconditions = append(step.Preconditions, view.Unchanged(rec.Key))
 			step.Ops = append(step.Ops, registry.Op{Key: rec.Key, Value: value})
 			bytes += len(value)
 			if len(step.Ops) == opsMax || bytes >= secret.SizeMax { // two of the largest fit into a request

@@ -252,7 +252,7 @@ func TestLargeSecretsAreSealedInTransactionsThatFit(t *testing.T) {
 	for range 10 {
 		step, err := resealSome(w.snapshot().View, testCluster, during)
 		w.check(err)
-		w.check(registry.CheckTransaction(step.Guards, step.Ops, registry.OpsMin))
+		w.check(registry.CheckTransaction(step.Preconditions, step.Ops, registry.OpsMin))
 		w.commit(step)
 		resealed += len(step.Ops)
 	}

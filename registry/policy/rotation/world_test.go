@@ -82,7 +82,7 @@ func (w *world) commit(step Step) {
 	if len(step.Ops) == 0 {
 		return
 	}
-	_, err := w.store.Commit(w.Context(), step.Guards, step.Ops)
+	_, err := w.store.Commit(w.Context(), step.Preconditions, step.Ops)
 	w.check(err)
 }
 

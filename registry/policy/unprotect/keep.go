@@ -25,7 +25,7 @@ type kept struct {
 	subjects []string // that consent names to do without it
 }
 
-// Keep returns the text for a rollback: the earlier one, with the guards, confirm=, Copies= and Backup=
+// Keep returns the text for a rollback: the earlier one, with the access rules, confirm=, Copies= and Backup=
 // of the present one, and no lower DataMax=. It leaves out the routes and volumes that are named.
 // If nothing is kept, the text is the earlier one. If the two differ in nothing else, it is the present one.
 //

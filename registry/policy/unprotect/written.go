@@ -115,7 +115,7 @@ func serving(routes []writtenRoute, request writtenRoute) (best writtenRoute) {
 	return best
 }
 
-// droppedGuards finds the guards that a drop-in has taken back with an empty Route=. The hosts don't
+// droppedGuards finds the access rules that a drop-in has taken back with an empty Route=. The hosts don't
 // count, since a separate copy needs its own.
 func droppedGuards(t Text) (dropped []api.DroppedGuard) {
 	if bytes.Count(t.After, []byte("Route")) < 3 { // the guarded line, the empty one, and the new one
@@ -133,8 +133,8 @@ func droppedGuards(t Text) (dropped []api.DroppedGuard) {
 	return dropped
 }
 
-// Dropped returns the rules that serve a path without one of these guards, although they replace a route
-// that had them for it. A guard is NAME=VALUE, and another value counts as the same guard. Any guard stands
+// Dropped returns the rules that serve a path without one of these access rules, although they replace a route
+// that had them for it. An access rule is NAME=VALUE, and another value counts as the same access rule. Any guard stands
 // in for one that is described in other words.
 func Dropped(rules []route.Rule, path string, guards ...string) (dropped []api.DroppedGuard) {
 	path = strings.TrimSuffix(path, "/")

@@ -40,7 +40,7 @@ func (h handlers) acknowledge(r *handler.Request, in problems.Acknowledgement) e
 	if len(value) > recordBytesMax {
 		return api.BadRequest("an acknowledgement may have %d bytes; shorten its texts", recordBytesMax)
 	}
-	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		if len(problems.Read(p.View).ByID) >= acknowledgedMax {
 			return nil, nil, api.Conflict("%d problems are acknowledged already; repair some first", acknowledgedMax)
 		}
@@ -55,7 +55,7 @@ func (h handlers) acknowledge(r *handler.Request, in problems.Acknowledgement) e
 func (h handlers) takeBack(r *handler.Request, _ api.None) error {
 	id := problems.ID(r.PathValue("id"))
 	var was *registry.Acknowledgement
-	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		was = registry.Lookup[registry.Acknowledgement](p.View, id.Key())
 		if was == nil {
 			return nil, nil, api.NotFound("problem %.40q is not acknowledged", id)

@@ -36,16 +36,16 @@ func (h handlers) repairRelease(r *handler.Request, in problems.Repair) error {
 		return api.Refused("this set is refused to %s; name one of your sets", r.Caller)
 	}
 	var repaired *registry.Release
-	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		repaired = nil
-		record, guard, err := apps.Read(p.View, in.Set)
+		record, precondition, err := apps.Read(p.View, in.Set)
 		latest := apps.Newest(record)
 		if latest.GetId() != in.Release || latest.Failure == nil || apps.UnderWay(latest) {
 			return nil, nil, err
 		}
 		latest.Repaired = true
 		repaired = latest
-		return []registry.Guard{guard}, []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}, nil
+		return []registry.Precondition{precondition}, []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}}, nil
 	})
 	if err == nil && repaired != nil {
 		r.Audit.Add("set", in.Set, "release", repaired.Number)
@@ -55,7 +55,7 @@ func (h handlers) repairRelease(r *handler.Request, in problems.Repair) error {
 
 func (h handlers) repairUnits(r *handler.Request, in problems.Repair, names []unit.Name) error {
 	var repaired []unit.Name
-	plan := func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, _ error) {
+	plan := func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, _ error) {
 		repaired = nil
 		for _, name := range names {
 			key := registry.UnitKey(name)
@@ -68,10 +68,10 @@ func (h handlers) repairUnits(r *handler.Request, in problems.Repair, names []un
 			}
 			u.Rollout.Repaired = true
 			repaired = append(repaired, name)
-			guards = append(guards, p.View.Unchanged(key))
+			preconditions = append(preconditions, p.View.Unchanged(key))
 			ops = append(ops, registry.Op{Key: key, Value: registry.Encode(u)})
 		}
-		return guards, ops, nil
+		return preconditions, ops, nil
 	}
 	if _, err := h.writer.Update(r.Context(), plan); err != nil {
 		return err

@@ -98,7 +98,7 @@ func (h handlers) keepToken(ctx context.Context, key string, expires time.Time, 
 	if err != nil {
 		return err
 	}
-	_, err = h.Commit(ctx, []registry.Guard{{Key: key}}, []registry.Op{{
+	_, err = h.Commit(ctx, []registry.Precondition{{Key: key}}, []registry.Op{{
 		Key: key, Lease: lease, Value: registry.Encode(&registry.Token{ExpiresUnixMs: expires.UnixMilli(), Who: who}),
 	}})
 	return err
@@ -229,11 +229,11 @@ func (h handlers) join(r *handler.Request, request api.JoinRequest) (*api.Joined
 	reply.Certificate = pki.EncodeCertificate(cert)
 	// Last of all, so that a token is only spent on a machine that gets its answer.
 	m := request.Machine
-	guards := []registry.Guard{{Key: registry.MachineKey(m)}, {Key: registry.MemberKey(m)}}
+	preconditions := []registry.Precondition{{Key: registry.MachineKey(m)}, {Key: registry.MemberKey(m)}}
 	ops := append(rotation.Admit(p.View, m, cert),
 		registry.Op{Delete: registry.Single(registry.RemovedKey(m))},
 		registry.Op{Delete: registry.Single(registry.FormerKey(m))})
-	if err := h.spendToken(r.Context(), token, guards, ops...); err != nil {
+	if err := h.spendToken(r.Context(), token, preconditions, ops...); err != nil {
 		return nil, err
 	}
 	if mark, removed := p.View.Get(registry.RemovedKey(request.Machine)); removed {
@@ -342,9 +342,9 @@ func (h handlers) findToken(ctx context.Context, secret string, now time.Time) (
 }
 
 // spendToken deletes a token, together with more changes. Of two callers only one succeeds.
-func (h handlers) spendToken(ctx context.Context, token registry.Record, guards []registry.Guard, ops ...registry.Op) error {
-	_, err := h.Commit(ctx, append(guards, registry.Guard{Key: token.Key, Modified: token.Modified}), append(ops, registry.Op{Delete: registry.Single(token.Key)}))
-	if errors.Is(err, registry.ErrGuard) {
+func (h handlers) spendToken(ctx context.Context, token registry.Record, preconditions []registry.Precondition, ops ...registry.Op) error {
+	_, err := h.Commit(ctx, append(preconditions, registry.Precondition{Key: token.Key, Modified: token.Modified}), append(ops, registry.Op{Delete: registry.Single(token.Key)}))
+	if errors.Is(err, registry.ErrPrecondition) {
 		return badToken()
 	}
 	return err
@@ -396,7 +396,7 @@ func (h handlers) removePredecessor(ctx context.Context, request api.JoinRequest
 	}
 	token.Replaced = string(old)
 	_, err = h.Remove(ctx, string(old), false, token.Who, func(p *status.Snapshot, plan *machines.Removal) {
-		plan.Guards = append(plan.Guards, registry.Guard{Key: rec.Key, Modified: rec.Modified})
+		plan.Preconditions = append(plan.Preconditions, registry.Precondition{Key: rec.Key, Modified: rec.Modified})
 		plan.Ops = append(plan.Ops, registry.Op{Key: rec.Key, Lease: rec.Lease, Value: registry.Encode(token)})
 		if settings := registry.Lookup[registry.Settings](p.View, registry.SettingsKey(old)); settings != nil {
 			if settings.Control == registry.Choice_PROMOTED { // a token must not give access to the cluster's keys

@@ -80,7 +80,7 @@ func (h handlers) noteEntrusted(ctx context.Context, m registry.MachineID) error
 		return err
 	}
 	if step := rotation.Entrust(p.View, m); len(step.Ops) > 0 {
-		_, err = h.Commit(ctx, step.Guards, step.Ops)
+		_, err = h.Commit(ctx, step.Preconditions, step.Ops)
 	}
 	return err
 }

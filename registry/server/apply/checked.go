@@ -32,7 +32,7 @@ type Checked struct {
 
 // Claim is a write on condition that its record is still the one that was checked.
 type Claim struct {
-	registry.Guard
+	registry.Precondition
 	Op registry.Op
 }
 

@@ -21,10 +21,10 @@ import (
 
 // batch is one transaction.
 type batch struct {
-	steps  []step
-	guards map[string]registry.Guard
-	ops    []registry.Op
-	bytes  int
+	steps         []step
+	preconditions map[string]registry.Precondition
+	ops           []registry.Op
+	bytes         int
 }
 
 // batches groups the steps, in their order, into transactions that fit. The
@@ -46,14 +46,14 @@ func (c *changeSet) batches(view registry.View, steps []step, opsMax int) []batc
 			size += len(c.Files[s.file])
 		}
 		// A step adds at most two operations, and a guard for its file besides its own.
-		if len(b.steps) > 0 && (len(b.ops)+2+len(s.touch) > opsMax || len(b.guards)+len(s.guards)+1 > opsMax || b.bytes+size > registry.BatchBytes) {
+		if len(b.steps) > 0 && (len(b.ops)+2+len(s.touch) > opsMax || len(b.preconditions)+len(s.preconditions)+1 > opsMax || b.bytes+size > registry.BatchBytes) {
 			out = append(out, b)
 			b = batch{}
 		}
 		b.add(s, value)
 		b.bytes += size
 		if key := registry.FileKey(s.file); s.file != "" {
-			b.guards[key] = registry.Guard{Key: key, Modified: file.Modified}
+			b.preconditions[key] = registry.Precondition{Key: key, Modified: file.Modified}
 			if brings {
 				b.ops = append(b.ops, registry.Op{Key: key, Value: c.Files[s.file]})
 				put[s.file] = true
@@ -67,12 +67,12 @@ func (c *changeSet) batches(view registry.View, steps []step, opsMax int) []batc
 }
 
 func (b *batch) add(s step, value []byte) {
-	if b.guards == nil {
-		b.guards = map[string]registry.Guard{}
+	if b.preconditions == nil {
+		b.preconditions = map[string]registry.Precondition{}
 	}
-	for _, g := range s.guards {
-		if _, ok := b.guards[g.Key]; !ok {
-			b.guards[g.Key] = g
+	for _, g := range s.preconditions {
+		if _, ok := b.preconditions[g.Key]; !ok {
+			b.preconditions[g.Key] = g
 		}
 	}
 	b.steps = append(b.steps, s)
@@ -158,7 +158,7 @@ func (h Applier) Write(r *handler.Request, a api.Apply) (_ *api.Applied, err err
 			}
 			break
 		}
-		if !errors.Is(err, registry.ErrGuard) || !handler.MayRetry(ctx, try+1) {
+		if !errors.Is(err, registry.ErrPrecondition) || !handler.MayRetry(ctx, try+1) {
 			return nil, &commitError{len(results), len(a.Changes), err}
 		}
 	}
@@ -177,8 +177,8 @@ func (h Applier) supersede(ctx context.Context, p *status.Snapshot, changes []ap
 		if !apps.IsBusy(registry.Lookup[registry.Set](p.View, registry.SetKey(change.Set))) {
 			continue
 		}
-		if _, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-			record, guard, err := apps.Read(p.View, change.Set)
+		if _, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
+			record, precondition, err := apps.Read(p.View, change.Set)
 			if err != nil || !apps.IsBusy(record) {
 				return nil, nil, err
 			}
@@ -186,7 +186,7 @@ func (h Applier) supersede(ctx context.Context, p *status.Snapshot, changes []ap
 			if latest := apps.Latest(record); apps.UnderWay(latest) {
 				apps.Supersede(latest, p.Now.UnixMilli())
 			}
-			return []registry.Guard{guard}, []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}, nil
+			return []registry.Precondition{precondition}, []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}}, nil
 		}); err != nil {
 			return err
 		}
@@ -313,15 +313,15 @@ func (h Applier) commit(
 	var last registry.Revision
 	written := map[string]registry.Revision{}
 	for _, b := range batches {
-		guards := make([]registry.Guard, 0, len(b.guards))
-		for key, g := range b.guards {
+		preconditions := make([]registry.Precondition, 0, len(b.preconditions))
+		for key, g := range b.preconditions {
 			if at, ok := written[key]; ok {
 				g.Modified = at
 			}
-			guards = append(guards, g)
+			preconditions = append(preconditions, g)
 		}
-		slices.SortFunc(guards, func(x, y registry.Guard) int { return strings.Compare(x.Key, y.Key) })
-		revision, err := rise.Commit(ctx, h.Commit, guards, b.ops)
+		slices.SortFunc(preconditions, func(x, y registry.Precondition) int { return strings.Compare(x.Key, y.Key) })
+		revision, err := rise.Commit(ctx, h.Commit, preconditions, b.ops)
 		if err != nil {
 			return last, err
 		}

@@ -112,7 +112,7 @@ func (c *changeSet) confine(view registry.View, steps []step, caller handler.Cal
 			ledger.AssumeSecrets(c.assumed)
 		}
 		m := c.member(view, *s)
-		guards, ops := ledger.ClaimVolumes(m)
+		preconditions, ops := ledger.ClaimVolumes(m)
 		if caller.IsDeployer() {
 			if err := mayDeploy(view, m, caller); err != nil {
 				return err
@@ -125,13 +125,13 @@ func (c *changeSet) confine(view registry.View, steps []step, caller handler.Cal
 			if refused = append(refused, c.judge(view, ledger, m, s.record, caller)...); len(refused) > refusalsMax {
 				break
 			}
-			guard, op := ledger.Serialize(m.Set)
-			guards, ops = append(guards, guard), append(ops, op)
+			precondition, op := ledger.Serialize(m.Set)
+			preconditions, ops = append(preconditions, precondition), append(ops, op)
 		}
-		if err := c.refer(s.name, len(guards)); err != nil {
+		if err := c.refer(s.name, len(preconditions)); err != nil {
 			return err
 		}
-		s.guards = append(s.guards, guards...)
+		s.preconditions = append(s.preconditions, preconditions...)
 		for _, op := range ops {
 			s.touch = append(s.touch, registry.Record{Key: op.Key, Value: op.Value})
 		}

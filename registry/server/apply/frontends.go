@@ -87,8 +87,8 @@ func (x *frontendCheck) check(fresh []*step) error {
 		if !h.Adds(before) {
 			continue
 		}
-		guard, op := ownership.New(x.p.View, nil).Serialize(h.Set)
-		s.guards, s.touch = append(s.guards, guard), append(s.touch, registry.Record{Key: op.Key, Value: op.Value})
+		precondition, op := ownership.New(x.p.View, nil).Serialize(h.Set)
+		s.preconditions, s.touch = append(s.preconditions, precondition), append(s.touch, registry.Record{Key: op.Key, Value: op.Value})
 		if template, ok := s.name.Template(); ok && len(h.Addresses) == 0 {
 			if held, _ := x.reader.Stored(x.p.View, template); !h.Adds(held) {
 				continue
@@ -232,7 +232,7 @@ func (x *frontendCheck) checkSecret(s *step, h ownership.Claimant, secret unit.A
 			s.name, secret.Line, secret.Value)
 	}
 	// A removal that looked before this unit named it fails.
-	s.guards, s.touch = append(s.guards, x.p.View.Unchanged(rec.Key)), append(s.touch, rec)
+	s.preconditions, s.touch = append(s.preconditions, x.p.View.Unchanged(rec.Key)), append(s.touch, rec)
 	return nil
 }
 

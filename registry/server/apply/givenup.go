@@ -16,7 +16,7 @@ func (c *changeSet) checkGivenUp(p *status.Snapshot, old, next *registry.Unit, g
 		return nil
 	}
 	if goesBack && p.HasPushedOrPulled() { // see images.Room.GiveUp
-		s.guards = append(s.guards, p.View.Unchanged(registry.LastImageKey))
+		s.preconditions = append(s.preconditions, p.View.Unchanged(registry.LastImageKey))
 	}
 	gone := images.FindGivenUp(p, s.name, next.Set, next)
 	if gone == "" {

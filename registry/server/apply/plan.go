@@ -126,13 +126,13 @@ func (c *changeSet) checkChange(change api.Change) error {
 // step is the result of one change: the unit's new record and the condition
 // under which it may be written.
 type step struct {
-	name   unit.Name
-	record *registry.Unit // nil: nothing to write
-	result *registry.Unit // the unit after it
-	guards []registry.Guard
-	file   unit.Hash         // that the record refers to
-	touch  []registry.Record // written again unchanged, so that a concurrent removal of them notices
-	pushed []string          // its images that are pushed ones
+	name          unit.Name
+	record        *registry.Unit // nil: nothing to write
+	result        *registry.Unit // the unit after it
+	preconditions []registry.Precondition
+	file          unit.Hash         // that the record refers to
+	touch         []registry.Record // written again unchanged, so that a concurrent removal of them notices
+	pushed        []string          // its images that are pushed ones
 
 	confinedTo string // the set as whose unit it is judged, although the caller is an operator; see markConfined
 }
@@ -152,7 +152,7 @@ func (c *changeSet) plan(view registry.View, who string, now time.Time) ([]step,
 	for _, change := range c.Changes {
 		s, err := c.planChange(snapshot, change, known[change.Name], who, now)
 		if err == nil {
-			err = c.refer(s.name, len(s.guards)-1)
+			err = c.refer(s.name, len(s.preconditions)-1)
 		}
 		if err != nil {
 			return nil, err
@@ -178,7 +178,7 @@ func (c *changeSet) refer(name unit.Name, n int) error {
 func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trace, who string, now time.Time) (step, error) {
 	view := p.View
 	rec, present := view.Get(registry.UnitKey(change.Name))
-	s := step{name: change.Name, guards: []registry.Guard{{Key: registry.UnitKey(change.Name), Modified: rec.Modified}}}
+	s := step{name: change.Name, preconditions: []registry.Precondition{{Key: registry.UnitKey(change.Name), Modified: rec.Modified}}}
 	old, err := c.before(rec, change)
 	if err != nil {
 		return s, err
@@ -392,7 +392,7 @@ func (c *changeSet) templatesFile(view registry.View, name unit.Name, s *step) (
 	if err := c.unchanged(template, rec, t); err != nil {
 		return accepted{}, err
 	}
-	s.guards = append(s.guards, registry.Guard{Key: rec.Key, Modified: rec.Modified})
+	s.preconditions = append(s.preconditions, registry.Precondition{Key: rec.Key, Modified: rec.Modified})
 	return acceptedOf(t), c.checkKnownFile(view, name, unit.Hash(t.GetFile()))
 }
 

@@ -58,9 +58,9 @@ func (c *changeSet) checkRemovals(p *status.Snapshot, steps []step, caller handl
 			return err
 		}
 		// Two changes at once might each remove one of two units that protect the same thing.
-		guard, op := ledger.Serialize(set)
+		precondition, op := ledger.Serialize(set)
 		first := altering[0]
-		first.guards, first.touch = append(first.guards, guard), append(first.touch, registry.Record{Key: op.Key, Value: op.Value})
+		first.preconditions, first.touch = append(first.preconditions, precondition), append(first.touch, registry.Record{Key: op.Key, Value: op.Value})
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func (c *changeSet) noteGuardGaps(p *status.Snapshot, steps []step) {
 			continue
 		}
 		if front, _ := reader.Of(s.name, s.file); slices.ContainsFunc(front.Rules, needsProxy) {
-			c.notes = append(c.notes, p.GuardGaps().Warnings()...)
+			c.notes = append(c.notes, p.AccessRuleGaps().Warnings()...)
 			return
 		}
 	}

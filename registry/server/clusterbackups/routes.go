@@ -145,7 +145,7 @@ func (h handlers) request(r *handler.Request, change func(*registry.BackupSchedu
 	if err := repository.CheckWriter(h.Cluster); err != nil {
 		return err
 	}
-	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		s := registry.Lookup[registry.BackupSchedule](p.View, registry.BackupScheduleKey)
 		if s == nil {
 			s = &registry.BackupSchedule{}
@@ -158,13 +158,13 @@ func (h handlers) request(r *handler.Request, change func(*registry.BackupSchedu
 			return nil, nil, err
 		}
 		s.Request, s.RequestedUnixMs = s.Request+1, p.Now.UnixMilli()
-		return []registry.Guard{p.View.Unchanged(registry.BackupScheduleKey)}, []registry.Op{{Key: registry.BackupScheduleKey, Value: registry.Encode(s)}}, nil
+		return []registry.Precondition{p.View.Unchanged(registry.BackupScheduleKey)}, []registry.Op{{Key: registry.BackupScheduleKey, Value: registry.Encode(s)}}, nil
 	})
 	return err
 }
 
 func (h handlers) end(r *handler.Request, _ api.None) error {
-	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		_, isScheduled := p.View.Get(registry.BackupScheduleKey)
 		losses := unprotect.In(unprotect.Change{EndsClusterBackups: isScheduled})
 		if err := unprotect.Check(r.Header, losses); err != nil {

@@ -70,7 +70,7 @@ func (pl *plan) addPorts() error {
 	}
 	pl.record.Ports = has.With(added).Records()
 	// Two sets that get one port at the same moment write different records, so both write this one, too.
-	pl.guards = append(pl.guards, pl.View.Unchanged(registry.PortOwnerKey))
+	pl.preconditions = append(pl.preconditions, pl.View.Unchanged(registry.PortOwnerKey))
 	pl.put(registry.PortOwnerKey, &registry.Owner{Set: pl.set})
 	return nil
 }

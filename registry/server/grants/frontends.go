@@ -85,8 +85,8 @@ func (pl *plan) addFrontends() error {
 		}
 	}
 	if len(pl.changes) > 0 { // a concurrent grant, or a unit that takes the name, writes this record, too
-		guard, op := ownership.New(pl.View, nil).Serialize(pl.set)
-		pl.guards, pl.ops = append(pl.guards, guard), append(pl.ops, op)
+		precondition, op := ownership.New(pl.View, nil).Serialize(pl.set)
+		pl.preconditions, pl.ops = append(pl.preconditions, precondition), append(pl.ops, op)
 	}
 	return nil
 }

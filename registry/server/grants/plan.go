@@ -26,12 +26,12 @@ type plan struct {
 	users            users
 	hosts, addresses []string // likewise, in their standard form
 
-	record   *registry.Grant // as it will be
-	has      grant.Grant     // likewise
-	guards   []registry.Guard
-	ops      []registry.Op
-	changes  []change
-	warnings []string
+	record        *registry.Grant // as it will be
+	has           grant.Grant     // likewise
+	preconditions []registry.Precondition
+	ops           []registry.Op
+	changes       []change
+	warnings      []string
 }
 
 // change is an entry of the audit log.
@@ -79,7 +79,7 @@ func newPlan(p *status.Snapshot, set string, items grant.Items) (*plan, error) {
 
 // readGuarded reads a record that the plan depends on. One that isn't there is empty.
 func readGuarded[T any, P registry.MessageOf[T]](pl *plan, key string) (record P, found bool, err error) {
-	pl.guards = append(pl.guards, pl.View.Unchanged(key))
+	pl.preconditions = append(pl.preconditions, pl.View.Unchanged(key))
 	rec, found := pl.View.Get(key)
 	if !found {
 		return new(T), false, nil

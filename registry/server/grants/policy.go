@@ -46,8 +46,8 @@ func (pl *plan) addPolicy(asked grant.Policy) error {
 	assign(pl, "images", &r.ImageBytes, asked.ImageBytes)
 	pl.warnOfUsage(asked)
 	if len(pl.changes) > 0 && len(pl.hosts)+len(pl.addresses) == 0 { // as in addFrontends: a concurrent apply is judged again
-		guard, op := ownership.New(pl.View, nil).Serialize(pl.set)
-		pl.guards, pl.ops = append(pl.guards, guard), append(pl.ops, op)
+		precondition, op := ownership.New(pl.View, nil).Serialize(pl.set)
+		pl.preconditions, pl.ops = append(pl.preconditions, precondition), append(pl.ops, op)
 	}
 	return nil
 }

@@ -34,11 +34,11 @@ func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
 
 func (h handlers) change(r *handler.Request, makePlan func(*status.Snapshot) (*plan, error)) (*grant.Result, error) {
 	var done *plan
-	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
+	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Precondition, _ []registry.Op, err error) {
 		if done, err = makePlan(p); err != nil {
 			return nil, nil, err
 		}
-		return done.guards, done.ops, nil
+		return done.preconditions, done.ops, nil
 	}); err != nil {
 		return nil, err
 	}

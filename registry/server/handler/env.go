@@ -52,12 +52,12 @@ type Env struct {
 type Writer struct {
 	Store Store
 	// Commit writes a transaction, or says in time that there was no answer.
-	Commit func(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error)
+	Commit func(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error)
 	env    *Env
 }
 
 // NewWriter returns a Writer that plans on the snapshots of e.
-func NewWriter(e *Env, store Store, commit func(context.Context, []registry.Guard, []registry.Op) (registry.Revision, error)) *Writer {
+func NewWriter(e *Env, store Store, commit func(context.Context, []registry.Precondition, []registry.Op) (registry.Revision, error)) *Writer {
 	return &Writer{store, commit, e}
 }
 
@@ -69,18 +69,18 @@ const commitTries = 40
 
 // Update plans one transaction on a fresh snapshot and commits it, and tries again if the
 // registry has changed meanwhile. It returns the revision after it.
-func (w *Writer) Update(ctx context.Context, plan func(*status.Snapshot) ([]registry.Guard, []registry.Op, error)) (registry.Revision, error) {
+func (w *Writer) Update(ctx context.Context, plan func(*status.Snapshot) ([]registry.Precondition, []registry.Op, error)) (registry.Revision, error) {
 	for try := 1; ; try++ {
 		p, err := w.env.Fresh(ctx)
 		if err != nil {
 			return 0, err
 		}
-		guards, ops, err := plan(p)
+		preconditions, ops, err := plan(p)
 		if err != nil {
 			return 0, err
 		}
-		revision, err := w.Commit(ctx, guards, ops)
-		if !errors.Is(err, registry.ErrGuard) || !MayRetry(ctx, try) {
+		revision, err := w.Commit(ctx, preconditions, ops)
+		if !errors.Is(err, registry.ErrPrecondition) || !MayRetry(ctx, try) {
 			return revision, err
 		}
 	}

@@ -101,7 +101,7 @@ func (h handlers) remove(r *handler.Request, in api.ImageRemoval) (*api.Images, 
 		return nil, err
 	}
 	removed := &api.Images{}
-	_, err = h.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, _ error) {
+	_, err = h.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, _ error) {
 		all, _ := images.WithMachines(p.View)
 		users, otherSet := images.Users(p, all), ""
 		removed.Images = nil
@@ -120,13 +120,13 @@ func (h handlers) remove(r *handler.Request, in api.ImageRemoval) (*api.Images, 
 			case used:
 				return nil, nil, api.Conflict("a kept release or a unit of another set has %.19s; it is removed by itself once none has", record.Digest)
 			case len(ops) < registry.OpsMin:
-				guards, ops = append(guards, p.View.Unchanged(registry.ImageKey(record.ID))), append(ops, registry.Op{Delete: registry.Single(registry.ImageKey(record.ID))})
+				preconditions, ops = append(preconditions, p.View.Unchanged(registry.ImageKey(record.ID))), append(ops, registry.Op{Delete: registry.Single(registry.ImageKey(record.ID))})
 				removed.Images = append(removed.Images, record.Describe(p))
 			}
 		}
 		switch {
 		case len(ops) > 0:
-			return guards, ops, nil
+			return preconditions, ops, nil
 		case otherSet != "":
 			return nil, nil, api.NotFound("it belongs to the set %s; add --set %[1]s", otherSet)
 		case set != "":

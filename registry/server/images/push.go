@@ -202,7 +202,7 @@ func awaitLoss(ctx context.Context, every time.Duration, reachable func() bool) 
 // add writes a record, and the orders of the machines that already have the image.
 func (h handlers) add(ctx context.Context, caller handler.Caller, record *registry.Image, has ...registry.MachineID) error {
 	id := images.ID(record)
-	_, err := h.Update(ctx, func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, _ error) {
+	_, err := h.Update(ctx, func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, _ error) {
 		if err := checkRoom(p, caller, record); err != nil {
 			return nil, nil, err
 		}
@@ -213,7 +213,7 @@ func (h handlers) add(ctx context.Context, caller handler.Caller, record *regist
 			}
 		}
 		// Every record is written with this key, so that two pushes can't get one number.
-		guards = append(guards, p.View.Unchanged(registry.LastImageKey))
+		preconditions = append(preconditions, p.View.Unchanged(registry.LastImageKey))
 		ops = append(ops, registry.Op{Key: registry.ImageKey(id), Value: registry.Encode(record)}, registry.Op{Key: registry.LastImageKey, Value: []byte(id)})
 		if _, inUse := p.View.Get(registry.ImagesInUseKey); !inUse {
 			ops = append(ops, registry.Op{Key: registry.ImagesInUseKey, Value: []byte("yes")})
@@ -221,7 +221,7 @@ func (h handlers) add(ctx context.Context, caller handler.Caller, record *regist
 		for _, m := range has {
 			ops = append(ops, registry.Op{Key: registry.ImageOrdersOf(m) + id, Value: registry.Encode(record.Order())})
 		}
-		return guards, ops, nil
+		return preconditions, ops, nil
 	})
 	return err
 }

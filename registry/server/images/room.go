@@ -83,13 +83,13 @@ func (h handlers) giveUpRecord(
 	ctx context.Context, m registry.MachineID, ref run.Image, asker images.Asker,
 ) (isLeft bool, _ error) {
 	var v images.Verdict
-	_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		room := images.RoomOf(p, m)
 		if v = room.Judge(ref, asker); len(v.Records) == 0 {
 			return nil, nil, nil
 		}
-		guards, ops := room.GiveUp(v, v.Records[0])
-		return guards, ops, nil
+		preconditions, ops := room.GiveUp(v, v.Records[0])
+		return preconditions, ops, nil
 	})
 	if err != nil || len(v.Records) == 0 {
 		return false, err

@@ -48,7 +48,7 @@ func (h handlers) setLogin(r *handler.Request, l logins.Login) error {
 	if err := l.Check(); err != nil {
 		return err
 	}
-	return h.change(r, func(p *status.Snapshot, m registry.MachineID) ([]registry.Guard, []registry.Op, error) {
+	return h.change(r, func(p *status.Snapshot, m registry.MachineID) ([]registry.Precondition, []registry.Op, error) {
 		return planSettings(p, m, func(s *registry.Settings) { s.Login = l.Endpoint() })
 	})
 }

@@ -51,8 +51,8 @@ func Routes(remover Remover, remote *handler.Remote, meter Meter) []handler.Rout
 }
 
 // change writes what plan says for the machine in a call's path.
-func (h handlers) change(r *handler.Request, plan func(*status.Snapshot, registry.MachineID) ([]registry.Guard, []registry.Op, error)) error {
-	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+func (h handlers) change(r *handler.Request, plan func(*status.Snapshot, registry.MachineID) ([]registry.Precondition, []registry.Op, error)) error {
+	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		m, err := p.Find(r.PathValue("machine"))
 		if err != nil {
 			return nil, nil, err
@@ -69,7 +69,7 @@ func (h handlers) change(r *handler.Request, plan func(*status.Snapshot, registr
 // one. The engine leader carries that out afterwards.
 func (h handlers) choose(choice registry.Choice, keepCopy bool) func(*handler.Request, api.None) error {
 	return func(r *handler.Request, _ api.None) error {
-		return h.change(r, func(p *status.Snapshot, m registry.MachineID) ([]registry.Guard, []registry.Op, error) {
+		return h.change(r, func(p *status.Snapshot, m registry.MachineID) ([]registry.Precondition, []registry.Op, error) {
 			return planChoice(p, m, choice, keepCopy)
 		})
 	}
@@ -77,7 +77,7 @@ func (h handlers) choose(choice registry.Choice, keepCopy bool) func(*handler.Re
 
 // planChoice writes the choice down, unless it can't come true as things are: it would then
 // come true some later day, to everybody's surprise.
-func planChoice(p *status.Snapshot, m registry.MachineID, choice registry.Choice, keepCopy bool) ([]registry.Guard, []registry.Op, error) {
+func planChoice(p *status.Snapshot, m registry.MachineID, choice registry.Choice, keepCopy bool) ([]registry.Precondition, []registry.Op, error) {
 	state, err := membership.Read(p.View)
 	if err != nil {
 		return nil, nil, err
@@ -103,7 +103,7 @@ func planChoice(p *status.Snapshot, m registry.MachineID, choice registry.Choice
 	return planSettings(p, m, func(s *registry.Settings) { s.Control, s.KeepCopy = choice, keepCopy })
 }
 
-func planSettings(p *status.Snapshot, m registry.MachineID, edit func(*registry.Settings)) ([]registry.Guard, []registry.Op, error) {
+func planSettings(p *status.Snapshot, m registry.MachineID, edit func(*registry.Settings)) ([]registry.Precondition, []registry.Op, error) {
 	settings := &registry.Settings{}
 	if rec, ok := p.View.Get(registry.SettingsKey(m)); ok {
 		var err error
@@ -112,19 +112,19 @@ func planSettings(p *status.Snapshot, m registry.MachineID, edit func(*registry.
 		}
 	}
 	edit(settings)
-	return []registry.Guard{p.View.Unchanged(registry.SettingsKey(m)), p.View.Unchanged(registry.MachineKey(m))},
+	return []registry.Precondition{p.View.Unchanged(registry.SettingsKey(m)), p.View.Unchanged(registry.MachineKey(m))},
 		[]registry.Op{{Key: registry.SettingsKey(m), Value: registry.Encode(settings)}}, nil
 }
 
 func (h handlers) confirmDead(r *handler.Request, _ api.None) error {
-	return h.change(r, func(p *status.Snapshot, m registry.MachineID) ([]registry.Guard, []registry.Op, error) {
+	return h.change(r, func(p *status.Snapshot, m registry.MachineID) ([]registry.Precondition, []registry.Op, error) {
 		return planConfirm(p, m, r.Caller.Author())
 	})
 }
 
 // planConfirm writes into a silent machine's away mark that it is dead. The
 // machine takes the mark back if it comes back.
-func planConfirm(p *status.Snapshot, m registry.MachineID, who string) ([]registry.Guard, []registry.Op, error) {
+func planConfirm(p *status.Snapshot, m registry.MachineID, who string) ([]registry.Precondition, []registry.Op, error) {
 	info := p.Machine(m)
 	called := p.Called(m)
 	if _, living := p.View.Get(registry.AliveKey(m)); living {
@@ -137,8 +137,8 @@ func planConfirm(p *status.Snapshot, m registry.MachineID, who string) ([]regist
 	if old := registry.Lookup[registry.Away](p.View, registry.AwayKey(m)); old != nil {
 		next.SinceUnixMs, next.Incarnation = old.SinceUnixMs, old.Incarnation
 	}
-	guards := []registry.Guard{p.View.Unchanged(registry.MachineKey(m)), p.View.Unchanged(registry.AliveKey(m)), p.View.Unchanged(registry.AwayKey(m))}
-	return guards, []registry.Op{{Key: registry.AwayKey(m), Value: registry.Encode(next)}}, nil
+	preconditions := []registry.Precondition{p.View.Unchanged(registry.MachineKey(m)), p.View.Unchanged(registry.AliveKey(m)), p.View.Unchanged(registry.AwayKey(m))}
+	return preconditions, []registry.Op{{Key: registry.AwayKey(m), Value: registry.Encode(next)}}, nil
 }
 
 func (h handlers) setMachine(r *handler.Request, change api.SettingsChange) error {
@@ -149,18 +149,18 @@ func (h handlers) setMachine(r *handler.Request, change api.SettingsChange) erro
 // don't fit in one transaction, they are changed in parts.
 func ChangeSettings(w *handler.Writer, r *handler.Request, changes []fleetv1.MachineChange) error {
 	for some := range slices.Chunk(changes, registry.OpsMin) {
-		if _, err := w.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
+		if _, err := w.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, err error) {
 			for _, to := range some {
-				guard, op, err := p.PlanSettings(string(to.Machine), to.Change)
+				precondition, op, err := p.PlanSettings(string(to.Machine), to.Change)
 				if err != nil {
 					return nil, nil, err
 				}
-				if slices.Contains(guards, guard) {
+				if slices.Contains(preconditions, precondition) {
 					return nil, nil, api.BadRequest("set machine %s: it is named in two ways; use one", to.Machine)
 				}
-				guards, ops = append(guards, guard), append(ops, op)
+				preconditions, ops = append(preconditions, precondition), append(ops, op)
 			}
-			return guards, ops, nil
+			return preconditions, ops, nil
 		}); err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ func (h handlers) orderReboots(r *handler.Request, request api.RebootRequest) er
 	}
 	order := registry.Reboot{Who: r.Caller.Author(), OrderedUnixMs: h.Now().UnixMilli()}
 	for part := range slices.Chunk(request.Machines, rebootsMax) {
-		if _, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+		if _, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 			return planReboots(p, part, &order)
 		}); err != nil {
 			return err
@@ -34,7 +34,7 @@ func (h handlers) orderReboots(r *handler.Request, request api.RebootRequest) er
 
 // planReboots writes down which machines are to be rebooted. A machine that is already
 // waiting keeps its turn.
-func planReboots(p *status.Snapshot, machines []registry.MachineID, order *registry.Reboot) (guards []registry.Guard, ops []registry.Op, err error) {
+func planReboots(p *status.Snapshot, machines []registry.MachineID, order *registry.Reboot) (preconditions []registry.Precondition, ops []registry.Op, err error) {
 	if p.Leader == "" {
 		return nil, nil, api.Conflict("reboot: no control machine leads the engine just now; try again in a moment")
 	}
@@ -63,12 +63,12 @@ func planReboots(p *status.Snapshot, machines []registry.MachineID, order *regis
 		if alive == nil {
 			return nil, nil, api.Conflict("reboot %s: it has no lease at the moment; try again in a moment", called)
 		}
-		guards = append(guards, p.View.Unchanged(registry.RebootKey(m)), p.View.Unchanged(registry.MachineKey(m)))
+		preconditions = append(preconditions, p.View.Unchanged(registry.RebootKey(m)), p.View.Unchanged(registry.MachineKey(m)))
 		ops = append(ops, registry.Op{Key: registry.RebootKey(m), Value: registry.Encode(&registry.Reboot{
 			Incarnation: alive.GetIncarnation(), Turn: order.Turn + uint32(i), OrderedUnixMs: order.OrderedUnixMs, Who: order.Who, Without: missing,
 		})})
 	}
-	return guards, ops, nil
+	return preconditions, ops, nil
 }
 
 // missingMachines are the ids of those that aren't there, and the names of the control
@@ -87,9 +87,9 @@ func missingMachines(p *status.Snapshot) (ids, controls []string) {
 
 func (h handlers) cancelReboots(r *handler.Request, _ api.None) error {
 	for more := true; more; {
-		if _, err := h.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
-			guards, ops, more = planCancel(p.View)
-			return guards, ops, nil
+		if _, err := h.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, err error) {
+			preconditions, ops, more = planCancel(p.View)
+			return preconditions, ops, nil
 		}); err != nil {
 			return err
 		}
@@ -99,7 +99,7 @@ func (h handlers) cancelReboots(r *handler.Request, _ api.None) error {
 
 // planCancel forgets the reboots of machines that weren't told yet. more says that there
 // are others.
-func planCancel(view registry.View) (guards []registry.Guard, ops []registry.Op, more bool) {
+func planCancel(view registry.View) (preconditions []registry.Precondition, ops []registry.Op, more bool) {
 	for rec := range view.Range(registry.Prefix(registry.SettingsPrefix)) {
 		m, _, _ := registry.CutMachineUnit(strings.TrimPrefix(rec.Key, registry.SettingsPrefix))
 		if rec.Key != registry.RebootKey(m) {
@@ -110,12 +110,12 @@ func planCancel(view registry.View) (guards []registry.Guard, ops []registry.Op,
 			continue
 		}
 		if len(ops) == rebootsMax {
-			return guards, ops, true
+			return preconditions, ops, true
 		}
-		guards = append(guards, registry.Guard{Key: rec.Key, Modified: rec.Modified})
+		preconditions = append(preconditions, registry.Precondition{Key: rec.Key, Modified: rec.Modified})
 		ops = append(ops, registry.Op{Delete: registry.Single(rec.Key)})
 	}
-	return guards, ops, false
+	return preconditions, ops, false
 }
 
 // dryRunReboots answers as orderReboots would, up to the first write.

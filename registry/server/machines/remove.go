@@ -45,7 +45,7 @@ func (h Remover) Remove(ctx context.Context, machine string, force bool, who str
 		return nil, err
 	}
 	var gone *Removal
-	_, err = h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err = h.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		gone = nil
 		next, err := PlanRemoval(p, machine, force, Mark{Who: who, At: h.Now(), Lease: lease})
 		if err != nil {
@@ -54,7 +54,7 @@ func (h Remover) Remove(ctx context.Context, machine string, force bool, who str
 		if gone = next; amend != nil {
 			amend(p, next)
 		}
-		return next.Guards, next.Ops, nil
+		return next.Preconditions, next.Ops, nil
 	})
 	switch {
 	case err == nil:
@@ -84,10 +84,10 @@ func (h Remover) AwaitLeaving(ctx context.Context, m registry.MachineID) bool {
 
 // Removal is what removes a machine.
 type Removal struct {
-	machine registry.MachineID
-	leaves  bool // it leaves etcd, of which it is a running member
-	Guards  []registry.Guard
-	Ops     []registry.Op
+	machine       registry.MachineID
+	leaves        bool // it leaves etcd, of which it is a running member
+	Preconditions []registry.Precondition
+	Ops           []registry.Op
 }
 
 // Mark is the caller's part of a registry.Removed record.
@@ -122,7 +122,7 @@ func PlanRemoval(
 	info := p.Machine(m)
 	value := mark.encode(info.Record)
 	plan := &Removal{machine: m,
-		Guards: []registry.Guard{p.View.Unchanged(registry.MachineKey(m)), p.View.Unchanged(registry.LeaderKey)},
+		Preconditions: []registry.Precondition{p.View.Unchanged(registry.MachineKey(m)), p.View.Unchanged(registry.LeaderKey)},
 		Ops: []registry.Op{
 			{Key: registry.RemovedKey(m), Value: value, Lease: mark.Lease},
 			{Key: registry.FormerKey(m), Value: value, Lease: mark.Lease},
@@ -134,8 +134,8 @@ func PlanRemoval(
 			{Delete: registry.Single(registry.FindingsKey(m))},
 			{Delete: registry.Prefix(registry.VolumesOf(m))}, // what is in them is lost to the cluster
 		}}
-	guards, ops := p.PlanLoss(m)
-	plan.Guards, plan.Ops = append(plan.Guards, guards...), append(plan.Ops, ops...)
+	preconditions, ops := p.PlanLoss(m)
+	plan.Preconditions, plan.Ops = append(plan.Preconditions, preconditions...), append(plan.Ops, ops...)
 	plan.Ops = append(plan.Ops, rotation.Expose(p, m)...)
 	if p.Leader == m {
 		plan.Ops = append(plan.Ops, registry.Op{Delete: registry.Single(registry.LeaderKey)})
@@ -153,7 +153,7 @@ func PlanRemoval(
 			if err != nil {
 				return nil, err
 			}
-			plan.Guards = append(plan.Guards, others...)
+			plan.Preconditions = append(plan.Preconditions, others...)
 			plan.leaves = info.Reachable()
 			then = "give --force, and leave its clusterd running until it is removed: etcd needs it"
 		}
@@ -172,9 +172,9 @@ func PlanRemoval(
 	switch left, away := p.View.Get(registry.AwayKey(m)); {
 	case force:
 	case living && away: // its clusterd has stopped; the records under its lease are out of date
-		plan.Guards = append(plan.Guards, registry.Guard{Key: left.Key, Modified: left.Modified})
+		plan.Preconditions = append(plan.Preconditions, registry.Precondition{Key: left.Key, Modified: left.Modified})
 	default:
-		plan.Guards = append(plan.Guards, registry.Guard{Key: registry.AliveKey(m)})
+		plan.Preconditions = append(plan.Preconditions, registry.Precondition{Key: registry.AliveKey(m)})
 	}
 	return plan, nil
 }
@@ -183,8 +183,8 @@ func PlanRemoval(
 // without: the engine leader would never take it out, and turning it off would lose the
 // quorum. Otherwise it returns the guards for this answer: if two were removed at once,
 // each might count on the other.
-func mayLeaveEtcd(p *status.Snapshot, called string, removed []registry.MachineID) ([]registry.Guard, error) {
-	var guards []registry.Guard
+func mayLeaveEtcd(p *status.Snapshot, called string, removed []registry.MachineID) ([]registry.Precondition, error) {
+	var preconditions []registry.Precondition
 	others, living := 0, 0
 	for id, rec := range registry.Under[registry.MachineID](p.View, registry.MembersPrefix) {
 		if member, err := registry.Decode[registry.Member](rec); slices.Contains(removed, id) || err == nil && !member.GetPromoted() {
@@ -194,7 +194,7 @@ func mayLeaveEtcd(p *status.Snapshot, called string, removed []registry.MachineI
 		if !p.MemberDown(id) {
 			living++
 			alive, _ := p.View.Get(registry.AliveKey(id))
-			guards = append(guards, registry.Guard{Key: alive.Key, Modified: alive.Modified}, registry.Guard{Key: registry.AwayKey(id)})
+			preconditions = append(preconditions, registry.Precondition{Key: alive.Key, Modified: alive.Modified}, registry.Precondition{Key: registry.AwayKey(id)})
 		}
 	}
 	switch {
@@ -204,5 +204,5 @@ func mayLeaveEtcd(p *status.Snapshot, called string, removed []registry.MachineI
 		return nil, api.Conflict("etcd still needs %s: %d of its %d other members are alive; "+
 			"if a member is just being removed, try again in a while; if not, bring the dead ones back or remove them first", called, living, others)
 	}
-	return guards, nil
+	return preconditions, nil
 }

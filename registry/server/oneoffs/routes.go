@@ -56,7 +56,7 @@ func (h handlers) renew(r *handler.Request, _ api.None) error {
 	if err != nil {
 		return err
 	}
-	_, err = h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err = h.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		return nil, []registry.Op{{Key: rec.Key, Lease: lease}}, admit(p, r.PathValue("set"))
 	})
 	if err != nil {

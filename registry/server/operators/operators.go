@@ -72,7 +72,7 @@ func (h handlers) noteOperator(r *handler.Request, made api.OperatorMade) error 
 
 // List writes down that a person has a certificate.
 func List(ctx context.Context, w *handler.Writer, who handler.Caller, madeBy string) error {
-	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		return planCertificate(p.View, who, madeBy, p.Now)
 	})
 	return err
@@ -88,8 +88,8 @@ func IsListed(record *registry.Operator, who handler.Caller) bool {
 
 func planCertificate(
 	view registry.View, who handler.Caller, madeBy string, now time.Time,
-) ([]registry.Guard, []registry.Op, error) {
-	record, guard, err := Record(view, who.ID.Name)
+) ([]registry.Precondition, []registry.Op, error) {
+	record, precondition, err := Record(view, who.ID.Name)
 	if err != nil || IsListed(record, who) {
 		return nil, nil, err
 	}
@@ -99,20 +99,20 @@ func planCertificate(
 		IssuedUnixMs:   pki.IssuedAt(who.Cert).UnixMilli(), ExpiresUnixMs: who.Cert.NotAfter.UnixMilli(),
 	})
 	prune(record, now)
-	guards, ops, err := ownership.Defaults(view, pki.SetsOf(who.Cert))
-	return append(guards, guard), append(ops, registry.Op{Key: guard.Key, Value: registry.Encode(record)}), err
+	preconditions, ops, err := ownership.Defaults(view, pki.SetsOf(who.Cert))
+	return append(preconditions, precondition), append(ops, registry.Op{Key: precondition.Key, Value: registry.Encode(record)}), err
 }
 
 // Record is a person's record, to be changed, with the guard of that change.
-func Record(view registry.View, name string) (*registry.Operator, registry.Guard, error) {
+func Record(view registry.View, name string) (*registry.Operator, registry.Precondition, error) {
 	key := registry.OperatorKey(name)
 	rec, there := view.Get(key)
-	guard := registry.Guard{Key: key, Modified: rec.Modified}
+	precondition := registry.Precondition{Key: key, Modified: rec.Modified}
 	if !there {
-		return &registry.Operator{}, guard, nil
+		return &registry.Operator{}, precondition, nil
 	}
 	record, err := registry.Decode[registry.Operator](rec)
-	return record, guard, err
+	return record, precondition, err
 }
 
 func (h handlers) revokeOperator(r *handler.Request, _ api.None) (*api.Revocation, error) {
@@ -121,9 +121,9 @@ func (h handlers) revokeOperator(r *handler.Request, _ api.None) (*api.Revocatio
 		return nil, api.BadRequest("revoke operator: %v", err)
 	}
 	var done Revocation
-	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
-		done, guards, ops, err = PlanRevocation(p.View, name, who.ID.Name, calls.ReasonOf(r.Header), h.Now())
-		return guards, ops, err
+	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, err error) {
+		done, preconditions, ops, err = PlanRevocation(p.View, name, who.ID.Name, calls.ReasonOf(r.Header), h.Now())
+		return preconditions, ops, err
 	}); err != nil {
 		return nil, err
 	}
@@ -140,8 +140,8 @@ type Revocation struct {
 
 // PlanRevocation ends the rights from a person's certificates. It also ends the tokens
 // that the person made, because they let machines in.
-func PlanRevocation(view registry.View, name, who, why string, now time.Time) (done Revocation, guards []registry.Guard, ops []registry.Op, err error) {
-	record, guard, err := Record(view, name)
+func PlanRevocation(view registry.View, name, who, why string, now time.Time) (done Revocation, preconditions []registry.Precondition, ops []registry.Op, err error) {
+	record, precondition, err := Record(view, name)
 	if err != nil {
 		return done, nil, nil, err
 	}
@@ -156,8 +156,8 @@ func PlanRevocation(view registry.View, name, who, why string, now time.Time) (d
 		}
 	}
 	record.RevokedUnixMs, record.RevokedBy, record.RevokedWhy = done.until.UnixMilli(), who, why
-	ops = []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}
-	return done, []registry.Guard{guard}, append(ops, endTokens(view, name)...), nil
+	ops = []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}}
+	return done, []registry.Precondition{precondition}, append(ops, endTokens(view, name)...), nil
 }
 
 // endTokens deletes the join tokens that a person has made, with whichever certificate.

@@ -39,8 +39,8 @@ func (h handlers) revokeCertificate(r *handler.Request, _ api.None) (*access.Rev
 	}
 	var done access.Revoked
 	var revoked pki.Revoked
-	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-		record, guard, err := Record(p.View, name)
+	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
+		record, precondition, err := Record(p.View, name)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -59,8 +59,8 @@ func (h handlers) revokeCertificate(r *handler.Request, _ api.None) (*access.Rev
 		cert.RevokedWhy = calls.ReasonOf(r.Header)
 		done.Left = countValid(record, h.Now())
 		revoked = RevokedAlone(name, record)
-		write := []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}
-		return []registry.Guard{guard}, append(write, endTokens(p.View, name)...), nil
+		write := []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}}
+		return []registry.Precondition{precondition}, append(write, endTokens(p.View, name)...), nil
 	})
 	if err != nil {
 		return nil, err
@@ -107,9 +107,9 @@ func findSerial(record *registry.Operator, name, text string) (*registry.Operato
 // registry. The record may lack the certificate, too. Without operations, the registry has the revocation.
 func PlanLostRevocation(
 	view registry.View, serialKey string, expires, now time.Time,
-) ([]registry.Guard, []registry.Op, error) {
+) ([]registry.Precondition, []registry.Op, error) {
 	name, serial, _ := strings.Cut(serialKey, "/")
-	record, guard, err := Record(view, name)
+	record, precondition, err := Record(view, name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -123,7 +123,7 @@ func PlanLostRevocation(
 	}
 	cert.RevokedUnixMs = now.UnixMilli()
 	cert.RevokedWhy = RestoredWhy
-	return []registry.Guard{guard}, []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}, nil
+	return []registry.Precondition{precondition}, []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}}, nil
 }
 
 // RestoredWhy is the reason of a revocation that a machine has written again.

@@ -116,9 +116,9 @@ func (h Purger) attempt(ctx context.Context, set string) error {
 func (a *attempt) commit(ctx context.Context, unchanged []string, ops ...registry.Op) error {
 	t := about(a.judge.View, a.judge.Set, ops...)
 	for _, key := range unchanged {
-		t.guards = append(t.guards, a.judge.View.Unchanged(key))
+		t.preconditions = append(t.preconditions, a.judge.View.Unchanged(key))
 	}
-	_, err := a.Commit(ctx, t.guards, t.ops)
+	_, err := a.Commit(ctx, t.preconditions, t.ops)
 	return err
 }
 
@@ -141,7 +141,7 @@ func (a *attempt) keep(item setpurge.Item) {
 // did notes the result of a deletion.
 func (a *attempt) did(what string, err error) {
 	a.isBehind = true
-	if err != nil && !errors.Is(err, registry.ErrGuard) {
+	if err != nil && !errors.Is(err, registry.ErrPrecondition) {
 		a.waitFor(fmt.Sprintf("%s: %v", what, err))
 	}
 }

@@ -46,12 +46,12 @@ var errNothingToWrite = errors.New("nothing is to be written")
 
 // update is Update for a plan that may have no operations. It reports whether it has written.
 func (h Purger) update(r *handler.Request, plan func(*status.Snapshot) (transaction, error)) (bool, error) {
-	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		t, err := plan(p)
 		if err == nil && len(t.ops) == 0 {
 			err = errNothingToWrite
 		}
-		return t.guards, t.ops, err
+		return t.preconditions, t.ops, err
 	})
 	if errors.Is(err, errNothingToWrite) {
 		return false, nil
@@ -60,15 +60,15 @@ func (h Purger) update(r *handler.Request, plan func(*status.Snapshot) (transact
 }
 
 type transaction struct {
-	guards []registry.Guard
-	ops    []registry.Op
+	preconditions []registry.Precondition
+	ops           []registry.Op
 }
 
 // about returns a transaction that fails if a set's record, lifetime or purge has changed.
 func about(view registry.View, set string, ops ...registry.Op) transaction {
 	t := transaction{ops: ops}
 	for _, key := range []string{registry.SetKey(set), registry.LifetimeKey(set), registry.PurgeKey(set)} {
-		t.guards = append(t.guards, view.Unchanged(key))
+		t.preconditions = append(t.preconditions, view.Unchanged(key))
 	}
 	return t
 }

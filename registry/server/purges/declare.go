@@ -32,11 +32,11 @@ func (h Purger) declare(r *handler.Request, set string, in setpurge.Declaration)
 		if err := releases.CheckNoPurge(p.View, set); err != nil {
 			return transaction{}, err
 		}
-		guards, ops := ownership.Declare(p.View, set, asked, r.Caller.IsDeployer())
+		preconditions, ops := ownership.Declare(p.View, set, asked, r.Caller.IsDeployer())
 		if slices.ContainsFunc(ops, func(op registry.Op) bool { return len(op.Value) > declaredBytesMax }) {
 			return transaction{}, tooMany
 		}
-		return transaction{append(guards, p.View.Unchanged(registry.PurgeKey(set))), ops}, nil
+		return transaction{append(preconditions, p.View.Unchanged(registry.PurgeKey(set))), ops}, nil
 	})
 	r.Audit.Skip = !hasChanged
 	r.Audit.Add("set", set)

@@ -95,11 +95,11 @@ func (w *watcher) pass(ctx context.Context, view registry.View) (wait time.Durat
 			continue
 		}
 		one := before[set]
-		record, guard, _ := apps.Read(view, set) // one that can't be read has no release under way
+		record, precondition, _ := apps.Read(view, set) // one that can't be read has no release under way
 		_, left := purge.TermOf(view, set, l).Next(w.Now())
 		isDue := left <= 0 && !apps.IsBusy(record)
-		if (isDue || one.checked != guard.Modified) && time.Now().After(one.retry) {
-			one = w.look(ctx, set, guard.Modified)
+		if (isDue || one.checked != precondition.Modified) && time.Now().After(one.retry) {
+			one = w.look(ctx, set, precondition.Modified)
 		}
 		w.watched[set] = one
 		if wait = cmp.Or(wait, pauseMax); left > 0 {

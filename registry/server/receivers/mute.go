@@ -19,15 +19,15 @@ func (h handlers) mute(r *handler.Request, m receiver.Mute) (*receiver.Muted, er
 		until = h.Now().Add(m.For).UnixMilli()
 	}
 	muted := &receiver.Muted{Until: timeOf(until)}
-	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
+	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, err error) {
 		muted.Names, err = toMute(p, m.Name)
 		for _, name := range muted.Names {
 			key := registry.ReceiverKey(name)
 			record := registry.Lookup[registry.Receiver](p.View, key)
 			record.MutedUntilUnixMs = until
-			guards, ops = append(guards, p.View.Unchanged(key)), append(ops, registry.Op{Key: key, Value: registry.Encode(record)})
+			preconditions, ops = append(preconditions, p.View.Unchanged(key)), append(ops, registry.Op{Key: key, Value: registry.Encode(record)})
 		}
-		return guards, ops, err
+		return preconditions, ops, err
 	})
 	if err != nil {
 		return nil, err

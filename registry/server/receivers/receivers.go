@@ -68,7 +68,7 @@ func (h handlers) add(r *handler.Request, a receiver.Addition) (*receiver.Added,
 	}
 	record.Who = r.Caller.Author()
 	key, added := registry.ReceiverKey(name), &receiver.Added{Kind: record.Kind}
-	_, err = h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err = h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		others := 0
 		for other := range registry.Under[string](p.View, registry.ReceiversPrefix) {
 			if other != name {
@@ -79,7 +79,7 @@ func (h handlers) add(r *handler.Request, a receiver.Addition) (*receiver.Added,
 			return nil, nil, api.Conflict("the cluster has %d receivers, which is the limit; remove one: clusterctl notify rm NAME", others)
 		}
 		_, added.Replaced = p.View.Get(key)
-		return []registry.Guard{p.View.Unchanged(key)},
+		return []registry.Precondition{p.View.Unchanged(key)},
 			[]registry.Op{{Key: key, Value: registry.Encode(record)}, {Delete: registry.Single(registry.NotifiedKey(name))}}, nil
 	})
 	if err != nil {
@@ -102,9 +102,9 @@ func find(p *status.Snapshot, name string) (registry.Record, error) {
 
 func (h handlers) remove(r *handler.Request, _ api.None) error {
 	name := r.PathValue("receiver")
-	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		rec, err := find(p, name)
-		return []registry.Guard{{Key: rec.Key, Modified: rec.Modified}},
+		return []registry.Precondition{{Key: rec.Key, Modified: rec.Modified}},
 			[]registry.Op{{Delete: registry.Single(rec.Key)}, {Delete: registry.Single(registry.NotifiedKey(name))}}, err
 	})
 	if err == nil {

@@ -78,7 +78,7 @@ func (h handlers) carryOut(r *handler.Request, set string, makePlan func() (plan
 		if registry.Unanswered(err) {
 			return nil, fmt.Errorf("set %s: %w; it is not known whether the release has begun; it is safe to run the same command again", set, err)
 		}
-		if !errors.Is(err, registry.ErrGuard) || !handler.MayRetry(r.Context(), try) {
+		if !errors.Is(err, registry.ErrPrecondition) || !handler.MayRetry(r.Context(), try) {
 			return nil, fmt.Errorf("set %s: %w; nothing was changed, try again", set, err)
 		}
 	}
@@ -102,14 +102,14 @@ func (h handlers) commit(ctx context.Context, p plan) error {
 	if len(p.Set) == 0 {
 		return nil
 	}
-	all, guards := slices.Concat(p.Texts, p.Files), map[string]registry.Guard{p.Guard.Key: p.Guard}
+	all, preconditions := slices.Concat(p.Texts, p.Files), map[string]registry.Precondition{p.Precondition.Key: p.Precondition}
 	for _, c := range p.Claims {
-		all, guards[c.Key] = append(all, c.Op), c.Guard
+		all, preconditions[c.Key] = append(all, c.Op), c.Precondition
 	}
 	for ops := range registry.Batches(append(all, p.Set...)) { // most releases need only one
-		var own []registry.Guard
+		var own []registry.Precondition
 		for _, op := range ops {
-			if g, guarded := guards[op.Key]; guarded {
+			if g, guarded := preconditions[op.Key]; guarded {
 				own = append(own, g)
 			}
 		}

@@ -33,23 +33,23 @@ func (h handlers) describeEnd(r *handler.Request, p *status.Snapshot, set *api.S
 
 // deleteRecord deletes a set's record. A lifetime goes on for what the set leaves behind, so it gets their names.
 func (h handlers) deleteRecord(ctx context.Context, set string) error {
-	_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		ops := []registry.Op{{Delete: registry.Single(registry.SetKey(set))}}
 		key := registry.LifetimeKey(set)
 		l := registry.Lookup[registry.Lifetime](p.View, key)
-		guards := []registry.Guard{p.View.Unchanged(key)}
+		preconditions := []registry.Precondition{p.View.Unchanged(key)}
 		if l == nil {
-			return guards, ops, nil
+			return preconditions, ops, nil
 		}
 		if purge.WhyVoid(p, set, l) != "" {
-			return guards, append(ops, registry.Op{Delete: registry.Single(key)}), nil
+			return preconditions, append(ops, registry.Op{Delete: registry.Single(key)}), nil
 		}
 		if rec, exists := p.View.Get(registry.SetKey(set)); exists {
 			l.SetCreated = int64(rec.Created)
 		}
 		l.RenewedUnixMs = purge.TermOf(p.View, set, l).From.UnixMilli()
 		l.Former, _ = purge.Survey(p, set, p.WithInstances(set), l.Former)
-		return guards, append(ops, registry.Op{Key: key, Value: registry.Encode(l)}), nil
+		return preconditions, append(ops, registry.Op{Key: key, Value: registry.Encode(l)}), nil
 	})
 	return err
 }

@@ -98,7 +98,7 @@ func (q Queues) begin(ctx context.Context, set string, due *registry.Release, ma
 	r.Caller = handler.Caller{ID: author, Sets: due.Turn.GetSets()}
 	h := handlers(q)
 	_, err := h.carryOut(r, set, func() (plan, error) { return h.replan(r, set, due.Id) })
-	mayPass := api.ExitCode(err) == api.ExitNoAnswer || registry.Unanswered(err) || errors.Is(err, registry.ErrGuard)
+	mayPass := api.ExitCode(err) == api.ExitNoAnswer || registry.Unanswered(err) || errors.Is(err, registry.ErrPrecondition)
 	switch {
 	case err == nil:
 		q.Log.Info("waiting release begun", "set", set, "release", due.Number, "who", due.Who)
@@ -112,13 +112,13 @@ func (q Queues) begin(ctx context.Context, set string, due *registry.Release, ma
 }
 
 func (q Queues) refuse(ctx context.Context, set string, due *registry.Release, cause string) error {
-	_, err := q.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-		record, guard, _ := apps.Read(p.View, set) // one that can't be read has no queue
+	_, err := q.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
+		record, precondition, _ := apps.Read(p.View, set) // one that can't be read has no queue
 		if apps.Due(record).GetId() != due.Id {
 			return nil, nil, errNotDue
 		}
 		apps.Refuse(apps.Due(record), cause[:min(len(cause), causeBytesMax)], p.Now.UnixMilli())
-		return []registry.Guard{guard}, []registry.Op{{Key: guard.Key, Value: registry.Encode(record)}}, nil
+		return []registry.Precondition{precondition}, []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}}, nil
 	})
 	if errors.Is(err, errNotDue) {
 		return nil

@@ -108,11 +108,11 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 	if err != nil {
 		return nil, err
 	}
-	record, guard, err := apps.Read(p.View, name)
+	record, precondition, err := apps.Read(p.View, name)
 	if err != nil {
 		return nil, unreadable(name, err)
 	}
-	set := &api.Set{Name: name, Releases: []api.Release{}, Revision: guard.Modified, Stale: p.Stale}
+	set := &api.Set{Name: name, Releases: []api.Release{}, Revision: precondition.Modified, Stale: p.Stale}
 	set.PreviousSet = previousSet()
 	h.describeEnd(r, p, set)
 	set.ForDeployer = r.Caller.IsDeployer()

@@ -75,17 +75,17 @@ func (h handlers) commitFor(r *handler.Request, set string, p plan) error {
 		return err
 	}
 	step, commit := operation.Record(now, o, task, operation.Result{Released: answer}), h.Commit
-	h.Writer = handler.NewWriter(h.Env, h.Store, func(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+	h.Writer = handler.NewWriter(h.Env, h.Store, func(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 		last := len(ops) - 1
-		if ops[last].Key != p.Guard.Key {
-			return commit(ctx, guards, ops)
+		if ops[last].Key != p.Precondition.Key {
+			return commit(ctx, preconditions, ops)
 		}
 		if last > 0 { // the batch may be full
-			if _, err := commit(ctx, guards, ops[:last]); err != nil {
+			if _, err := commit(ctx, preconditions, ops[:last]); err != nil {
 				return 0, err
 			}
 		}
-		return commit(ctx, append(step.Guards, p.Guard), append(step.Ops, ops[last]))
+		return commit(ctx, append(step.Preconditions, p.Precondition), append(step.Ops, ops[last]))
 	})
 	return h.commit(r.Context(), p)
 }

@@ -31,7 +31,7 @@ func Sight(ctx context.Context, w *handler.Writer, now time.Time, s repository.S
 		return answer, api.BadRequest("a repository's location and ID are 64 hexadecimal digits, and the program is one word")
 	}
 	key := registry.RepositoriesPrefix + s.Location
-	_, err = w.Update(ctx, func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
+	_, err = w.Update(ctx, func(p *status.Snapshot) (_ []registry.Precondition, _ []registry.Op, err error) {
 		known := &registry.Repository{}
 		if rec, has := p.View.Get(key); has {
 			if known, err = registry.Decode[registry.Repository](rec); err != nil {
@@ -47,7 +47,7 @@ func Sight(ctx context.Context, w *handler.Writer, now time.Time, s repository.S
 		case bytes.Equal(op.Value, registry.Encode(&registry.Repository{})):
 			op = registry.Op{Delete: registry.Single(key)}
 		}
-		return []registry.Guard{p.View.Unchanged(key)}, []registry.Op{op}, nil
+		return []registry.Precondition{p.View.Unchanged(key)}, []registry.Op{op}, nil
 	})
 	return answer, err
 }

@@ -51,7 +51,7 @@ func (h Handlers) step(ctx context.Context) (hasStepped bool, _ error) {
 	if err != nil || len(step.Ops) == 0 {
 		return false, err
 	}
-	if _, err := h.Commit(ctx, append(step.Guards, p.View.Unchanged(registry.LeaderKey)), step.Ops); err != nil {
+	if _, err := h.Commit(ctx, append(step.Preconditions, p.View.Unchanged(registry.LeaderKey)), step.Ops); err != nil {
 		return false, err
 	}
 	if step.Event != "" {
@@ -60,7 +60,7 @@ func (h Handlers) step(ctx context.Context) (hasStepped bool, _ error) {
 	return true, nil
 }
 
-func isRace(err error) bool { return errors.Is(err, registry.ErrGuard) }
+func isRace(err error) bool { return errors.Is(err, registry.ErrPrecondition) }
 
 func explainRace(err error) error {
 	if isRace(err) {

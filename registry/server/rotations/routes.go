@@ -110,11 +110,11 @@ func (h Handlers) begin(r *handler.Request, asked rekey.Begin) (*rekey.Begun, er
 	begun.Rotation = rekey.ID(record.BegunUnixMs)
 	step := rotation.Begin(record, caller)
 	for batch := range registry.Batches(rotation.PinKeys(p)) {
-		if _, err := h.Commit(ctx, step.Guards, batch); err != nil {
+		if _, err := h.Commit(ctx, step.Preconditions, batch); err != nil {
 			return nil, explainRace(err)
 		}
 	}
-	_, err = h.Commit(ctx, step.Guards, step.Ops)
+	_, err = h.Commit(ctx, step.Preconditions, step.Ops)
 	return begun, explainRace(err)
 }
 
@@ -141,7 +141,7 @@ func (h Handlers) join(
 
 func (h Handlers) undo(r *handler.Request, _ api.None) (*rekey.Begun, error) {
 	begun := &rekey.Begun{IsJoined: true}
-	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		current := rotation.Current(p.View)
 		if current == nil {
 			return nil, nil, api.Conflict("no rotation is under way, and one that has ended can't be undone")
@@ -153,7 +153,7 @@ func (h Handlers) undo(r *handler.Request, _ api.None) (*rekey.Begun, error) {
 		if !begun.RenewsCaller { // the person who has begun it may be gone
 			step.Ops = append(step.Ops, registry.Op{Delete: registry.Single(registry.CallerReportKey)})
 		}
-		return step.Guards, step.Ops, err
+		return step.Preconditions, step.Ops, err
 	})
 	return begun, err
 }
@@ -186,7 +186,7 @@ func (h Handlers) noteReport(r *handler.Request, in rekey.Report) (*rekey.Order,
 		m = registry.MachineID(r.Caller.ID.Name)
 	}
 	if step := rotation.Note(p.View, current, key, m, in); len(step.Ops) > 0 {
-		if _, err := h.Commit(r.Context(), step.Guards, step.Ops); err != nil {
+		if _, err := h.Commit(r.Context(), step.Preconditions, step.Ops); err != nil {
 			return nil, err
 		}
 	}

@@ -104,8 +104,8 @@ func (t *transaction) checkRoom(view registry.View, caller handler.Caller, growt
 		limited = set
 	}
 	if limited != "" {
-		guard, op := owners.New(view, nil).Serialize(limited)
-		t.guards, t.ops = append(t.guards, guard), append(t.ops, op)
+		precondition, op := owners.New(view, nil).Serialize(limited)
+		t.preconditions, t.ops = append(t.preconditions, precondition), append(t.ops, op)
 	}
 	return nil
 }

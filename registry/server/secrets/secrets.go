@@ -120,7 +120,7 @@ func (h handlers) removeSecret(r *handler.Request, _ api.None) error {
 	if err := checkSecretName(r.Caller, name); err != nil {
 		return err
 	}
-	if _, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	if _, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		if _, ok := p.View.Get(registry.SecretKey(name)); !ok || !r.Caller.Sees(p.Secret(name).GetSet()) {
 			return nil, nil, api.NotFound("secret %s: there is none; see clusterctl secret list", name)
 		}
@@ -138,7 +138,7 @@ func (h handlers) removeSecret(r *handler.Request, _ api.None) error {
 			return nil, nil, &api.Problem{Status: http.StatusConflict, Exit: api.ExitRefused,
 				Message: fmt.Sprintf("secret %s: %s; change or destroy those units first", name, namedBy(users))}
 		}
-		return []registry.Guard{p.View.Unchanged(registry.SecretKey(name))}, []registry.Op{
+		return []registry.Precondition{p.View.Unchanged(registry.SecretKey(name))}, []registry.Op{
 			{Delete: registry.Single(registry.SecretKey(name))}, {Delete: registry.Prefix(registry.SecretKey(name) + "/")},
 		}, nil
 	}); err != nil {

@@ -42,9 +42,9 @@ func (h handlers) setSecrets(r *handler.Request, given api.SecretValues) (*api.S
 	names := namesOf(given)
 	all := strings.Join(names, ", ")
 	var t transaction
-	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
+	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Precondition, _ []registry.Op, err error) {
 		t, err = planValues(p, box, r.Caller, given, nil)
-		return t.guards, t.ops, cmp.Or(err, t.checkConsent(r))
+		return t.preconditions, t.ops, cmp.Or(err, t.checkConsent(r))
 	}); err != nil {
 		return nil, fmt.Errorf("set secret %s: %w", all, err)
 	}
@@ -100,10 +100,10 @@ func checkValues(caller handler.Caller, given api.SecretValues) error {
 
 // transaction gives secrets their new values.
 type transaction struct {
-	guards []registry.Guard
-	ops    []registry.Op
-	answer api.SecretsSet // without its units
-	values []unprotect.Value
+	preconditions []registry.Precondition
+	ops           []registry.Op
+	answer        api.SecretsSet // without its units
+	values        []unprotect.Value
 }
 
 func (t transaction) checkConsent(r *handler.Request) error {
@@ -118,7 +118,7 @@ func planValues(p *status.Snapshot, box *secret.Box, caller handler.Caller, give
 	growth := map[string]int{} // in bytes, by set
 	for _, v := range given.Secrets {
 		key := registry.SecretKey(v.Name)
-		t.guards = append(t.guards, p.View.Unchanged(key))
+		t.preconditions = append(t.preconditions, p.View.Unchanged(key))
 		var old *registry.Secret
 		if rec, ok := p.View.Get(key); ok {
 			if old, err = registry.Decode[registry.Secret](rec); err != nil {

@@ -20,9 +20,9 @@ import (
 func (h handlers) storeSecrets(r *handler.Request, given api.SecretValues) (*api.SecretsSet, error) {
 	r.Audit.Because(given.Why)
 	var t transaction
-	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
+	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Precondition, _ []registry.Op, err error) {
 		t, err = h.planStore(p, r.Caller, given)
-		return t.guards, t.ops, cmp.Or(err, t.checkConsent(r))
+		return t.preconditions, t.ops, cmp.Or(err, t.checkConsent(r))
 	}); err != nil {
 		return nil, err
 	}

@@ -107,19 +107,19 @@ func (h Handlers) keep(ctx context.Context, prefix string, login *registry.Login
 	secret, end := pki.NewSecret(), h.Now().Add(ttl).UnixMilli()
 	login.ExpiresUnixMs = min(end, cmp.Or(login.GetRightsEndUnixMs(), end))
 	var ended []registry.Record
-	_, err = h.Update(ctx, func(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
+	_, err = h.Update(ctx, func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, err error) {
 		ended = oldest(p.View, prefix, login.GetName())
 		if spent != "" {
 			link, there := p.View.Get(spent)
 			if !there {
 				return nil, nil, api.Refused(noLink)
 			}
-			guards, ended = []registry.Guard{{Key: spent, Modified: link.Modified}}, append(ended, link)
+			preconditions, ended = []registry.Precondition{{Key: spent, Modified: link.Modified}}, append(ended, link)
 		}
 		for _, rec := range ended {
 			ops = append(ops, registry.Op{Delete: registry.Single(rec.Key)})
 		}
-		return guards, append(ops, registry.Op{Key: prefix + pki.SecretHash(secret), Value: registry.Encode(login), Lease: lease}), nil
+		return preconditions, append(ops, registry.Op{Key: prefix + pki.SecretHash(secret), Value: registry.Encode(login), Lease: lease}), nil
 	})
 	if err != nil {
 		h.DropLease(ctx, lease)

@@ -115,12 +115,12 @@ func (h handlers) moveUnit(r *handler.Request, request api.MoveRequest) (*api.Un
 	name := unit.Name(r.PathValue("unit"))
 	who := r.Caller.Author()
 	var moved api.Unit
-	at, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-		guards, ops, err := planMove(p, name, request.Machine, who)
+	at, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
+		preconditions, ops, err := planMove(p, name, request.Machine, who)
 		if err == nil {
 			moved, _ = p.Unit(name)
 		}
-		return guards, ops, err
+		return preconditions, ops, err
 	})
 	if err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (h handlers) moveUnit(r *handler.Request, request api.MoveRequest) (*api.Un
 	return &moved, nil
 }
 
-func planMove(p *status.Snapshot, name unit.Name, machine, who string) ([]registry.Guard, []registry.Op, error) {
+func planMove(p *status.Snapshot, name unit.Name, machine, who string) ([]registry.Precondition, []registry.Op, error) {
 	to, err := p.Find(machine)
 	if err != nil {
 		return nil, nil, err
@@ -156,8 +156,8 @@ func planMove(p *status.Snapshot, name unit.Name, machine, who string) ([]regist
 	}
 	next := proto.CloneOf(old)
 	next.Wish = &registry.Wish{Machine: string(to), Who: who}
-	guards := []registry.Guard{{Key: rec.Key, Modified: rec.Modified}, p.View.Unchanged(registry.MachineKey(to))}
-	return guards, []registry.Op{{Key: rec.Key, Value: registry.Encode(next)}}, nil
+	preconditions := []registry.Precondition{{Key: rec.Key, Modified: rec.Modified}, p.View.Unchanged(registry.MachineKey(to))}
+	return preconditions, []registry.Op{{Key: rec.Key, Value: registry.Encode(next)}}, nil
 }
 
 func (h handlers) localStatus(r *handler.Request) error {

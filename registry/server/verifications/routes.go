@@ -71,17 +71,17 @@ func describe(p *status.Snapshot) []verification.Repository {
 	return all
 }
 
-func requestAll(p *status.Snapshot) (guards []registry.Guard, ops []registry.Op, err error) {
+func requestAll(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, err error) {
 	if p.IsDrill() {
 		return nil, nil, api.Conflict("this cluster is a drill, which verifies no backups; run this on the real cluster")
 	}
 	for id, r := range verification.InUse(p.View) {
 		r.Request()
-		guards = append(guards, p.View.Unchanged(verification.Prefix+id))
+		preconditions = append(preconditions, p.View.Unchanged(verification.Prefix+id))
 		ops = append(ops, registry.Op{Key: verification.Prefix + id, Value: registry.Encode(r)})
 	}
 	if len(ops) == 0 {
 		return nil, nil, api.NotFound("no backup has gone to a repository yet; see clusterctl help backups")
 	}
-	return guards, ops, nil
+	return preconditions, ops, nil
 }

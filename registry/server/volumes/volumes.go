@@ -107,12 +107,12 @@ var errNothingToWrite = errors.New("nothing is left to write")
 // acknowledge takes more than one transaction only for a duplicate on very many machines.
 func (h handlers) acknowledge(ctx context.Context, problem api.DataProblem) error {
 	for range 1 + len(problem.On)/registry.OpsMin {
-		_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-			guards, ops, err := p.PlanAcknowledgement(problem)
+		_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
+			preconditions, ops, err := p.PlanAcknowledgement(problem)
 			if err == nil && len(ops) == 0 {
 				err = errNothingToWrite
 			}
-			return guards, ops, err
+			return preconditions, ops, err
 		})
 		if err != nil && !errors.Is(err, errNothingToWrite) {
 			return err
@@ -200,12 +200,12 @@ func (h handlers) removeDataset(r *handler.Request, v api.Volume) error {
 
 // releaseOwner takes a volume from its set once the last copy is gone.
 func (h handlers) releaseOwner(ctx context.Context, volume string) error {
-	_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
-		guards, ops := ownership.ReleaseVolume(p.View, volume)
+	_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
+		preconditions, ops := ownership.ReleaseVolume(p.View, volume)
 		if len(ops) == 0 {
 			return nil, nil, errNothingToWrite
 		}
-		return guards, ops, nil
+		return preconditions, ops, nil
 	})
 	if err != nil && !errors.Is(err, errNothingToWrite) {
 		return fmt.Errorf("volume %s is removed, but its name still belongs to its set: %w", volume, err)

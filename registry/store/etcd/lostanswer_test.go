@@ -50,7 +50,7 @@ func TestUnansweredChangeOfMembersIsReportedOnce(t *testing.T) {
 			}
 			var log bytes.Buffer
 			m := Membership{
-				Store: store, Guard: registry.Guard{Key: "absent"}, Log: slog.New(slog.NewTextHandler(&log, nil)),
+				Store: store, Precondition: registry.Precondition{Key: "absent"}, Log: slog.New(slog.NewTextHandler(&log, nil)),
 				Cluster: &silentCluster{peerURLs: []string{"https://10.0.0.1:7423"}, drops: drops},
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

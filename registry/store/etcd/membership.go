@@ -32,9 +32,9 @@ type Membership struct {
 	Cluster clientv3.Cluster
 	// Machine is the leader, on which this runs.
 	Machine registry.MachineID
-	// Guard is the leadership's: without it nothing is changed.
-	Guard registry.Guard
-	Log   *slog.Logger
+	// Precondition is the leadership's: without it nothing is changed.
+	Precondition registry.Precondition
+	Log          *slog.Logger
 	// Identify returns nil if a machine shows its certificate at an endpoint; nil: no machine is called.
 	Identify func(context.Context, registry.MachineID, netip.AddrPort) error
 
@@ -146,7 +146,7 @@ func (m *Membership) do(ctx context.Context, step membership.Step) error {
 	}
 	// etcd compares nothing when it changes members, so the leadership is checked
 	// right before: a leader that is deposed in between can still make this one change.
-	_, err := m.Store.Commit(ctx, []registry.Guard{m.Guard}, ops)
+	_, err := m.Store.Commit(ctx, []registry.Precondition{m.Precondition}, ops)
 	if err != nil {
 		return err
 	}

@@ -111,7 +111,7 @@ func TestThreeMembersGrowAndRecover(t *testing.T) {
 	defer cancel()
 	leader, err := registry.Campaign(ctx, store, &registry.Leader{Machine: "m1"}, 5*time.Second, 1500*time.Millisecond, logger(t))
 	must(t, err)
-	membership := etcd.Membership{Store: store, Cluster: first.member.Client(), Guard: leader.Guard(), Log: logger(t)}
+	membership := etcd.Membership{Store: store, Cluster: first.member.Client(), Precondition: leader.Precondition(), Log: logger(t)}
 	running.Go(func() { membership.Run(ctx) })
 
 	record(t, store, "m1", true)
@@ -154,15 +154,15 @@ func TestThreeMembersGrowAndRecover(t *testing.T) {
 	}
 }
 
-// refusable is a store that reports the first write refused for its guard.
+// refusable is a store that reports the first write refused for its precondition.
 type refusable struct {
 	registry.Store
 	refused func()
 }
 
-func (s refusable) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
-	at, err := s.Store.Commit(ctx, guards, ops)
-	if errors.Is(err, registry.ErrGuard) {
+func (s refusable) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+	at, err := s.Store.Commit(ctx, preconditions, ops)
+	if errors.Is(err, registry.ErrPrecondition) {
 		s.refused()
 	}
 	return at, err
@@ -183,7 +183,7 @@ func TestDeposedLeaderAddsNoMember(t *testing.T) {
 	leader, err := registry.Campaign(t.Context(), store, &registry.Leader{Machine: "m1"}, time.Minute, time.Second, logger(t))
 	must(t, err)
 	run := func(ctx context.Context, refused func()) {
-		membership := etcd.Membership{Store: refusable{store, refused}, Cluster: first.member.Client(), Guard: leader.Guard(), Log: logger(t)}
+		membership := etcd.Membership{Store: refusable{store, refused}, Cluster: first.member.Client(), Precondition: leader.Precondition(), Log: logger(t)}
 		membership.Run(ctx)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

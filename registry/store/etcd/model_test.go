@@ -92,16 +92,16 @@ func (s *subject) call(ctx context.Context, random *rand.Rand) {
 		}
 		s.say("range", got.Revision, err)
 	default:
-		var guards []registry.Guard
+		var preconditions []registry.Precondition
 		for range random.IntN(2) {
-			g := registry.Guard{Key: key()}
+			g := registry.Precondition{Key: key()}
 			if random.IntN(2) == 0 {
 				at, err := s.Range(ctx, registry.Single(g.Key))
 				if err == nil && len(at.Records) > 0 {
 					g.Modified = at.Records[0].Modified
 				}
 			}
-			guards = append(guards, g)
+			preconditions = append(preconditions, g)
 		}
 		var ops []registry.Op
 		for range random.IntN(4) {
@@ -115,14 +115,14 @@ func (s *subject) call(ctx context.Context, random *rand.Rand) {
 			}
 			ops = append(ops, op)
 		}
-		revision, err := s.Commit(ctx, guards, ops)
+		revision, err := s.Commit(ctx, preconditions, ops)
 		s.say("commit", revision, err)
 	}
 }
 
 func (s *subject) say(call string, at registry.Revision, err error) {
 	var kinds []string
-	for _, kind := range []error{registry.ErrGuard, registry.ErrInvalid, registry.ErrLeaseGone, registry.ErrNoAnswer, registry.ErrRefused} {
+	for _, kind := range []error{registry.ErrPrecondition, registry.ErrInvalid, registry.ErrLeaseGone, registry.ErrNoAnswer, registry.ErrRefused} {
 		if errors.Is(err, kind) {
 			kinds = append(kinds, kind.Error())
 		}

@@ -196,7 +196,7 @@ func TestStore_TwoClusters(t *testing.T) {
 	told := two.Watch(t.Context(), registry.Everything(), 1)
 	for _, s := range []*etcd.Store{one, two} {
 		for _, key := range []string{registry.ClusterKey, registry.UnitKey("a.service"), registry.TokenKey("t")} {
-			_, err := s.Commit(t.Context(), []registry.Guard{{Key: key}}, []registry.Op{{Key: key}})
+			_, err := s.Commit(t.Context(), []registry.Precondition{{Key: key}}, []registry.Op{{Key: key}})
 			must(t, err)
 		}
 	}

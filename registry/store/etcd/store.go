@@ -92,8 +92,8 @@ func (s *Store) record(kv *mvccpb.KeyValue) registry.Record {
 func (s *Store) OpsMax() int { return s.conn.opsMax }
 
 // Commit implements registry.Records.
-func (s *Store) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
-	if err := registry.CheckTransaction(guards, ops, s.OpsMax()); err != nil {
+func (s *Store) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+	if err := registry.CheckTransaction(preconditions, ops, s.OpsMax()); err != nil {
 		return 0, fmt.Errorf("write: %w", err)
 	}
 	c := s.begin(ctx)
@@ -101,8 +101,8 @@ func (s *Store) Commit(ctx context.Context, guards []registry.Guard, ops []regis
 	if ended := ctx.Err(); ended != nil {
 		return 0, c.failed("write "+subject(ops), ended)
 	}
-	request := &etcdserverpb.TxnRequest{Compare: s.compares(guards), Success: s.operations(ops)}
-	if len(ops) == 0 && len(guards) > 0 { // without a read, etcd compares with what one member knows, which may be behind
+	request := &etcdserverpb.TxnRequest{Compare: s.compares(preconditions), Success: s.operations(ops)}
+	if len(ops) == 0 && len(preconditions) > 0 { // without a read, etcd compares with what one member knows, which may be behind
 		first := &etcdserverpb.RangeRequest{Key: request.Compare[0].Key, KeysOnly: true}
 		request.Success = []*etcdserverpb.RequestOp{{Request: &etcdserverpb.RequestOp_RequestRange{RequestRange: first}}}
 	}
@@ -111,16 +111,16 @@ func (s *Store) Commit(ctx context.Context, guards []registry.Guard, ops []regis
 		return 0, c.failed("write "+subject(ops), err)
 	}
 	if !resp.Succeeded {
-		return 0, fmt.Errorf("write %s: %w", subject(ops), registry.ErrGuard)
+		return 0, fmt.Errorf("write %s: %w", subject(ops), registry.ErrPrecondition)
 	}
 	return registry.Revision(resp.Header.Revision), nil
 }
 
 // compares and operations are made for etcd directly: its client's own would be
 // copied twice on their way, which counts where thousands are written a second.
-func (s *Store) compares(guards []registry.Guard) []*etcdserverpb.Compare {
-	all := make([]*etcdserverpb.Compare, len(guards))
-	for i, g := range guards {
+func (s *Store) compares(preconditions []registry.Precondition) []*etcdserverpb.Compare {
+	all := make([]*etcdserverpb.Compare, len(preconditions))
+	for i, g := range preconditions {
 		c := &etcdserverpb.Compare{Key: []byte(s.prefix + g.Key)}
 		if g.Created != 0 {
 			c.Target = etcdserverpb.Compare_CREATE

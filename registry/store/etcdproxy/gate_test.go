@@ -230,7 +230,7 @@ func TestMachineKeepsToItsOwnKeys(t *testing.T) {
 	}
 	guarded := func(key string) func() error {
 		return func() error {
-			_, err := a.Commit(t.Context(), []registry.Guard{{Key: key}}, nil)
+			_, err := a.Commit(t.Context(), []registry.Precondition{{Key: key}}, nil)
 			return err
 		}
 	}

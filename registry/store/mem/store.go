@@ -121,8 +121,8 @@ func (s *Store) List(ctx context.Context, r registry.Range, how registry.Listing
 func (s *Store) OpsMax() int { return registry.OpsMin }
 
 // Commit implements registry.Records.
-func (s *Store) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
-	if err := registry.CheckTransaction(guards, ops, s.OpsMax()); err != nil {
+func (s *Store) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+	if err := registry.CheckTransaction(preconditions, ops, s.OpsMax()); err != nil {
 		return 0, fmt.Errorf("write: %w", err)
 	}
 	s.mu.Lock()
@@ -130,9 +130,9 @@ func (s *Store) Commit(ctx context.Context, guards []registry.Guard, ops []regis
 	if err := s.checkAvailable(ctx); err != nil {
 		return 0, fmt.Errorf("write: %w", err)
 	}
-	for _, g := range guards {
+	for _, g := range preconditions {
 		if !s.holds(g) {
-			return 0, fmt.Errorf("write: %s: %w", g.Key, registry.ErrGuard)
+			return 0, fmt.Errorf("write: %s: %w", g.Key, registry.ErrPrecondition)
 		}
 	}
 	for _, op := range ops {
@@ -189,7 +189,7 @@ func (s *Store) checkAvailable(ctx context.Context) error {
 	return nil
 }
 
-func (s *Store) holds(g registry.Guard) bool {
+func (s *Store) holds(g registry.Precondition) bool {
 	rec, ok := s.records.Get(registry.Record{Key: g.Key})
 	if g.Created != 0 {
 		return ok && rec.Created == g.Created

@@ -23,7 +23,7 @@ func TestStoreOfRecords(t *testing.T) {
 	if news := <-s.Watch(t.Context(), registry.Single("units/a"), 4); !errors.Is(news.Err, registry.ErrCompacted) {
 		t.Errorf("a watch from before: %+v", news)
 	}
-	next, err := s.Commit(t.Context(), []registry.Guard{{Key: "units/a", Modified: 5}}, []registry.Op{{Key: "units/a", Value: []byte("2")}})
+	next, err := s.Commit(t.Context(), []registry.Precondition{{Key: "units/a", Modified: 5}}, []registry.Op{{Key: "units/a", Value: []byte("2")}})
 	if err != nil || next != 8 {
 		t.Errorf("changed at revision %d, %v", next, err)
 	}

@@ -34,7 +34,7 @@ func Run(t *testing.T, open func(t *testing.T) registry.Store) {
 		{"a list goes on behind a key, as of then", listOn},
 		{"a list of nothing is one empty part", listNothing},
 		{"guards", guards},
-		{"a failed guard writes nothing", failedGuard},
+		{"a failed guard writes nothing", failedPrecondition},
 		{"what no transaction may hold is refused", invalid},
 		{"a deletion of nothing is not a revision", deleteNothing},
 		{"a transaction is one revision and one change", oneRevision},
@@ -186,35 +186,35 @@ func guards(h *harness) {
 	created := h.commit(put("k", "1"))
 	modified := h.commit(put("k", "2"))
 	for _, test := range []struct {
-		name  string
-		guard registry.Guard
-		holds bool
+		name         string
+		precondition registry.Precondition
+		holds        bool
 	}{
-		{"absent is absent", registry.Guard{Key: "none"}, true},
-		{"present isn't absent", registry.Guard{Key: "k"}, false},
-		{"modified then", registry.Guard{Key: "k", Modified: modified}, true},
-		{"modified before", registry.Guard{Key: "k", Modified: created}, false},
-		{"created then", registry.Guard{Key: "k", Created: created}, true},
-		{"created later", registry.Guard{Key: "k", Created: modified}, false},
-		{"created but absent", registry.Guard{Key: "none", Created: created}, false},
-		{"modified but absent", registry.Guard{Key: "none", Modified: created}, false},
+		{"absent is absent", registry.Precondition{Key: "none"}, true},
+		{"present isn't absent", registry.Precondition{Key: "k"}, false},
+		{"modified then", registry.Precondition{Key: "k", Modified: modified}, true},
+		{"modified before", registry.Precondition{Key: "k", Modified: created}, false},
+		{"created then", registry.Precondition{Key: "k", Created: created}, true},
+		{"created later", registry.Precondition{Key: "k", Created: modified}, false},
+		{"created but absent", registry.Precondition{Key: "none", Created: created}, false},
+		{"modified but absent", registry.Precondition{Key: "none", Modified: created}, false},
 	} {
-		revision, err := h.Commit(h.ctx, []registry.Guard{test.guard}, nil)
+		revision, err := h.Commit(h.ctx, []registry.Precondition{test.precondition}, nil)
 		if test.holds && (err != nil || revision < modified) {
 			h.Errorf("%s: got revision %d, %v, want at least %d", test.name, revision, err, modified)
 		}
-		if !test.holds && !errors.Is(err, registry.ErrGuard) {
+		if !test.holds && !errors.Is(err, registry.ErrPrecondition) {
 			h.Errorf("%s: got %v, want ErrGuard", test.name, err)
 		}
 	}
 }
 
-func failedGuard(h *harness) {
+func failedPrecondition(h *harness) {
 	at := h.commit(put("k", "1"))
 	_, err := h.Commit(h.ctx,
-		[]registry.Guard{{Key: "k", Modified: at}, {Key: "k", Modified: at - 1}},
+		[]registry.Precondition{{Key: "k", Modified: at}, {Key: "k", Modified: at - 1}},
 		[]registry.Op{put("k", "2"), put("l", "2")})
-	h.wantErr(err, registry.ErrGuard)
+	h.wantErr(err, registry.ErrPrecondition)
 	h.wantKeys(registry.Everything(), "k=1")
 }
 

@@ -150,7 +150,7 @@ func (k *planner) callOffRescue(part *registry.OperationPart) {
 func (k *planner) forgetLoss(part *registry.OperationPart) {
 	for _, volume := range part.Volumes {
 		if losses := k.p.LossesOf(volume); len(losses) > 0 {
-			k.step.Guards, k.step.Ops, _ = k.p.PlanAcknowledgement(losses[0]) // only other kinds can fail
+			k.step.Preconditions, k.step.Ops, _ = k.p.PlanAcknowledgement(losses[0]) // only other kinds can fail
 			return
 		}
 	}

@@ -41,9 +41,9 @@ type Elapsed struct {
 
 // Step is a transaction, a task, or neither if the operation waits.
 type Step struct {
-	Guards []registry.Guard
-	Ops    []registry.Op
-	Task   Task
+	Preconditions []registry.Precondition
+	Ops           []registry.Op
+	Task          Task
 }
 
 // planner works out one step.
@@ -112,7 +112,7 @@ func (k *planner) result() Step {
 	for _, m := range added(k.Locks, k.was.GetLocks()) {
 		k.step.Ops = append(k.step.Ops, registry.Op{Delete: registry.Single(lockKey(m))})
 	}
-	return Step{Guards: k.step.Guards, Ops: k.step.Ops}
+	return Step{Preconditions: k.step.Preconditions, Ops: k.step.Ops}
 }
 
 // added returns the keys that only the second map has.
@@ -121,14 +121,14 @@ func added(before, after map[string]bool) []string {
 }
 
 func (k *planner) put(key string, m registry.Message) {
-	k.step.Guards = append(k.step.Guards, k.p.View.Unchanged(key))
+	k.step.Preconditions = append(k.step.Preconditions, k.p.View.Unchanged(key))
 	k.step.Ops = append(k.step.Ops, registry.Op{Key: key, Value: registry.Encode(m)})
 }
 
 // putDataset writes a dataset once, also if its volumes were of several when the operation began.
 func (k *planner) putDataset(d status.Dataset) {
-	if guard := k.p.View.Unchanged(registry.DatasetKey(d.Name)); !slices.Contains(k.step.Guards, guard) {
-		k.step.Guards, k.step.Ops = append(k.step.Guards, guard), append(k.step.Ops, d.Puts(d.Name)...)
+	if precondition := k.p.View.Unchanged(registry.DatasetKey(d.Name)); !slices.Contains(k.step.Preconditions, precondition) {
+		k.step.Preconditions, k.step.Ops = append(k.step.Preconditions, precondition), append(k.step.Ops, d.Puts(d.Name)...)
 	}
 }
 

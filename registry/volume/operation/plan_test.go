@@ -37,7 +37,7 @@ func newBench(t *testing.T) bench {
 func (b bench) commit(s Step, err error) {
 	b.Helper()
 	if err == nil && len(s.Ops) > 0 {
-		_, err = b.store.Commit(b.Context(), s.Guards, s.Ops)
+		_, err = b.store.Commit(b.Context(), s.Preconditions, s.Ops)
 	}
 	if err != nil {
 		b.Fatal(err)

@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/unit/option"
 )
 
-// Limits of the guards of a route.
+// Limits of the access rules of a route.
 const (
 	NetworksMax = 256  // in allow=
 	ValueMax    = 2048 // bytes in each of auth=, auth-headers= and auth-signin=
@@ -39,7 +39,7 @@ func (g Guards) IsZero() bool { return len(g.Allow) == 0 && g.Password == "" && 
 // AllowsNobody reports whether the route has allow=none.
 func (g Guards) AllowsNobody() bool { return len(g.Allow) == 1 && !g.Allow[0].IsValid() }
 
-// String is [Options.String] of the guards alone.
+// String is [Options.String] of the access rules alone.
 func (g Guards) String() string {
 	networks := make([]string, len(g.Allow))
 	for i, p := range g.Allow {
@@ -75,7 +75,7 @@ func CommonNetworks(a, b []netip.Prefix) (common []netip.Prefix) {
 	return slices.Compact(common)
 }
 
-// And returns the guards that admit no caller whom newer refuses, and as few as they can whom g refuses.
+// And returns the access rules that admit no caller whom newer refuses, and as few as they can whom g refuses.
 // A route has only one password= and one auth=, so those of newer replace g's.
 func (g Guards) And(newer Guards) Guards {
 	isAdmitted := func(p netip.Prefix) bool {

@@ -15,9 +15,9 @@ import (
 
 // lostRules says that a machine has rules which a restored registry lacks.
 type lostRules struct {
-	patterns string             // with spaces between them
-	merged   image.ClusterTrust // with the registry's other rules
-	guards   []registry.Guard   // that the registry still lacks them
+	patterns      string                  // with spaces between them
+	merged        image.ClusterTrust      // with the registry's other rules
+	preconditions []registry.Precondition // that the registry still lacks them
 }
 
 func (l *lostRules) Error() string { return "a restore has dropped the rules for " + l.patterns }
@@ -73,7 +73,7 @@ func (h *Hook) Kept() string {
 func (h *Hook) noteLost(reason error, view registry.View) {
 	var lost *lostRules
 	if errors.As(reason, &lost) {
-		lost.guards = []registry.Guard{view.Unchanged(registry.ClusterKey), view.Unchanged(registry.ImageTrustKey)}
+		lost.preconditions = []registry.Precondition{view.Unchanged(registry.ClusterKey), view.Unchanged(registry.ImageTrustKey)}
 	}
 	before := h.Kept()
 	h.lost.Store(lost)
@@ -96,7 +96,7 @@ func (h *Hook) writeBack(ctx context.Context, store registry.Records) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
-	_, err := store.Commit(ctx, lost.guards, []registry.Op{{Key: registry.ImageTrustKey, Value: registry.Encode(record)}})
+	_, err := store.Commit(ctx, lost.preconditions, []registry.Op{{Key: registry.ImageTrustKey, Value: registry.Encode(record)}})
 	if err == nil {
 		h.log.Warn("rules for signatures written back after a restore", "patterns", lost.patterns)
 	}

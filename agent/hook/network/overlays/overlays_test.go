@@ -426,11 +426,11 @@ type fullUntil struct {
 	end time.Time
 }
 
-func (f fullUntil) Commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (registry.Revision, error) {
+func (f fullUntil) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 	if time.Now().Before(f.end) {
 		return 0, registry.ErrFull
 	}
-	return f.Records.Commit(ctx, guards, ops)
+	return f.Records.Commit(ctx, preconditions, ops)
 }
 
 func TestFirstReportWaitsForSpaceInARestoredRegistry(t *testing.T) {

@@ -92,7 +92,7 @@ func (h *Hook) writeRecord(ctx context.Context) error {
 		if value == nil {
 			op = registry.Op{Delete: registry.Single(key)}
 		}
-		if _, err := h.env.Store.Commit(ctx, []registry.Guard{{Key: registry.RemovedKey(h.env.Machine)}}, []registry.Op{op}); err != nil {
+		if _, err := h.env.Store.Commit(ctx, []registry.Precondition{{Key: registry.RemovedKey(h.env.Machine)}}, []registry.Op{op}); err != nil {
 			h.setReread(true) // it may have been written
 			return fmt.Errorf("write %s: %w", key, err)
 		}

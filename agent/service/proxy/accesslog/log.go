@@ -25,7 +25,7 @@ type Entry struct {
 	Bytes          int64 // of the answer's body
 	Took           time.Duration
 	Unit, Instance string // empty: none was tried
-	User           string // whom a guard has admitted
+	User           string // whom an access rule has admitted
 	Problem        string
 
 	// A connection of a TCP route has these, and no Request.

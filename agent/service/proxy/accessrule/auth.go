@@ -33,7 +33,7 @@ func IsAuthRequest(in *http.Request) bool {
 }
 
 // authenticate does forward authentication, as Traefik's forwardAuth and Caddy's forward_auth do.
-func (g *Guard) authenticate(r Request, ask Ask, pass *Pass) *Denial {
+func (g *Checker) authenticate(r Request, ask Ask, pass *Pass) *Denial {
 	res, body, err := g.askService(r, ask)
 	if err != nil {
 		return unavailable("ask the authentication service: " + err.Error())
@@ -56,13 +56,13 @@ func (g *Guard) authenticate(r Request, ask Ask, pass *Pass) *Denial {
 }
 
 // ServiceDecides reports whether the authentication service admits or refuses a request.
-func (g *Guard) ServiceDecides(r Request, ask Ask) bool {
+func (g *Checker) ServiceDecides(r Request, ask Ask) bool {
 	_, _, err := g.askService(r, ask)
 	return err == nil
 }
 
 // askService returns an error unless the service has decided.
-func (g *Guard) askService(r Request, ask Ask) (*http.Response, []byte, error) {
+func (g *Checker) askService(r Request, ask Ask) (*http.Response, []byte, error) {
 	if IsAuthRequest(r.In) {
 		return nil, nil, errors.New("auth= leads to a route that has auth= itself")
 	}
@@ -115,7 +115,7 @@ var notForService = Headers{"Content-*", "Expect", "Range", "If-*", "Accept-Enco
 
 // describe returns the headers for the service. The service picks its policy by them, so even a
 // trusted proxy's forwarding headers are replaced by what the ingress routes by.
-func (g *Guard) describe(r Request) http.Header {
+func (g *Checker) describe(r Request) http.Header {
 	h := r.In.Header.Clone()
 	removeHopHeaders(h)
 	for _, names := range []Headers{notForService, Forwarding, g.Reserved()} {
@@ -164,7 +164,7 @@ func (r Request) authority() string {
 func (r Request) url() string { return "https://" + r.authority() + r.In.URL.RequestURI() }
 
 // relay passes the service's refusal on, or sends a browser to the sign-in page.
-func (g *Guard) relay(r Request, res *http.Response, body []byte) *Denial {
+func (g *Checker) relay(r Request, res *http.Response, body []byte) *Denial {
 	denied := &Denial{Reason: ByAuth, Status: res.StatusCode, Header: res.Header, Body: body}
 	denied.detail = fmt.Sprint("the authentication service answered ", res.StatusCode)
 	wantsPage := strings.Contains(r.In.Header.Get("Accept"), "text/html")

@@ -19,7 +19,7 @@ var annWith = map[string]string{
 	"password": "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=",
 }
 
-// proofs are what a guard asks for, or what a visitor has. Each may be empty.
+// proofs are what an access rule asks for, or what a visitor has. Each may be empty.
 type proofs struct{ address, password, session string }
 
 func allProofs() (all []proofs) {
@@ -46,7 +46,7 @@ func (p proofs) route() ingress.Route {
 	return r
 }
 
-// verdictOn is the manual's rule: all guards must pass, in the order allow=, password=, auth=.
+// verdictOn is the manual's rule: all access rules must pass, in the order allow=, password=, auth=.
 func (p proofs) verdictOn(visitor proofs) string {
 	switch {
 	case p.address != "" && p.address != visitor.address:
@@ -60,7 +60,7 @@ func (p proofs) verdictOn(visitor proofs) string {
 }
 
 // visit also reports whether the authentication service has seen the request.
-func (p proofs) visit(g *Guard) (pass *Pass, verdict string, asked bool) {
+func (p proofs) visit(g *Checker) (pass *Pass, verdict string, asked bool) {
 	if g == nil {
 		return nil, "passes", false
 	}

@@ -11,7 +11,7 @@ const (
 	ByPassword
 	ByRateLimit
 	ByAuth
-	Unavailable // the guard can't decide
+	Unavailable // the access rule can't decide
 	Reasons
 )
 

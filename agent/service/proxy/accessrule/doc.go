@@ -1,7 +1,7 @@
 // Package accessrule decides whether a request may use a route.
 //
-// [Guard.Admit] applies allow=, password= and auth= in this order, and returns a [Pass] or the
-// [Denial] to send. [Guard.Honors] judges a request that is under way when its route changes.
+// [Checker.Admit] applies allow=, password= and auth= in this order, and returns a [Pass] or the
+// [Denial] to send. [Checker.Honors] judges a request that is under way when its route changes.
 // [Readings] says which routes a program may take a path for, and [Headers] which headers it may
 // take for an identity.
 //

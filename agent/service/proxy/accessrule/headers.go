@@ -29,7 +29,7 @@ var (
 	hopByHop    = Headers{"Connection", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade", "Http2-Settings", "Content-Length"}
 )
 
-func (g *Guard) copiedHeaders() Headers {
+func (g *Checker) copiedHeaders() Headers {
 	if g.auth.Headers != "" {
 		return strings.Split(g.auth.Headers, ",")
 	}
@@ -37,9 +37,9 @@ func (g *Guard) copiedHeaders() Headers {
 }
 
 // Reserved returns the headers that no caller may send to a program behind g, on any of its routes.
-func (g *Guard) Reserved() Headers { return g.reserved }
+func (g *Checker) Reserved() Headers { return g.reserved }
 
-// reservedBy also reads the text of the guards. A refused route may have no more than that, while its
+// reservedBy also reads the text of the access rules. A refused route may have no more than that, while its
 // program goes on trusting the headers.
 func reservedBy(r ingress.Route) Headers {
 	names := slices.Clone(pathOverrides)
@@ -60,7 +60,7 @@ func reservedBy(r ingress.Route) Headers {
 }
 
 // SetIdentity replaces the identity headers of a request that has passed g.
-func (g *Guard) SetIdentity(h http.Header, pass *Pass) {
+func (g *Checker) SetIdentity(h http.Header, pass *Pass) {
 	if g != nil && g.htpasswd != "" { // the password may open other sites, so the program gets only the name
 		h.Del("Authorization")
 		h.Set("Remote-User", pass.passwordUser)

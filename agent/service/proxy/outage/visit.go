@@ -43,7 +43,7 @@ type Visit struct {
 	Request   *http.Request
 	Body      []byte // of the request, if all of it is known
 	Client    netip.Addr
-	IsTrusted bool // a guard has admitted the caller by its address or its name
+	IsTrusted bool // an access rule has admitted the caller by its address or its name
 	Outcome   Outcome
 	Failure   ingress.Failure // if it has Failed; if it is Unanswered, what it has waited for in vain, or zero
 	Waited    time.Duration   // for the header of its response

@@ -3,7 +3,7 @@
 // [Project.Read] finds the wishes in labels and variables, each with the options of its route, and
 // [Settle] decides which of them are published. The rule is caution: a setting that is neither known
 // here nor declared may be the site's authentication, so it keeps the route from being published.
-// Where the ingress can't match requests as the proxy does, a guard covers more, never less.
+// Where the ingress can't match requests as the proxy does, an access rule covers more, never less.
 //
 // The package does no I/O, and knows nothing of compose.
 //

@@ -12,7 +12,7 @@ import (
 )
 
 // FuzzLabelValues puts a text in the place of each value that becomes an option. A published route
-// reads back as itself, has the guard, and has no option that its label does not stand for.
+// reads back as itself, has the access rule, and has no option that its label does not stand for.
 func FuzzLabelValues(f *testing.F) {
 	for _, text := range []string{"", "::1", "::1 port=22", "a:" + hash, hash, "https://id.example/%41", "id.example", "/v\nRoute=b.example", "/v", "A, B", `a\`, `"a b"`, "https://b.example/$1", "https://b.example{uri}"} {
 		f.Add(text)
@@ -110,7 +110,7 @@ func admits(r route.Rule, c caller) bool {
 	return allowed && (r.Password == "" || c.password)
 }
 
-// modelRule is a router of Traefik, or a guard of Caddy.
+// modelRule is a router of Traefik, or an access rule of Caddy.
 type modelRule struct {
 	host, prefix string
 	priority     int
@@ -187,7 +187,7 @@ func proxyRefuses(rules []modelRule, host, path string, c caller) (refuses bool)
 	return refuses
 }
 
-// checkModel compares random labels with a model of their proxy, and counts the requests that a guard refuses.
+// checkModel compares random labels with a model of their proxy, and counts the requests that an access rule refuses.
 func checkModel(t *testing.T, seed uint64) (guarded int) {
 	for _, random := range []func(*rand.Rand) (string, []modelRule){randomTraefik, randomCaddy} {
 		labels, model := random(rand.New(rand.NewPCG(seed, 0)))

@@ -78,7 +78,7 @@ func (p Project) Read() (wishes []Wish) {
 // disputed stands between two values of one label.
 const disputed = "\x00"
 
-// MergeLabels returns the labels of both. The proxy may read either, so a guard in one of them counts.
+// MergeLabels returns the labels of both. The proxy may read either, so an access rule in one of them counts.
 func MergeLabels(a, b map[string]string) map[string]string {
 	all := maps.Collect(maps.All(a))
 	for key, value := range b {
@@ -87,7 +87,7 @@ func MergeLabels(a, b map[string]string) map[string]string {
 	return all
 }
 
-// addLabel lets neither of two values hide the other. Lists of guards and of sites add up.
+// addLabel lets neither of two values hide the other. Lists of access rules and of sites add up.
 func addLabel(labels map[string]string, key, value string) {
 	last := strings.ToLower(key[strings.LastIndex(key, ".")+1:])
 	switch earlier, twice := labels[key]; {
@@ -138,7 +138,7 @@ func (w Wish) to(target string) Wish {
 	switch {
 	case target == "" || strings.HasSuffix(host, ".") || strings.HasPrefix(host, "."):
 		if strings.Count(host, ".") > 1 {
-			w.Route, _ = route.Parse(host) // it may be complete, and guards its host then
+			w.Route, _ = route.Parse(host) // it may be complete, and access rules its host then
 		}
 		return w.blocked(w.Key, fmt.Sprintf("the host name %q is incomplete, as if a variable were not set", host))
 	case err == nil && strings.ContainsAny(target, "{}\"'`"):

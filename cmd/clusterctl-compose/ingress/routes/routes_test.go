@@ -142,7 +142,7 @@ func TestWithheld(t *testing.T) {
 	}
 }
 
-// checkWishes holds for any text: a published route is valid, and a guard keeps all from being published.
+// checkWishes holds for any text: a published route is valid, and an access rule keeps all from being published.
 func checkWishes(t *testing.T, labels map[string]string, guard string) {
 	for _, w := range settled(projectOf(Service{Name: "web", Labels: labels})) {
 		if again, err := route.Parse(w.Route.String()); w.Obstacle == "" && (err != nil || again != w.Route) {

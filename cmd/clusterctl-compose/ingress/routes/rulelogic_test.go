@@ -61,7 +61,7 @@ func TestRoutesServeNoRequestThatTheirRuleRejects(t *testing.T) {
 				for _, caller := range []string{"::1", "::2", "::3"} {
 					request := []string{"Host('" + string(host) + "')", "PathPrefix('" + dir + "')", "ClientIP('" + caller + "')"}
 					got, want := servesCaller(rules, route.Route{Host: host, Path: dir + "page"}, caller), f.holds(request)
-					isStricter := want && strings.Contains(f.text, "ClientIP") // a route gets the guards of all alternatives
+					isStricter := want && strings.Contains(f.text, "ClientIP") // a route gets the access rules of all alternatives
 					if got != want && !isStricter {
 						t.Fatalf("seed %d: %s becomes %v, which serves %v: %t", seed, f.text, rules, request, got)
 					}

@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// Settle adds the guards and the obstacles that wishes are to each other. hold gives a reason to
+// Settle adds the access rules and the obstacles that wishes are to each other. hold gives a reason to
 // keep back a wish that could be published, or "".
 func Settle(wishes []Wish, hold func(Wish) (why, fix string)) []Wish {
 	wishes = withoutPlainTwins(wishes)
@@ -149,7 +149,7 @@ func (w Wish) slashAdvice() string {
 	return fmt.Sprintf("if only %s and the paths below it need the guard, write %[1]s/ there", w.Route.Path)
 }
 
-// publishAdvice is for a public route beside a guard, which a deployed service gets only on request.
+// publishAdvice is for a public route beside an access rule, which a deployed service gets only on request.
 func (w Wish) publishAdvice() string {
 	if w.IsGuarded() {
 		return ""

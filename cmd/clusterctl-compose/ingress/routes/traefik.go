@@ -71,7 +71,7 @@ func (t traefikService) wishes() (wishes []Wish) {
 	}
 	for _, kind := range []string{"tcp", "udp"} {
 		for _, key := range t.below(kind + ".routers.") {
-			// It is no guard of a site, since it gets other connections.
+			// It is no access rule of a site, since it gets other connections.
 			wishes = append(wishes, Wish{Key: t.written[kind+".routers."+key], Route: noSite, Obstacle: obstacles[kind]})
 			break
 		}
@@ -170,7 +170,7 @@ func (t traefikService) settings(router string) Wish {
 
 const emptyName = "a name is empty, as if a variable were not set, and may be its authentication"
 
-// entryPoints adds the guards of all entry points of a router. One that names none has the usual ones.
+// entryPoints adds the access rules of all entry points of a router. One that names none has the usual ones.
 func (t traefikService) entryPoints(w Wish, key string) Wish {
 	usual := slices.Concat(plainEntries, secureEntries)
 	entries, written := usual, w.Key

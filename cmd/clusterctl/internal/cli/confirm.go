@@ -45,21 +45,21 @@ func (p *Program) ReadPassword(ctx context.Context, question string) ([]byte, er
 	return text, err
 }
 
-// Guard asks a user at a terminal before a pattern stops more than they may have meant.
+// Prompt asks a user at a terminal before a pattern stops more than they may have meant.
 // Without a terminal there is nobody to ask, and scripts go on.
-type Guard struct {
+type Prompt struct {
 	p   *Program
 	Yes *bool
 }
 
-// AddGuard adds --yes to a command.
-func (p *Program) AddGuard(cmd *cobra.Command) Guard {
-	return Guard{p, cmd.Flags().BoolP("yes", "y", false, "don't ask before a pattern stops or removes several units")}
+// AddPrompt adds --yes to a command.
+func (p *Program) AddPrompt(cmd *cobra.Command) Prompt {
+	return Prompt{p, cmd.Flags().BoolP("yes", "y", false, "don't ask before a pattern stops or removes several units")}
 }
 
 // Check asks whether everything that the patterns match should stop. A user who named
 // everything isn't asked.
-func (g Guard) Check(ctx context.Context, verb, what string, patterns bool, names []string) error {
+func (g Prompt) Check(ctx context.Context, verb, what string, patterns bool, names []string) error {
 	const shown = 5
 	if !patterns || *g.Yes || !output.IsTerminal(os.Stdin) || len(names) == 0 {
 		return nil
@@ -67,14 +67,14 @@ func (g Guard) Check(ctx context.Context, verb, what string, patterns bool, name
 	return g.p.Confirm(ctx, verb, fmt.Sprintf("%s %s: %s?", verb, output.Plural(len(names), what, what+"s"), phrase.FirstOf(names, shown)))
 }
 
-// Units is [Guard.Check] for the units that args mean.
-func (g Guard) Units(ctx context.Context, verb string, args []string, units []api.Unit) error {
+// Units is [Prompt.Check] for the units that args mean.
+func (g Prompt) Units(ctx context.Context, verb string, args []string, units []api.Unit) error {
 	names := output.Map(units, func(u api.Unit) string { return string(u.Name) })
 	return g.Check(ctx, verb, "unit", slices.ContainsFunc(args, IsGlob), names)
 }
 
-// Machines is [Guard.Check] for the machines that args mean.
-func (g Guard) Machines(ctx context.Context, verb string, args []string, machines []api.Machine) error {
+// Machines is [Prompt.Check] for the machines that args mean.
+func (g Prompt) Machines(ctx context.Context, verb string, args []string, machines []api.Machine) error {
 	return g.Check(ctx, verb, "machine", slices.ContainsFunc(args, isRequirement), output.Map(machines, output.MachineName))
 }
 

@@ -31,7 +31,7 @@ const (
 type Verifier struct {
 	Cache  *registry.Cache
 	Store  registry.Records
-	Leader registry.Guard
+	Leader registry.Precondition
 	Log    *slog.Logger
 	Secret func(p *status.Snapshot, name string) ([]byte, error)
 	// Ask makes [verification.LocalCall] on a machine.
@@ -219,10 +219,10 @@ func (v Verifier) note(ctx context.Context, j *job, result verification.Result) 
 	return nil
 }
 
-func (v Verifier) commit(ctx context.Context, unchanged registry.Guard, op registry.Op) error {
+func (v Verifier) commit(ctx context.Context, unchanged registry.Precondition, op registry.Op) error {
 	ctx, cancel := context.WithTimeout(ctx, commitMax)
 	defer cancel()
-	if _, err := v.Store.Commit(ctx, []registry.Guard{v.Leader, unchanged}, []registry.Op{op}); err != nil {
+	if _, err := v.Store.Commit(ctx, []registry.Precondition{v.Leader, unchanged}, []registry.Op{op}); err != nil {
 		return err
 	}
 	return v.Cache.Fresh(ctx)

@@ -42,7 +42,7 @@ type backupLine struct {
 	Progress string `json:",omitempty"`
 }
 
-func (c *controller) backupScheduler(copied *registry.Cache, store registry.Records, leader registry.Guard) offsite.Scheduler {
+func (c *controller) backupScheduler(copied *registry.Cache, store registry.Records, leader registry.Precondition) offsite.Scheduler {
 	return offsite.Scheduler{
 		Cache: copied, Store: store, Leader: leader, Log: c.log, Next: restic.Next, Write: c.writeBackup, Do: c.runBackup,
 		Secret: func(view registry.View, name string) ([]byte, error) {

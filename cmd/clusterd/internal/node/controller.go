@@ -279,7 +279,9 @@ func (c *controller) newEngine(copied *registry.Cache) (*engine.Engine, error) {
 			Grace: c.Grace, AwayLimit: c.AwayLimit, Brake: c.BrakeFraction, Reboot: c.RebootLimit,
 		},
 		Metrics: c.metrics, OverlayRange: c.OverlayRange, SliceKey: sliceKey,
-		WhileLeading: func(ctx context.Context, guard registry.Guard) { runTerm(ctx, c.leaderWork(copied), guard, c.log) },
+		WhileLeading: func(ctx context.Context, precondition registry.Precondition) {
+			runTerm(ctx, c.leaderWork(copied), precondition, c.log)
+		},
 	})
 }
 

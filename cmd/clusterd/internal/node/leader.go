@@ -19,7 +19,7 @@ type duty struct {
 	standing func(context.Context) error
 	// inTerm runs from this machine's election until the leadership ends. The guard makes a write
 	// fail once another machine leads. An error is logged, and the other duties continue.
-	inTerm func(context.Context, registry.Guard) error
+	inTerm func(context.Context, registry.Precondition) error
 }
 
 // leaderWork lists all work of the leader. No other code starts any.
@@ -35,30 +35,30 @@ func (c *controller) leaderWork(copied *registry.Cache) []duty {
 		{name: "waiting releases", standing: loop(c.server.RunReleaseQueues)},
 		{name: "purges and lifetimes of sets", standing: loop(c.server.RunPurges)},
 		{name: "rotation of the keys", standing: loop(c.server.RunRotations)},
-		{name: "notifications", inTerm: func(ctx context.Context, guard registry.Guard) error {
-			return c.notify(ctx, copied, c.store, guard)
+		{name: "notifications", inTerm: func(ctx context.Context, precondition registry.Precondition) error {
+			return c.notify(ctx, copied, c.store, precondition)
 		}},
-		{name: "scheduled backups of the cluster", inTerm: func(ctx context.Context, guard registry.Guard) error {
-			c.backupScheduler(copied, c.store, guard).Run(ctx)
+		{name: "scheduled backups of the cluster", inTerm: func(ctx context.Context, precondition registry.Precondition) error {
+			c.backupScheduler(copied, c.store, precondition).Run(ctx)
 			return nil
 		}},
-		{name: "verification of backups", inTerm: func(ctx context.Context, guard registry.Guard) error {
-			c.backupVerifier(copied, guard).Run(ctx)
+		{name: "verification of backups", inTerm: func(ctx context.Context, precondition registry.Precondition) error {
+			c.backupVerifier(copied, precondition).Run(ctx)
 			return nil
 		}},
-		{name: "keepers of pushed images", inTerm: func(ctx context.Context, guard registry.Guard) error {
-			imagehosts.Run(ctx, copied, c.store, guard, c.log)
+		{name: "keepers of pushed images", inTerm: func(ctx context.Context, precondition registry.Precondition) error {
+			imagehosts.Run(ctx, copied, c.store, precondition, c.log)
 			return nil
 		}},
 		{name: "membership of etcd", inTerm: c.maintainMembership},
 	}
 }
 
-func (c *controller) maintainMembership(ctx context.Context, guard registry.Guard) error {
+func (c *controller) maintainMembership(ctx context.Context, precondition registry.Precondition) error {
 	if c.member == nil { // an outside etcd has its own operator
 		return nil
 	}
-	m := etcd.Membership{Store: c.store, Cluster: c.member.Client(), Machine: c.id.Machine, Guard: guard, Log: c.log,
+	m := etcd.Membership{Store: c.store, Cluster: c.member.Client(), Machine: c.id.Machine, Precondition: precondition, Log: c.log,
 		Identify: server.Identifier(c.id.Credentials)}
 	return m.Run(ctx)
 }
@@ -73,7 +73,7 @@ func standingTasks(duties []duty) (tasks []task) {
 }
 
 // runTerm runs the duties of one term as the leader, and returns when all have ended.
-func runTerm(ctx context.Context, duties []duty, guard registry.Guard, log *slog.Logger) {
+func runTerm(ctx context.Context, duties []duty, precondition registry.Precondition, log *slog.Logger) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	for _, d := range duties {
@@ -81,7 +81,7 @@ func runTerm(ctx context.Context, duties []duty, guard registry.Guard, log *slog
 			continue
 		}
 		running.Go(func() {
-			if err := d.inTerm(ctx, guard); err != nil && ctx.Err() == nil {
+			if err := d.inTerm(ctx, precondition); err != nil && ctx.Err() == nil {
 				log.Error("work of the leader has stopped", "work", d.name, "error", err)
 			}
 		})

@@ -82,7 +82,7 @@ func (d *daemon) writeAddress(ctx context.Context) error {
 		return err
 	}
 	known.Address, known.Api, known.Gate, known.Gossip, known.EtcdPeer = is.Address, is.Api, is.Gate, is.Gossip, is.EtcdPeer
-	_, err = store.Commit(ctx, []registry.Guard{{Key: key, Modified: found.Records[0].Modified}}, []registry.Op{{Key: key, Value: registry.Encode(known)}})
+	_, err = store.Commit(ctx, []registry.Precondition{{Key: key, Modified: found.Records[0].Modified}}, []registry.Op{{Key: key, Value: registry.Encode(known)}})
 	return err
 }
 

@@ -19,7 +19,7 @@ func deliverer() delivery.Func {
 }
 
 // notify sends notifications while this machine leads.
-func (c *controller) notify(ctx context.Context, copied *registry.Cache, store registry.Store, leader registry.Guard) error {
+func (c *controller) notify(ctx context.Context, copied *registry.Cache, store registry.Store, leader registry.Precondition) error {
 	authority, err := c.id.PKI.Authority()
 	if err != nil {
 		return err

@@ -82,13 +82,13 @@ func (d *daemon) becomeControl(ctx context.Context, store registry.Store) error 
 			err = d.checkRegistryOwner(ctx, store)
 		}
 		if err == nil {
-			_, err = store.Commit(ctx, []registry.Guard{{Key: registry.RemovedKey(d.id.Machine)}},
+			_, err = store.Commit(ctx, []registry.Precondition{{Key: registry.RemovedKey(d.id.Machine)}},
 				[]registry.Op{{Key: registry.MemberKey(d.id.Machine), Value: record}})
 		}
 		switch {
 		case errors.Is(err, errOtherCluster):
 			return err
-		case errors.Is(err, registry.ErrGuard):
+		case errors.Is(err, registry.ErrPrecondition):
 			err = registry.ErrRemoved
 		case errors.Is(err, registry.ErrRefused):
 			err = fmt.Errorf("write under KeyPrefix=%s as %s: %w", d.id.KeyPrefix, etcdUser(d.Config), err)
@@ -119,11 +119,11 @@ func (d *daemon) beginCluster(ctx context.Context, store registry.Store) error {
 	record := registry.Encode(&registry.Cluster{
 		Version: 1, Id: d.id.Cluster, Epoch: 1, MembersWanted: uint32(d.id.Members), CreatedUnixMs: time.Now().UnixMilli(),
 	})
-	_, err := store.Commit(ctx, []registry.Guard{{Key: registry.ClusterKey}}, []registry.Op{{Key: registry.ClusterKey, Value: record}})
+	_, err := store.Commit(ctx, []registry.Precondition{{Key: registry.ClusterKey}}, []registry.Op{{Key: registry.ClusterKey, Value: record}})
 	switch {
 	case err == nil:
 		d.log.Info("cluster initialized", "cluster", d.id.Cluster, "prefix", d.id.KeyPrefix)
-	case errors.Is(err, registry.ErrGuard): // begun before a restart, or by another cluster
+	case errors.Is(err, registry.ErrPrecondition): // begun before a restart, or by another cluster
 		err = d.checkRegistryOwner(ctx, store)
 	}
 	if err == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-func (c *controller) backupVerifier(copied *registry.Cache, leader registry.Guard) backupverifier.Verifier {
+func (c *controller) backupVerifier(copied *registry.Cache, leader registry.Precondition) backupverifier.Verifier {
 	return backupverifier.Verifier{
 		Cache: copied, Store: c.store, Leader: leader, Log: c.log, Ask: c.askToVerify,
 		Secret: func(p *status.Snapshot, name string) ([]byte, error) {

@@ -32,7 +32,7 @@ const (
 type Scheduler struct {
 	Cache  *registry.Cache
 	Store  registry.Records
-	Leader registry.Guard
+	Leader registry.Precondition
 	Log    *slog.Logger
 	Secret func(view registry.View, name string) ([]byte, error)
 	Write  func(io.Writer, registry.View) error // as backup.Write
@@ -41,7 +41,7 @@ type Scheduler struct {
 }
 
 // inputs are the records after whose change a failed backup is tried again at once.
-type inputs struct{ schedule, secret registry.Guard }
+type inputs struct{ schedule, secret registry.Precondition }
 
 func inputsIn(view registry.View, schedule *registry.BackupSchedule) inputs {
 	return inputs{view.Unchanged(registry.BackupScheduleKey), view.Unchanged(registry.SecretKey(schedule.Secret))}
@@ -121,7 +121,7 @@ func (s Scheduler) attempt(ctx context.Context, view registry.View, schedule *re
 	}
 	writing, cancel := context.WithTimeout(ctx, commitMax)
 	defer cancel()
-	if _, err := s.Store.Commit(writing, []registry.Guard{s.Leader, unchanged}, []registry.Op{{Key: registry.BackupResultKey, Value: registry.Encode(result)}}); err != nil {
+	if _, err := s.Store.Commit(writing, []registry.Precondition{s.Leader, unchanged}, []registry.Op{{Key: registry.BackupResultKey, Value: registry.Encode(result)}}); err != nil {
 		s.Log.Warn("result of the cluster's backup not recorded", "error", err)
 		return false
 	}
@@ -130,14 +130,14 @@ func (s Scheduler) attempt(ctx context.Context, view registry.View, schedule *re
 
 // recordProgress returns a function that adds its text to the stored result of the earlier attempt.
 func (s Scheduler) recordProgress(
-	ctx context.Context, earlier *registry.BackupResult, schedule registry.Guard,
+	ctx context.Context, earlier *registry.BackupResult, schedule registry.Precondition,
 ) func(what string) {
 	return func(what string) {
 		ctx, cancel := context.WithTimeout(ctx, commitMax)
 		defer cancel()
 		earlier.Progress = what
 		op := registry.Op{Key: registry.BackupResultKey, Value: registry.Encode(earlier)}
-		_, _ = s.Store.Commit(ctx, []registry.Guard{s.Leader, schedule}, []registry.Op{op}) // the backup goes on
+		_, _ = s.Store.Commit(ctx, []registry.Precondition{s.Leader, schedule}, []registry.Op{op}) // the backup goes on
 	}
 }
 

@@ -68,7 +68,7 @@ func survivor(t *testing.T, writes int) (config.Config, *identity.Identity) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer running.Wait()
 	defer cancel()
-	leader := etcd.Membership{Store: store, Cluster: voter.Client(), Machine: firstID.Machine, Guard: registry.Guard{Key: registry.LeaderKey}, Log: log}
+	leader := etcd.Membership{Store: store, Cluster: voter.Client(), Machine: firstID.Machine, Precondition: registry.Precondition{Key: registry.LeaderKey}, Log: log}
 	records := registry.NewCache(store, []registry.Range{registry.Prefix(registry.ClusterPrefix)}, log)
 	running.Go(func() { _ = leader.Run(ctx) })
 	running.Go(func() { _ = records.Run(ctx) })

@@ -55,7 +55,7 @@ func (h handlers) change(r *handler.Request, c api.TrustChange) (*api.TrustResul
 	var result api.TrustResult
 	var after *registry.ImageTrust
 	var seen *status.Snapshot
-	plan := func(p *status.Snapshot) (_ []registry.Guard, _ []registry.Op, err error) {
+	plan := func(p *status.Snapshot) (_ []registry.Precondition, _ []registry.Op, err error) {
 		if after, err = read(p.View); err != nil {
 			return nil, nil, err
 		}
@@ -66,7 +66,7 @@ func (h handlers) change(r *handler.Request, c api.TrustChange) (*api.TrustResul
 			return nil, nil, errNoWrite
 		}
 		after.ChangedUnixMs = max(after.ChangedUnixMs+1, p.Now.UnixMilli())
-		return []registry.Guard{p.View.Unchanged(registry.ImageTrustKey)}, []registry.Op{{Key: registry.ImageTrustKey, Value: registry.Encode(after)}}, nil
+		return []registry.Precondition{p.View.Unchanged(registry.ImageTrustKey)}, []registry.Op{{Key: registry.ImageTrustKey, Value: registry.Encode(after)}}, nil
 	}
 	switch _, err := h.writer.Update(r.Context(), plan); {
 	case errors.Is(err, errNoWrite):

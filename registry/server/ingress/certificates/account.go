@@ -31,7 +31,7 @@ func (h Handlers) storeAccount(r *handler.Request, file ingress.AccountFile) err
 		return api.BadRequest("store ACME account: a key has 1 to %d bytes, and a value at most %d", accountKeyMax, accountSizeMax)
 	}
 	key := accountPrefix + file.Key
-	return h.update(r.Context(), func(reader *Reader) ([]registry.Guard, []registry.Op, error) {
+	return h.update(r.Context(), func(reader *Reader) ([]registry.Precondition, []registry.Op, error) {
 		switch stored, err := unseal(reader.view, reader.box, key); {
 		case err == nil && bytes.Equal(stored, file.Value):
 			return nil, nil, nil

@@ -36,14 +36,14 @@ func (h Handlers) ownAuthority(ctx context.Context) (*pki.Authority, error) {
 		if err != nil {
 			return nil, err
 		}
-		err = h.storeAuthority(ctx, made, []registry.Guard{{Key: authorityKey}})
-		if !errors.Is(err, registry.ErrGuard) { // otherwise another call was first
+		err = h.storeAuthority(ctx, made, []registry.Precondition{{Key: authorityKey}})
+		if !errors.Is(err, registry.ErrPrecondition) { // otherwise another call was first
 			return made, err
 		}
 	}
 }
 
-func (h Handlers) storeAuthority(ctx context.Context, own *pki.Authority, guards []registry.Guard, more ...registry.Op) error {
+func (h Handlers) storeAuthority(ctx context.Context, own *pki.Authority, preconditions []registry.Precondition, more ...registry.Op) error {
 	box, err := boxOf(h.Authority)
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func (h Handlers) storeAuthority(ctx context.Context, own *pki.Authority, guards
 	if err != nil {
 		return err
 	}
-	_, err = h.Commit(ctx, guards, append(more, sealOp(box, authorityKey, append(own.CertificatePEM(), key...))))
+	_, err = h.Commit(ctx, preconditions, append(more, sealOp(box, authorityKey, append(own.CertificatePEM(), key...))))
 	return err
 }
 
@@ -74,13 +74,13 @@ func (h Handlers) sign(r *handler.Request, names ingress.HostNames) error {
 	}
 	slices.Sort(names.Hosts)
 	hosts := slices.Compact(names.Hosts)
-	return h.update(r.Context(), func(reader *Reader) (guards []registry.Guard, ops []registry.Op, _ error) {
+	return h.update(r.Context(), func(reader *Reader) (preconditions []registry.Precondition, ops []registry.Op, _ error) {
 		own, err := h.ownAuthority(r.Context())
 		if err != nil {
 			return nil, nil, err
 		}
 		// A replacement of the root renews only the certificates that were stored before it.
-		guards = append(guards, reader.view.Unchanged(authorityKey))
+		preconditions = append(preconditions, reader.view.Unchanged(authorityKey))
 		for _, host := range hosts {
 			if !reader.due(host, ingress.StepSign) {
 				continue
@@ -96,8 +96,8 @@ func (h Handlers) sign(r *handler.Request, names ingress.HostNames) error {
 			at := hostKey(host, "")
 			c, _ := recordAt(reader.view, at) // an unreadable one is not due
 			noteIssued(c, b, reader.box.Seal(at, 0, b.pem), reader.now)
-			guards, ops = append(guards, reader.view.Unchanged(at)), append(ops, registry.Op{Key: at, Value: registry.Encode(c)})
+			preconditions, ops = append(preconditions, reader.view.Unchanged(at)), append(ops, registry.Op{Key: at, Value: registry.Encode(c)})
 		}
-		return guards, ops, nil
+		return preconditions, ops, nil
 	})
 }

@@ -25,7 +25,7 @@ func (h Handlers) lock(r *handler.Request, held ingress.Lock) (*ingress.Lock, er
 	if err != nil {
 		return nil, err
 	}
-	guards, ok := mayLock(reader, name)
+	preconditions, ok := mayLock(reader, name)
 	if !ok {
 		return &ingress.Lock{}, nil
 	}
@@ -34,10 +34,10 @@ func (h Handlers) lock(r *handler.Request, held ingress.Lock) (*ingress.Lock, er
 		return nil, err
 	}
 	value := registry.Encode(&registry.CertificateLock{MachineId: string(callerOf(r))})
-	if _, err = h.Commit(ctx, guards, []registry.Op{{Key: locksPrefix + name, Value: value, Lease: lease}}); err == nil {
+	if _, err = h.Commit(ctx, preconditions, []registry.Op{{Key: locksPrefix + name, Value: value, Lease: lease}}); err == nil {
 		return &ingress.Lock{ID: int64(lease)}, nil
 	}
-	if h.DropLease(ctx, lease); errors.Is(err, registry.ErrGuard) {
+	if h.DropLease(ctx, lease); errors.Is(err, registry.ErrPrecondition) {
 		return &ingress.Lock{}, nil
 	}
 	return nil, err
@@ -45,13 +45,13 @@ func (h Handlers) lock(r *handler.Request, held ingress.Lock) (*ingress.Lock, er
 
 // mayLock returns the conditions under which a lock may be taken. A host's record must not change
 // meanwhile: another machine may just have finished the order.
-func mayLock(r *Reader, name string) ([]registry.Guard, bool) {
-	guards := []registry.Guard{{Key: locksPrefix + name}}
+func mayLock(r *Reader, name string) ([]registry.Precondition, bool) {
+	preconditions := []registry.Precondition{{Key: locksPrefix + name}}
 	if _, taken := r.view.Get(locksPrefix + name); taken || name == ingress.AccountLock {
-		return guards, !taken
+		return preconditions, !taken
 	}
 	host := unitroute.Host(name)
-	return append(guards, r.view.Unchanged(hostKey(host, r.table.ACME.Directory))),
+	return append(preconditions, r.view.Unchanged(hostKey(host, r.table.ACME.Directory))),
 		r.due(host, ingress.StepOrder) && count(r.view, locksPrefix) < ingress.OrdersMax
 }
 
@@ -107,6 +107,6 @@ func (h Handlers) challenge(r *handler.Request, c ingress.Challenge) error {
 		return api.Conflict("challenge for %s: this machine does not hold the lock of its order", host)
 	}
 	lock := &registry.CertificateLock{MachineId: string(callerOf(r)), ChallengeType: c.Type, ChallengeToken: c.Token, KeyAuthorization: c.KeyAuthorization}
-	_, err = h.Commit(r.Context(), []registry.Guard{{Key: rec.Key, Modified: rec.Modified}}, []registry.Op{{Key: rec.Key, Value: registry.Encode(lock), Lease: rec.Lease}})
+	_, err = h.Commit(r.Context(), []registry.Precondition{{Key: rec.Key, Modified: rec.Modified}}, []registry.Op{{Key: rec.Key, Value: registry.Encode(lock), Lease: rec.Lease}})
 	return err
 }

@@ -15,7 +15,7 @@ import (
 
 // change edits the ACME record of a routed host, and writes it if edit returns true.
 func (h Handlers) change(ctx context.Context, host unitroute.Host, edit func(r *Reader, key string, c *registry.HostCertificate) (bool, error)) error {
-	return h.update(ctx, func(r *Reader) ([]registry.Guard, []registry.Op, error) {
+	return h.update(ctx, func(r *Reader) ([]registry.Precondition, []registry.Op, error) {
 		if _, ok := r.find(host); !ok || r.table.ACME.Directory == "" {
 			return nil, nil, api.BadRequest("host %s: no route needs an ACME certificate for it; see clusterctl routes", host)
 		}
@@ -27,7 +27,7 @@ func (h Handlers) change(ctx context.Context, host unitroute.Host, edit func(r *
 		if changed, err := edit(r, key, c); !changed {
 			return nil, nil, err
 		}
-		return []registry.Guard{r.view.Unchanged(key)}, []registry.Op{{Key: key, Value: registry.Encode(c)}}, nil
+		return []registry.Precondition{r.view.Unchanged(key)}, []registry.Op{{Key: key, Value: registry.Encode(c)}}, nil
 	})
 }
 

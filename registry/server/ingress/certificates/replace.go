@@ -59,8 +59,8 @@ func (h Handlers) replaceAuthority(r *handler.Request, _ api.None) (*ingress.Aut
 		if own, err = own.LimitedTo(LimitOf(p.View)); err != nil {
 			return nil, err
 		}
-		guards := []registry.Guard{p.View.Unchanged(authorityKey), {Key: registry.RotationKey}}
-		if err := h.storeAuthority(ctx, own, guards); err != nil {
+		preconditions := []registry.Precondition{p.View.Unchanged(authorityKey), {Key: registry.RotationKey}}
+		if err := h.storeAuthority(ctx, own, preconditions); err != nil {
 			return nil, err
 		}
 	}

@@ -73,7 +73,7 @@ func (h Handlers) read(ctx context.Context) (*Reader, error) {
 }
 
 // plan returns a transaction, which may be empty.
-type plan func(*Reader) ([]registry.Guard, []registry.Op, error)
+type plan func(*Reader) ([]registry.Precondition, []registry.Op, error)
 
 // update carries out a plan, and makes it again if the registry has changed meanwhile.
 func (h Handlers) update(ctx context.Context, p plan) error {
@@ -82,11 +82,11 @@ func (h Handlers) update(ctx context.Context, p plan) error {
 		if err != nil {
 			return err
 		}
-		guards, ops, err := p(r)
+		preconditions, ops, err := p(r)
 		if err != nil || len(ops) == 0 {
 			return err
 		}
-		if _, err = h.Commit(ctx, guards, ops); !errors.Is(err, registry.ErrGuard) || !handler.MayRetry(ctx, try) {
+		if _, err = h.Commit(ctx, preconditions, ops); !errors.Is(err, registry.ErrPrecondition) || !handler.MayRetry(ctx, try) {
 			return err
 		}
 	}

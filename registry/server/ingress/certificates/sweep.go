@@ -16,7 +16,7 @@ const (
 
 // planSweep deletes the records that no route asks for, once their certificates have expired. Until
 // then a route that comes back costs no order. Beyond UnusedMax, those go that expire first.
-func planSweep(r *Reader) (guards []registry.Guard, ops []registry.Op, _ error) {
+func planSweep(r *Reader) (preconditions []registry.Precondition, ops []registry.Op, _ error) {
 	type record struct {
 		key       string
 		endUnixMs int64
@@ -39,7 +39,7 @@ func planSweep(r *Reader) (guards []registry.Guard, ops []registry.Op, _ error) 
 		if len(ops) == registry.OpsMin || u.endUnixMs > r.now.UnixMilli() && len(unused)-i <= UnusedMax {
 			break
 		}
-		guards, ops = append(guards, r.view.Unchanged(u.key)), append(ops, registry.Op{Delete: registry.Single(u.key)})
+		preconditions, ops = append(preconditions, r.view.Unchanged(u.key)), append(ops, registry.Op{Delete: registry.Single(u.key)})
 	}
-	return guards, ops, nil
+	return preconditions, ops, nil
 }

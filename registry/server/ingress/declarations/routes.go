@@ -24,7 +24,7 @@ func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
 	return []handler.Route{handler.JSON(declare.ListCall, h.list), handler.JSON(declare.ChangeCall, h.change)}
 }
 
-// read fails for a damaged record: without its declaration, an entry point would lose its guard.
+// read fails for a damaged record: without its declaration, an entry point would lose its access rule.
 func read(view registry.View) (*registry.Declarations, error) {
 	rec, found := view.Get(registry.DeclarationsKey)
 	if !found {
@@ -56,14 +56,14 @@ func (h handlers) change(r *handler.Request, d declare.Declaration) (*declare.De
 		return nil, api.BadRequest("%v", err)
 	}
 	previous := d
-	_, err = h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err = h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		record, err := read(p.View)
 		if err != nil {
 			return nil, nil, err
 		}
 		previous.Meaning = record.Meanings[d.Subject()]
 		value, err := encodeWith(record, d)
-		return []registry.Guard{p.View.Unchanged(registry.DeclarationsKey)}, []registry.Op{{Key: registry.DeclarationsKey, Value: value}}, err
+		return []registry.Precondition{p.View.Unchanged(registry.DeclarationsKey)}, []registry.Op{{Key: registry.DeclarationsKey, Value: value}}, err
 	})
 	if err != nil {
 		return nil, err

@@ -153,14 +153,14 @@ func (c Checker) check(ctx context.Context, one claim) {
 		if now, _ := claimOf(view, one.machine); now != one || ctx.Err() != nil {
 			continue
 		}
-		guard := view.Unchanged(registry.ReachedKey(one.machine))
+		precondition := view.Unchanged(registry.ReachedKey(one.machine))
 		if err == nil {
-			if c.commit(ctx, guard, one.confirm(view)) {
+			if c.commit(ctx, precondition, one.confirm(view)) {
 				backoff.Sleep(ctx, callMax)
 			}
 		} else if ops := one.refute(view, err); len(ops) > 0 && time.Since(begun) >= patience {
 			c.Log.Warn("machine not found at its address", "machine", one.machine, "endpoint", one.endpoint, "error", err)
-			c.commit(ctx, guard, ops)
+			c.commit(ctx, precondition, ops)
 		}
 	}
 }
@@ -192,11 +192,11 @@ func (one claim) refute(view registry.View, cause error) []registry.Op {
 	return []registry.Op{one.record(cause.Error(), same && was.GetAssumed())}
 }
 
-// commit reports whether all was written. Only the last of ops may change the guard's key.
-func (c Checker) commit(ctx context.Context, guard registry.Guard, ops []registry.Op) bool {
+// commit reports whether all was written. Only the last of ops may change the access rule's key.
+func (c Checker) commit(ctx context.Context, precondition registry.Precondition, ops []registry.Op) bool {
 	for some := range slices.Chunk(ops, registry.OpsMin-1) {
 		limited, cancel := context.WithTimeout(ctx, callMax)
-		_, err := c.Store.Commit(limited, []registry.Guard{guard}, some)
+		_, err := c.Store.Commit(limited, []registry.Precondition{precondition}, some)
 		cancel()
 		if err != nil {
 			c.Log.Debug("addresses of machines not recorded", "error", err)

@@ -23,8 +23,8 @@ type version uint8
 const (
 	newest     version = iota
 	previous           // a rollout is replacing it
-	rolledBack         // only its guards remain
-	unreadable         // it may have guards that this release doesn't know
+	rolledBack         // only its access rules remain
+	unreadable         // it may have access rules that this release doesn't know
 )
 
 // routing is what the versions of a unit that count ask of the ingress.
@@ -60,7 +60,7 @@ func routingOf(p *status.Snapshot, name unit.Name, u *registry.Unit) (all routin
 	return all
 }
 
-// keep adds the guards that a rollback has taken. Their password= and auth= replace those that it has brought
+// keep adds the access rules that a rollback has taken. Their password= and auth= replace those that it has brought
 // back, since a route with two of one kind is not served.
 func (r *routing) keep(k status.KeptRule) {
 	for i := range r.claims {

@@ -30,7 +30,7 @@ func TestAwaitGuards(t *testing.T) {
 		withUsers(t, func(c *cluster) {
 			c.write(one(tt.route).running()...)
 			begun := time.Now()
-			missing, err := c.awaitGuards(c.Context(), func(context.Context, *status.Snapshot, ingress.GuardSum) ([]string, bool) {
+			missing, err := c.awaitGuards(c.Context(), func(context.Context, *status.Snapshot, ingress.AccessRuleSum) ([]string, bool) {
 				if time.Since(begun) >= tt.lag {
 					return nil, false
 				}

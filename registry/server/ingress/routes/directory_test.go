@@ -284,7 +284,7 @@ func TestRestoreHoldsTheFirstTableBack(t *testing.T) {
 			c := newCluster(t)
 			c.write(slices.Concat(web1.submitted(), web2.submitted()[1:], ops{drop(registry.AliveKey("b"))})...)
 			c.write(put(registry.ClusterKey, &registry.Cluster{Epoch: 2}))
-			c.hears("a", ingress.GuardReport{Epoch: 1})
+			c.hears("a", ingress.AccessRuleReport{Epoch: 1})
 			for _, step := range []ops{{web1.reported()}, {web1.assigned(registry.Target_LAUNCHED), pending}} {
 				c.write(step...)
 				if _, err := c.follow(t.Context(), "c"); api.ExitCode(err) != api.ExitNoAnswer {

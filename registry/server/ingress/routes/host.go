@@ -24,9 +24,9 @@ type host struct {
 	entry   ingress.Host
 	encoded []byte // entry; nil: the table lacks this host
 
-	passwords  []string             // the secrets that its routes name
-	lost       []ingress.PathGuards // in a restore
-	unitGuards []ingress.PathGuards // of each route, as its units have them
+	passwords  []string                  // the secrets that its routes name
+	lost       []ingress.PathAccessRules // in a restore
+	unitGuards []ingress.PathAccessRules // of each route, as its units have them
 }
 
 // remake makes the host's entry anew, and reports whether it has changed.

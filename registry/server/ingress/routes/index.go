@@ -18,8 +18,8 @@ import (
 type index struct {
 	units    map[unit.Name]*routed
 	hosts    map[route.Host]*host
-	machines map[registry.MachineID]*machine    // those with copies
-	lost     map[route.Route]ingress.PathGuards // see [registry.KeptGuards]
+	machines map[registry.MachineID]*machine         // those with copies
+	lost     map[route.Route]ingress.PathAccessRules // see [registry.KeptAccessRules]
 	datasets datasets
 	open     OpenSecret
 	naming   inside.Naming
@@ -100,7 +100,7 @@ func (x *index) note(p *status.Snapshot, key string) registry.MachineID {
 				x.staleHosts[name] = true
 			}
 		}
-		if key == registry.KeptGuardsKey {
+		if key == registry.KeptAccessRulesKey {
 			x.readLost(p)
 			for name := range x.units {
 				x.readUnit(p, name, registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)))

@@ -18,17 +18,17 @@ import (
 )
 
 // keptIn returns the record as it is for the present epoch. It is the caller's, and has no nil map.
-func keptIn(view registry.View) *registry.KeptGuards {
-	k := &registry.KeptGuards{Lost: map[string]*registry.LostGuard{}, DroppedUnixMs: map[string]int64{}}
-	proto.Merge(k, registry.Lookup[registry.KeptGuards](view, registry.KeptGuardsKey))
+func keptIn(view registry.View) *registry.KeptAccessRules {
+	k := &registry.KeptAccessRules{Lost: map[string]*registry.LostAccessRule{}, DroppedUnixMs: map[string]int64{}}
+	proto.Merge(k, registry.Lookup[registry.KeptAccessRules](view, registry.KeptAccessRulesKey))
 	if epoch := registry.Lookup[registry.Cluster](view, registry.ClusterKey).GetEpoch(); k.Epoch != epoch {
 		k.Epoch, k.Reported, k.Witnessed, k.Settled = epoch, nil, false, nil
 	}
 	return k
 }
 
-// guardsAt returns the guards that requests for a path meet on a host.
-func guardsAt(paths []ingress.PathGuards, path string) (best ingress.PathGuards) {
+// guardsAt returns the access rules that requests for a path meet on a host.
+func guardsAt(paths []ingress.PathAccessRules, path string) (best ingress.PathAccessRules) {
 	for _, g := range paths {
 		covers := g.Path == "/" || strings.HasPrefix(path+"/", g.Path+"/")
 		if covers && len(g.Path) > len(best.Path) {
@@ -40,12 +40,12 @@ func guardsAt(paths []ingress.PathGuards, path string) (best ingress.PathGuards)
 }
 
 // hasGuards reports whether the units guard a path as it was, and with passwords that are no older.
-func (h *host) hasGuards(was ingress.PathGuards) bool {
+func (h *host) hasGuards(was ingress.PathAccessRules) bool {
 	now := guardsAt(h.unitGuards, was.Path)
 	return now.Guards == was.Guards && now.PasswordsUnixMs >= was.PasswordsUnixMs
 }
 
-// refuseLost closes the routes whose guards a restore has undone.
+// refuseLost closes the routes whose access rules a restore has undone.
 func (h *host) refuseLost() {
 	h.unitGuards = h.entry.PathGuards()
 	for _, was := range h.lost {
@@ -75,10 +75,10 @@ func (x *index) readLost(p *status.Snapshot) {
 			h.lost, x.staleHosts[name] = nil, true
 		}
 	}
-	x.lost = map[route.Route]ingress.PathGuards{}
+	x.lost = map[route.Route]ingress.PathAccessRules{}
 	for name, was := range keptIn(p.View).Lost {
 		if r, err := route.Parse(name); err == nil {
-			x.lost[r] = ingress.PathGuards{Path: r.Path, Guards: was.GetGuards(), PasswordsUnixMs: was.GetPasswordsUnixMs()}
+			x.lost[r] = ingress.PathAccessRules{Path: r.Path, Guards: was.GetGuards(), PasswordsUnixMs: was.GetPasswordsUnixMs()}
 			h := x.ensureHost(r.Host)
 			h.lost, x.staleHosts[r.Host] = append(h.lost, x.lost[r]), true
 		}
@@ -95,16 +95,16 @@ func (x *index) regained() (names []string) {
 	return names
 }
 
-// forget takes routes out of the lost ones, so that their guards can change again.
-func forget(k *registry.KeptGuards, names ...string) {
+// forget takes routes out of the lost ones, so that their access rules can change again.
+func forget(k *registry.KeptAccessRules, names ...string) {
 	for _, name := range names {
 		delete(k.Lost, name)
 		k.Settled = append(k.Settled, name)
 	}
 }
 
-// takeReport records the guards of a proxy's table from before a restore that the units lack.
-func (x *index) takeReport(k *registry.KeptGuards, m registry.MachineID, report ingress.GuardReport) {
+// takeReport records the access rules of a proxy's table from before a restore that the units lack.
+func (x *index) takeReport(k *registry.KeptAccessRules, m registry.MachineID, report ingress.AccessRuleReport) {
 	if report.Epoch != 0 {
 		k.Witnessed = true
 	} else if !slices.Contains(k.Reported, string(m)) {
@@ -123,7 +123,7 @@ func (x *index) takeReport(k *registry.KeptGuards, m registry.MachineID, report 
 			name, was := route.Route{Host: hostName, Path: g.Path}.String(), guardsAt(paths, g.Path)
 			isKnown := k.Lost[name] != nil || slices.Contains(k.Settled, name)
 			if was.Guards != "" && !isKnown && !h.hasGuards(was) {
-				k.Lost[name] = &registry.LostGuard{Guards: was.Guards, PasswordsUnixMs: was.PasswordsUnixMs}
+				k.Lost[name] = &registry.LostAccessRule{Guards: was.Guards, PasswordsUnixMs: was.PasswordsUnixMs}
 			}
 		}
 	}
@@ -141,7 +141,7 @@ func lacksReports(p *status.Snapshot) bool {
 }
 
 // drop gives up the kept guards of some routes, and returns the routes that had any.
-func (x *index) drop(p *status.Snapshot, k *registry.KeptGuards, names []string) []string {
+func (x *index) drop(p *status.Snapshot, k *registry.KeptAccessRules, names []string) []string {
 	dropped := map[string]bool{}
 	for _, name := range names {
 		if k.Lost[name] != nil {
@@ -160,13 +160,13 @@ func (x *index) drop(p *status.Snapshot, k *registry.KeptGuards, names []string)
 }
 
 // committer writes to the registry.
-type committer func(context.Context, []registry.Guard, []registry.Op) (registry.Revision, error)
+type committer func(context.Context, []registry.Precondition, []registry.Op) (registry.Revision, error)
 
 // editKept changes the record of kept guards. edit runs with the directory locked, maybe several times.
-func (d *Directory) editKept(ctx context.Context, commit committer, edit func(*status.Snapshot, *index, *registry.KeptGuards)) error {
+func (d *Directory) editKept(ctx context.Context, commit committer, edit func(*status.Snapshot, *index, *registry.KeptAccessRules)) error {
 	for try := 1; ; try++ {
 		var view registry.View
-		var k *registry.KeptGuards
+		var k *registry.KeptAccessRules
 		err := d.readFresh(ctx, func(p *status.Snapshot) error {
 			if d.index == nil {
 				return api.Conflict(disabled)
@@ -178,8 +178,8 @@ func (d *Directory) editKept(ctx context.Context, commit committer, edit func(*s
 		if err != nil || proto.Equal(k, keptIn(view)) {
 			return err
 		}
-		_, err = commit(ctx, []registry.Guard{view.Unchanged(registry.KeptGuardsKey)}, []registry.Op{{Key: registry.KeptGuardsKey, Value: registry.Encode(k)}})
-		if !errors.Is(err, registry.ErrGuard) || !handler.MayRetry(ctx, try) {
+		_, err = commit(ctx, []registry.Precondition{view.Unchanged(registry.KeptAccessRulesKey)}, []registry.Op{{Key: registry.KeptAccessRulesKey, Value: registry.Encode(k)}})
+		if !errors.Is(err, registry.ErrPrecondition) || !handler.MayRetry(ctx, try) {
 			return err
 		}
 	}
@@ -193,12 +193,12 @@ func (d *Directory) forgetRegained(ctx context.Context, commit committer) error 
 	if !due {
 		return nil
 	}
-	return d.editKept(ctx, commit, func(_ *status.Snapshot, x *index, k *registry.KeptGuards) { forget(k, x.regained()...) })
+	return d.editKept(ctx, commit, func(_ *status.Snapshot, x *index, k *registry.KeptAccessRules) { forget(k, x.regained()...) })
 }
 
-func (h handlers) reportGuards(r *handler.Request, report ingress.GuardReport) (*ingress.GuardReceipt, error) {
-	receipt := &ingress.GuardReceipt{}
-	return receipt, h.directory.editKept(r.Context(), h.writer.Commit, func(_ *status.Snapshot, x *index, k *registry.KeptGuards) {
+func (h handlers) reportGuards(r *handler.Request, report ingress.AccessRuleReport) (*ingress.AccessRuleReceipt, error) {
+	receipt := &ingress.AccessRuleReceipt{}
+	return receipt, h.directory.editKept(r.Context(), h.writer.Commit, func(_ *status.Snapshot, x *index, k *registry.KeptAccessRules) {
 		x.takeReport(k, registry.MachineID(r.Caller.ID.Name), report)
 		receipt.Epoch = k.Epoch
 	})
@@ -213,7 +213,7 @@ func (h handlers) dropGuards(r *handler.Request, names ingress.RouteNames) (*ing
 		names.Routes[i] = parsed.String()
 	}
 	dropped := &ingress.RouteNames{}
-	err := h.directory.editKept(r.Context(), h.writer.Commit, func(p *status.Snapshot, x *index, k *registry.KeptGuards) {
+	err := h.directory.editKept(r.Context(), h.writer.Commit, func(p *status.Snapshot, x *index, k *registry.KeptAccessRules) {
 		dropped.Routes = x.drop(p, k, names.Routes)
 	})
 	if err == nil {

@@ -10,22 +10,22 @@ import (
 )
 
 // proxyReport is what a proxy with the present table would report.
-func (c *cluster) proxyReport() ingress.GuardReport {
+func (c *cluster) proxyReport() ingress.AccessRuleReport {
 	table, err := c.received(c.join("c"))
 	c.must(err)
-	return table.GuardReport()
+	return table.AccessRuleReport()
 }
 
 func (c *cluster) restoreTo(epoch uint64, backup ops) {
-	c.write(append(backup, drop(registry.KeptGuardsKey), put(registry.ClusterKey, &registry.Cluster{Epoch: epoch}))...)
+	c.write(append(backup, drop(registry.KeptAccessRulesKey), put(registry.ClusterKey, &registry.Cluster{Epoch: epoch}))...)
 }
 
-func (c *cluster) hears(m registry.MachineID, report ingress.GuardReport) {
-	c.must(c.editKept(c.Context(), c.store.Commit, func(_ *status.Snapshot, x *index, k *registry.KeptGuards) { x.takeReport(k, m, report) }))
+func (c *cluster) hears(m registry.MachineID, report ingress.AccessRuleReport) {
+	c.must(c.editKept(c.Context(), c.store.Commit, func(_ *status.Snapshot, x *index, k *registry.KeptAccessRules) { x.takeReport(k, m, report) }))
 }
 
 func (c *cluster) drops(names ...string) (dropped []string) {
-	c.must(c.editKept(c.Context(), c.store.Commit, func(p *status.Snapshot, x *index, k *registry.KeptGuards) { dropped = x.drop(p, k, names) }))
+	c.must(c.editKept(c.Context(), c.store.Commit, func(p *status.Snapshot, x *index, k *registry.KeptAccessRules) { dropped = x.drop(p, k, names) }))
 	return dropped
 }
 
@@ -65,7 +65,7 @@ func TestRestoreOpensNoRoute(t *testing.T) {
 				c.expectProblem("")
 				c.must(c.forgetRegained(c.Context(), c.store.Commit))
 
-				// From then on the guards can change on purpose, whatever a late machine reports.
+				// From then on the access rules can change on purpose, whatever a late machine reports.
 				c.write(tt.backup.running()...)
 				c.hears("a", first)
 				c.expect(c.join("b"), ofBackup)
@@ -148,15 +148,15 @@ func TestDropGuardsOfARollback(t *testing.T) {
 
 func TestNewProxyWaitsForReports(t *testing.T) {
 	for name, ends := range map[string]func(*cluster){
-		"until one has had a table":    func(c *cluster) { c.hears("b", ingress.GuardReport{Epoch: 1}) },
-		"or all have had none":         func(c *cluster) { c.hears("b", ingress.GuardReport{}) },
+		"until one has had a table":    func(c *cluster) { c.hears("b", ingress.AccessRuleReport{Epoch: 1}) },
+		"or all have had none":         func(c *cluster) { c.hears("b", ingress.AccessRuleReport{}) },
 		"or they don't report in time": func(*cluster) { pass(status.DeadAfter + assignWait) },
 	} {
 		for _, other := range []registry.Op{alive("b"), drop(registry.AliveKey("b"))} {
 			withUsers(t, func(c *cluster) {
 				c.restoreTo(2, ops{other})
-				c.hears("a", ingress.GuardReport{})
-				c.hears("c", ingress.GuardReport{})
+				c.hears("a", ingress.AccessRuleReport{})
+				c.hears("c", ingress.AccessRuleReport{})
 				if _, err := c.follow(c.Context(), "a"); err == nil {
 					t.Errorf("%s: it gets a table at once", name)
 				}

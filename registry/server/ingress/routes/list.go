@@ -59,7 +59,7 @@ func (h handlers) describe(r *serverroute.Request, evenDisabled bool) (*ingress.
 	return list, nil
 }
 
-// machineWarnings asks the proxies only if a route has a guard, which they may have missed.
+// machineWarnings asks the proxies only if a route has an access rule, which they may have missed.
 func (h handlers) machineWarnings(r *serverroute.Request, p *status.Snapshot, routes []ingress.RouteState) []string {
 	if !slices.ContainsFunc(routes, func(r ingress.RouteState) bool { return r.Guards != "" }) {
 		return nil
@@ -67,7 +67,7 @@ func (h handlers) machineWarnings(r *serverroute.Request, p *status.Snapshot, ro
 	return h.gaps(r.Context(), p).Warnings()
 }
 
-// addCertificates asks once for each host that has a served route, or one that its guards close.
+// addCertificates asks once for each host that has a served route, or one that its access rules close.
 func addCertificates(routes []ingress.RouteState, table *ingress.Table, describe func(ingress.Host) ingress.Certificate) {
 	served := map[route.Host][]*ingress.RouteState{}
 	for i, r := range routes {
@@ -169,7 +169,7 @@ func (x *index) warnOfAuthServices(all []ingress.RouteState) {
 	}
 }
 
-// addGuards copies the guards in force from the host's entry.
+// addGuards copies the access rules in force from the host's entry.
 func (x *index) addGuards(r *ingress.RouteState, h *host, path string) {
 	entry := h.entry.Routes[slices.IndexFunc(h.entry.Routes, func(r ingress.Route) bool { return r.Path == path })]
 	r.Guards = entry.Guards
@@ -195,7 +195,7 @@ func (x *index) paths(name route.Host) (all []authroute.Path) {
 // lostRoutes describes the guarded routes that no unit has since a restore.
 func (x *index) lostRoutes(h *host) (all []ingress.RouteState) {
 	for _, was := range h.lost {
-		hasUnit := slices.ContainsFunc(h.unitGuards, func(g ingress.PathGuards) bool { return g.Path == was.Path })
+		hasUnit := slices.ContainsFunc(h.unitGuards, func(g ingress.PathAccessRules) bool { return g.Path == was.Path })
 		if hasUnit || h.hasGuards(was) {
 			continue
 		}

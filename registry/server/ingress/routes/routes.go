@@ -18,26 +18,26 @@ type handlers struct {
 	directory    *Directory
 	certificates Certificates
 	addresses    AddressProblems
-	gaps         GuardGaps
+	gaps         AccessRuleGaps
 	writer       *handler.Writer
 }
 
-// GuardGaps finds the ingress machines that don't follow the options of routes.
-type GuardGaps func(context.Context, *status.Snapshot) status.GuardGaps
+// AccessRuleGaps finds the ingress machines that don't follow the options of routes.
+type AccessRuleGaps func(context.Context, *status.Snapshot) status.AccessRuleGaps
 
 // AddressProblems says why nothing answers at the addresses of the ingress.
 type AddressProblems func(context.Context, *status.Snapshot) []ingress.Problem
 
 // Routes are the calls that read the directory. e is the whole cluster, and seen is what the caller
 // sees of it.
-func Routes(e, seen *handler.Env, w *handler.Writer, d *Directory, certificates Certificates, addresses AddressProblems, gaps GuardGaps) []handler.Route {
+func Routes(e, seen *handler.Env, w *handler.Writer, d *Directory, certificates Certificates, addresses AddressProblems, gaps AccessRuleGaps) []handler.Route {
 	h := handlers{e, seen, d, certificates, addresses, gaps, w}
 	return []handler.Route{
 		handler.Stream(ingress.FollowCall, h.follow), // the directory checks the caller, also later on
 		handler.JSON(ingress.ListCall, h.list),
 		handler.JSON(ingress.ProblemsCall, h.problems),
-		handler.JSON(ingress.DropGuardsCall, h.dropGuards),
-		OnlyIngress(e, handler.JSON(ingress.ReportGuardsCall, h.reportGuards))[0],
+		handler.JSON(ingress.DropAccessRulesCall, h.dropGuards),
+		OnlyIngress(e, handler.JSON(ingress.ReportAccessRulesCall, h.reportGuards))[0],
 	}
 }
 

@@ -54,7 +54,7 @@ func checkDNS01(asked *ingress.DNS01, directory string) error {
 
 // admitDNS01 checks an operator's settings against the cluster, and returns what must be committed
 // with them. next may be nil.
-func admitDNS01(p *status.Snapshot, next *registry.Ingress) ([]registry.Guard, []registry.Op, error) {
+func admitDNS01(p *status.Snapshot, next *registry.Ingress) ([]registry.Precondition, []registry.Op, error) {
 	if next.GetDnsSecret() == "" || next.DnsSecret == recordOf(p).GetDnsSecret() {
 		return nil, nil, nil
 	}
@@ -63,7 +63,7 @@ func admitDNS01(p *status.Snapshot, next *registry.Ingress) ([]registry.Guard, [
 	}
 	// An apply or a grant that has looked at the secret meanwhile fails, or makes this fail.
 	rec, _ := p.View.Get(registry.SecretKey(next.DnsSecret))
-	return []registry.Guard{p.View.Unchanged(rec.Key)}, []registry.Op{{Key: rec.Key, Value: rec.Value}}, nil
+	return []registry.Precondition{p.View.Unchanged(rec.Key)}, []registry.Op{{Key: rec.Key, Value: rec.Value}}, nil
 }
 
 // checkCredentials refuses a secret that a deployer or a unit can have.

@@ -12,7 +12,7 @@ import (
 
 // write enables the ingress, or disables it if settings is nil.
 func (h handlers) write(r *handler.Request, settings *registry.Ingress) error {
-	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		change := &registry.IngressChange{Epoch: registry.Lookup[registry.Cluster](p.View, registry.ClusterKey).GetEpoch(), Revision: int64(p.View.Revision()) + 1}
 		op := registry.Op{Delete: registry.Single(registry.IngressKey)}
 		if settings != nil {
@@ -23,9 +23,9 @@ func (h handlers) write(r *handler.Request, settings *registry.Ingress) error {
 			op = registry.Op{Key: registry.IngressKey, Value: registry.Encode(settings)}
 			change.Sealed = box.Seal(change.SealName(h.Cluster), uint64(change.Revision), op.Value)
 		}
-		guards, ops, err := admitDNS01(p, settings)
+		preconditions, ops, err := admitDNS01(p, settings)
 		ops = append(ops, op, registry.Op{Key: registry.IngressChangeKey, Value: registry.Encode(change)})
-		return append(guards, p.View.Unchanged(registry.IngressChangeKey)), ops, err
+		return append(preconditions, p.View.Unchanged(registry.IngressChangeKey)), ops, err
 	})
 	return err
 }
@@ -46,8 +46,8 @@ func (h handlers) restore(r *handler.Request, saved ingress.SavedChange) error {
 	if err := h.setAddressUnit(r, p, settings); err != nil {
 		return err
 	}
-	guards := []registry.Guard{p.View.Unchanged(registry.IngressKey), p.View.Unchanged(registry.IngressChangeKey)}
-	_, err = h.writer.Commit(r.Context(), guards,
+	preconditions := []registry.Precondition{p.View.Unchanged(registry.IngressKey), p.View.Unchanged(registry.IngressChangeKey)}
+	_, err = h.writer.Commit(r.Context(), preconditions,
 		[]registry.Op{{Key: registry.IngressKey, Value: registry.Encode(settings)}, {Key: registry.IngressChangeKey, Value: registry.Encode(change)}})
 	if err == nil {
 		h.Log.Info("settings of the ingress restored from an ingress machine", "machine", r.Caller.ID.Name)

@@ -117,10 +117,10 @@ func (d *driver) advance(ctx context.Context, p *status.Snapshot, o *registry.Op
 		d.setTask(ctx, step.Task)
 		return
 	}
-	switch _, err := d.Commit(ctx, append(step.Guards, p.View.Unchanged(registry.LeaderKey)), step.Ops); {
+	switch _, err := d.Commit(ctx, append(step.Preconditions, p.View.Unchanged(registry.LeaderKey)), step.Ops); {
 	case err == nil:
 		d.logEnd(ctx, o)
-	case !errors.Is(err, registry.ErrGuard) && ctx.Err() == nil:
+	case !errors.Is(err, registry.ErrPrecondition) && ctx.Err() == nil:
 		d.Log.Warn("step of an operation not stored", "operation", d.id, "error", err)
 		backoff.Sleep(ctx, tick)
 	}
@@ -198,12 +198,12 @@ func Record(ctx context.Context, w *handler.Writer, id string, t operation.Task,
 
 // Update is [handler.Writer.Update] for a step, which may be empty.
 func Update(ctx context.Context, w *handler.Writer, plan func(*status.Snapshot) (operation.Step, error)) error {
-	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		step, err := plan(p)
 		if err == nil && len(step.Ops) == 0 {
 			err = errUnchanged
 		}
-		return step.Guards, step.Ops, err
+		return step.Preconditions, step.Ops, err
 	})
 	if errors.Is(err, errUnchanged) {
 		return nil

@@ -108,7 +108,7 @@ func (w *world) begin() {
 	step, err := operation.Begin(p, w.record())
 	w.check(err)
 	w.locked(func() {
-		_, err = w.store.Commit(w.ctx, step.Guards, step.Ops)
+		_, err = w.store.Commit(w.ctx, step.Preconditions, step.Ops)
 		if w.check(err); w.kind == operation.Import {
 			w.spawn("client", w.feed)
 		}

@@ -128,9 +128,9 @@ func (w *world) step(ctx context.Context) {
 	backoff.Sleep(ctx, delay)
 }
 
-func (w *world) commit(ctx context.Context, guards []registry.Guard, ops []registry.Op) (at registry.Revision, err error) {
+func (w *world) commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (at registry.Revision, err error) {
 	w.step(ctx)
-	w.locked(func() { at, err = w.store.Commit(ctx, guards, ops) })
+	w.locked(func() { at, err = w.store.Commit(ctx, preconditions, ops) })
 	return at, err
 }
 

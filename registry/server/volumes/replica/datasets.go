@@ -91,7 +91,7 @@ func AskPrimary[In, Out any](ctx context.Context, remote *handler.Remote, p *sta
 
 // Change writes a wish into the record of a volume's dataset, and into its machines' orders.
 func Change(ctx context.Context, w *handler.Writer, volume string, change func(*status.Snapshot, status.Dataset) error) error {
-	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Guard, []registry.Op, error) {
+	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		d, err := FindToChange(p, volume)
 		if err == nil {
 			err = change(p, d)
@@ -99,7 +99,7 @@ func Change(ctx context.Context, w *handler.Writer, volume string, change func(*
 		if err != nil {
 			return nil, nil, err
 		}
-		return []registry.Guard{{Key: registry.DatasetKey(d.Name), Modified: d.Modified}}, d.Puts(d.Name), nil
+		return []registry.Precondition{{Key: registry.DatasetKey(d.Name), Modified: d.Modified}}, d.Puts(d.Name), nil
 	})
 	return err
 }

@@ -21,7 +21,7 @@ After this command, a route has only the guards of its units' files, and may be 
 		Example: "  clusterctl ingress drop-guards shop.example.org/admin",
 		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
-			dropped, err := ingress.DropGuardsCall.Do(cmd.Context(), client, ingress.RouteNames{Routes: args})
+			dropped, err := ingress.DropAccessRulesCall.Do(cmd.Context(), client, ingress.RouteNames{Routes: args})
 			if err != nil {
 				return fmt.Errorf("ingress drop-guards: %w", err)
 			}

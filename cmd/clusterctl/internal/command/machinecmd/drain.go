@@ -44,7 +44,7 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 	deadline := cmd.Flags().Duration("deadline", 0, "how long to wait for running jobs and for units that can't leave, such as 10m; 0: until only such units are left")
 	noBlock := cmd.Flags().Bool("no-block", false, "don't wait until the units have left")
 	dry := addDryRun(cmd)
-	guard := p.AddGuard(cmd)
+	guard := p.AddPrompt(cmd)
 	run := orPreview(p, dry, drained, withMachines(p, func(cmd *cobra.Command, client *api.Client, args []string, machines []api.Machine) error {
 		if err := guard.Machines(cmd.Context(), "drain", args, machines); err != nil {
 			return err

@@ -68,9 +68,9 @@ func addMachine(cmd *cobra.Command) *string {
 // newOrder completes a command that runs systemctl for units on their machines.
 func newOrder(p *cli.Program, cmd *cobra.Command, done string, o *api.Order) *cobra.Command {
 	machine := addMachine(cmd)
-	var g cli.Guard
+	var g cli.Prompt
 	if cmd.Name() == "kill" {
-		g = p.AddGuard(cmd)
+		g = p.AddPrompt(cmd)
 	}
 	cmd.Args = cli.UnitArgs
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {

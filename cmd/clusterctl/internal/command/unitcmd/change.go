@@ -169,9 +169,9 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 	if verb := cmd.Name(); verb != "try-restart" {
 		dry = addPlan(cmd)
 	}
-	asks, guard := func(context.Context, string, []string, []api.Unit) error { return nil }, cli.Guard{}
+	asks, guard := func(context.Context, string, []string, []api.Unit) error { return nil }, cli.Prompt{}
 	if verb := cmd.Name(); verb == "stop" || verb == "unload" || verb == "destroy" {
-		guard = p.AddGuard(cmd)
+		guard = p.AddPrompt(cmd)
 		asks = guard.Units
 	}
 	cmd.Args = cli.UnitArgs

@@ -48,7 +48,7 @@ func readPasswords(p *status.Snapshot, open OpenSecret, secret string) passwords
 	return read
 }
 
-// distinctGuards returns the guards of some claims, sorted.
+// distinctGuards returns the access rules of some claims, sorted.
 func distinctGuards(claims []claim) (all []route.Guards) {
 	for _, c := range claims {
 		if !c.Guards.IsZero() {

@@ -17,7 +17,7 @@ import (
 type setRoutes struct {
 	before, after routeTable
 	grant         *registry.Grant
-	required      []route.Rule // one without guards is an exception
+	required      []route.Rule // one without access rules is an exception
 
 	waitsByDefault func(unit.Name) bool
 }
@@ -90,7 +90,7 @@ func (l *Ledger) routesOf(set string) *setRoutes {
 	return s
 }
 
-// RequiredGuards reads the guards of a grant. A rule without guards is an exception from those above it.
+// RequiredGuards reads the access rules of a grant. A rule without access rules is an exception from those above it.
 func RequiredGuards(g *registry.Grant) (all []route.Rule) {
 	for _, line := range g.GetGuards() {
 		rules, _ := route.ParseLine(strings.Fields(line)) // they were checked when they were granted
@@ -99,7 +99,7 @@ func RequiredGuards(g *registry.Grant) (all []route.Rule) {
 	return all
 }
 
-// guardedPort returns the guard that a set's grant requires for a TCP route on one of some ports.
+// guardedPort returns the access rule that a set's grant requires for a TCP route on one of some ports.
 func (l *Ledger) guardedPort(set string, ports unit.Port) (route.Rule, bool) {
 	for _, r := range RequiredGuards(registry.GrantOf(l.view, set)) {
 		if r.Host.IsTCP() && ports.Clashes(unit.TCPPort(r.Host.TCPPort())) {
@@ -167,7 +167,7 @@ func (r unitRule) without(request route.Route, guards route.Guards, fix string) 
 	return unit.SyntaxError{File: string(r.unit), Line: r.line, What: fmt.Sprintf("it serves %s without %s, which an admin requires", request, guards), Fix: fix}
 }
 
-// Unguarded returns the present routes of a set that lack a guard of this grant.
+// Unguarded returns the present routes of a set that lack an access rule of this grant.
 func Unguarded(view registry.View, set string, g *registry.Grant) (found []unit.SyntaxError) {
 	s := New(view, nil).routesOf(set)
 	s.required = RequiredGuards(g)
@@ -181,7 +181,7 @@ func Unguarded(view registry.View, set string, g *registry.Grant) (found []unit.
 	return found
 }
 
-// JudgeGuards refuses a deployer's change that serves a request without a guard which the set's
+// JudgeGuards refuses a deployer's change that serves a request without an access rule which the set's
 // grant requires, or which it has now.
 func (l *Ledger) JudgeGuards(set string) (refused []unit.SyntaxError) {
 	s := l.routesOf(set)
@@ -215,7 +215,7 @@ func (l *Ledger) JudgeGuards(set string) (refused []unit.SyntaxError) {
 // of its users and networks.
 const guardedMax = 250
 
-// guarded returns one rule for each route that has guards.
+// guarded returns one rule for each route that has access rules.
 func (t routeTable) guarded() (all []unitRule) {
 	for _, host := range slices.Sorted(maps.Keys(t)) {
 		for _, at := range slices.Sorted(maps.Keys(t[host])) {

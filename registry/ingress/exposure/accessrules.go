@@ -8,8 +8,8 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// EndedGuards returns each route that is still served after a change, but without some of the guards
-// that its requests had. A guard that only gets another value has not ended. Both lists must have all
+// EndedGuards returns each route that is still served after a change, but without some of the access rules
+// that its requests had. An access rule that only gets another value has not ended. Both lists must have all
 // units of the hosts that the change concerns.
 func EndedGuards(before, after []Unit) (ended []route.Rule) {
 	was := tableOf(before)
@@ -53,7 +53,7 @@ func isTighter(old, now route.Options) bool {
 	return refusesMore || waitsLonger || beginsToWait
 }
 
-// lacking returns the guards of old for which now has none of the same kind.
+// lacking returns the access rules of old for which now has none of the same kind.
 func lacking(old, now route.Guards) (lacks route.Guards) {
 	limitsNetworks := func(g route.Guards) bool {
 		return isGuarded(route.Rule{Options: route.Options{Guards: route.Guards{Allow: g.Allow}}})
@@ -70,7 +70,7 @@ func lacking(old, now route.Guards) (lacks route.Guards) {
 	return lacks
 }
 
-// Reguarded returns the routes that are new after a change, or have other guards than before.
+// Reguarded returns the routes that are new after a change, or have other access rules than before.
 func Reguarded(before, after []Unit) map[string]bool {
 	was := tableOf(before)
 	changed := map[string]bool{}

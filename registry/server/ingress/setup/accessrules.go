@@ -12,11 +12,11 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-// GuardGaps returns a function that adds to [status.Snapshot.GuardGaps] what only the proxies know:
+// AccessRuleGaps returns a function that adds to [status.Snapshot.AccessRuleGaps] what only the proxies know:
 // one may get no tables although its machine is alive.
-func GuardGaps(e *handler.Env, remote *handler.Remote, local ingress.Local) func(context.Context, *status.Snapshot) status.GuardGaps {
+func AccessRuleGaps(e *handler.Env, remote *handler.Remote, local ingress.Local) func(context.Context, *status.Snapshot) status.AccessRuleGaps {
 	h := handlers{Env: e, remote: remote, local: local}
-	return func(ctx context.Context, p *status.Snapshot) status.GuardGaps {
+	return func(ctx context.Context, p *status.Snapshot) status.AccessRuleGaps {
 		var asked []ingress.Machine
 		for _, id := range p.IngressMachines() {
 			if p.Machine(id).Reachable() && len(asked) < ingress.AskedMax {
@@ -25,7 +25,7 @@ func GuardGaps(e *handler.Env, remote *handler.Remote, local ingress.Local) func
 		}
 		ctx, cancel := context.WithTimeout(ctx, holderWait)
 		defer cancel()
-		gaps := p.GuardGaps()
+		gaps := p.AccessRuleGaps()
 		for i, a := range h.ask(ctx, p, asked) {
 			if a.Status != nil && a.Status.Revision != 0 && a.Status.Silent > ingress.SilenceMax {
 				gaps.CutOff = append(gaps.CutOff, asked[i].Hostname)
@@ -35,10 +35,10 @@ func GuardGaps(e *handler.Env, remote *handler.Remote, local ingress.Local) func
 	}
 }
 
-// Unconfirmed returns a function that asks each ingress machine, unless it is shut down, for its guards.
-func Unconfirmed(e *handler.Env, remote *handler.Remote, local ingress.Local) func(context.Context, *status.Snapshot, ingress.GuardSum) ([]string, bool) {
+// Unconfirmed returns a function that asks each ingress machine, unless it is shut down, for its access rules.
+func Unconfirmed(e *handler.Env, remote *handler.Remote, local ingress.Local) func(context.Context, *status.Snapshot, ingress.AccessRuleSum) ([]string, bool) {
 	h := handlers{Env: e, remote: remote, local: local}
-	return func(ctx context.Context, p *status.Snapshot, guards ingress.GuardSum) (hosts []string, mayFollow bool) {
+	return func(ctx context.Context, p *status.Snapshot, guards ingress.AccessRuleSum) (hosts []string, mayFollow bool) {
 		var asked []ingress.Machine
 		for _, id := range p.IngressMachines() {
 			if !registry.Lookup[registry.Away](p.View, registry.AwayKey(id)).GetShutdown() {
@@ -56,7 +56,7 @@ func Unconfirmed(e *handler.Env, remote *handler.Remote, local ingress.Local) fu
 }
 
 // confirms is also true of a machine that can't have a proxy.
-func (a answer) confirms(guards ingress.GuardSum) bool {
+func (a answer) confirms(guards ingress.AccessRuleSum) bool {
 	if a.err != nil {
 		return api.ProblemOf(a.err).Status == http.StatusNotImplemented
 	}

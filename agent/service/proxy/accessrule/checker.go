@@ -16,8 +16,8 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// Guard has the guards of a route. It is never changed. An open route has nil.
-type Guard struct {
+// Checker has the access rules of a route. It is never changed. An open route has nil.
+type Checker struct {
 	rules
 	users func() (htpasswd.File, error)
 }
@@ -32,8 +32,8 @@ type rules struct {
 	namedOnly bool
 }
 
-// New returns the guard of a route. That is old, if old has the same rules.
-func New(r ingress.Route, old *Guard) *Guard {
+// New returns the access rule of a route. That is old, if old has the same rules.
+func New(r ingress.Route, old *Checker) *Checker {
 	checksNothing := len(r.Allow) == 0 && r.Passwords == "" && r.Auth.URL == ""
 	if checksNothing && r.Refused == "" {
 		if r.Guards == "" {
@@ -41,7 +41,7 @@ func New(r ingress.Route, old *Guard) *Guard {
 		}
 		r.Refused = "this release doesn't know the guard " + r.Guards
 	}
-	g := &Guard{rules: rules{r.Allow, r.Passwords, r.Auth, r.Refused, reservedBy(r), r.NamedOnly}}
+	g := &Checker{rules: rules{r.Allow, r.Passwords, r.Auth, r.Refused, reservedBy(r), r.NamedOnly}}
 	if g.Equal(old) {
 		return old
 	}
@@ -50,7 +50,7 @@ func New(r ingress.Route, old *Guard) *Guard {
 }
 
 // Equal reports whether two guards have the same rules.
-func (g *Guard) Equal(other *Guard) bool {
+func (g *Checker) Equal(other *Checker) bool {
 	if g == nil || other == nil {
 		return g == other
 	}
@@ -58,7 +58,7 @@ func (g *Guard) Equal(other *Guard) bool {
 }
 
 // Includes reports whether g makes all checks that other makes.
-func (g *Guard) Includes(other *Guard) bool {
+func (g *Checker) Includes(other *Checker) bool {
 	if g == nil || other == nil {
 		return other == nil
 	}
@@ -71,10 +71,10 @@ func (g *Guard) Includes(other *Guard) bool {
 }
 
 // HasAuth reports whether the route has auth=.
-func (g *Guard) HasAuth() bool { return g != nil && g.auth.URL != "" }
+func (g *Checker) HasAuth() bool { return g != nil && g.auth.URL != "" }
 
 // NeedsCredentials reports whether the route has password= or auth=.
-func (g *Guard) NeedsCredentials() bool { return g != nil && (g.htpasswd != "" || g.HasAuth()) }
+func (g *Checker) NeedsCredentials() bool { return g != nil && (g.htpasswd != "" || g.HasAuth()) }
 
 // Request is a request, with what the proxy knows about it.
 type Request struct {
@@ -98,7 +98,7 @@ type Pass struct {
 }
 
 // Admit judges a request. ask sends a request to the authentication service.
-func (g *Guard) Admit(r Request, checker *passwords.Checker, ask Ask) (*Pass, *Denial) {
+func (g *Checker) Admit(r Request, checker *passwords.Checker, ask Ask) (*Pass, *Denial) {
 	if denied := g.CheckAddress(r); denied != nil {
 		return nil, denied
 	}
@@ -117,7 +117,7 @@ func (g *Guard) Admit(r Request, checker *passwords.Checker, ask Ask) (*Pass, *D
 }
 
 // CheckAddress is the part of Admit that needs no credentials.
-func (g *Guard) CheckAddress(r Request) *Denial {
+func (g *Checker) CheckAddress(r Request) *Denial {
 	switch {
 	case g.refused != "":
 		return unavailable(g.refused)
@@ -132,7 +132,7 @@ func (g *Guard) CheckAddress(r Request) *Denial {
 }
 
 // Honors reports, without a request, whether a pass from another guard satisfies g. The pass may be nil.
-func (g *Guard) Honors(client netip.Addr, origin FindOrigin, pass *Pass) bool {
+func (g *Checker) Honors(client netip.Addr, origin FindOrigin, pass *Pass) bool {
 	switch {
 	case g == nil:
 		return true
@@ -149,12 +149,12 @@ func (g *Guard) Honors(client netip.Addr, origin FindOrigin, pass *Pass) bool {
 	return pass.hash != "" && pass.hash == users.Hash(pass.passwordUser)
 }
 
-func (g *Guard) allows(client netip.Addr) bool {
+func (g *Checker) allows(client netip.Addr) bool {
 	return len(g.allow) == 0 || slices.ContainsFunc(g.allow, func(p netip.Prefix) bool { return p.Contains(client) })
 }
 
 // checkOrigin refuses a container or a machine of the cluster that allow= has only by a wider network.
-func (g *Guard) checkOrigin(client netip.Addr, find FindOrigin) *Denial {
+func (g *Checker) checkOrigin(client netip.Addr, find FindOrigin) *Denial {
 	if !g.namedOnly {
 		return nil
 	}
@@ -170,7 +170,7 @@ func (g *Guard) checkOrigin(client netip.Addr, find FindOrigin) *Denial {
 	return denied
 }
 
-func (g *Guard) checkPassword(r Request, checker *passwords.Checker, pass *Pass) *Denial {
+func (g *Checker) checkPassword(r Request, checker *passwords.Checker, pass *Pass) *Denial {
 	users, err := g.users()
 	if err != nil {
 		return unavailable("read the passwords: " + err.Error())

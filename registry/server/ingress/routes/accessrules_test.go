@@ -263,7 +263,7 @@ func TestGuardGaps(t *testing.T) {
 			pass(step.after)
 			p, err := c.snapshot(c.Context())
 			c.must(err)
-			if got := fmt.Sprint(p.GuardGaps().CutOff); got != step.want {
+			if got := fmt.Sprint(p.AccessRuleGaps().CutOff); got != step.want {
 				t.Errorf("%s: got %s, want %s", step.name, got, step.want)
 			}
 		}

@@ -12,12 +12,12 @@ import (
 
 // KeptRule is a route that a failed version has guarded, and that its rollback must not open again.
 type KeptRule struct {
-	route.Rule             // of the present version, with the guards that it lacks
+	route.Rule             // of the present version, with the access rules that it lacks
 	Via        route.Route // the route of the present version that covers it
 	UnixMs     int64       // when the failed version was submitted
 }
 
-// KeptRules returns the guards that automatic rollbacks have taken from a unit since its text was
+// KeptRules returns the access rules that automatic rollbacks have taken from a unit since its text was
 // last changed on purpose.
 func (p *Snapshot) KeptRules(name unit.Name, u *registry.Unit) []KeptRule {
 	return KeptRules(u, p.View.Get, func(file string) unit.Routing { return p.RoutingIn(name, file) })
@@ -41,7 +41,7 @@ func KeptRules(
 		undone := routingIn(v.File).Rules
 		restored := routingIn(u.File).Rules
 		for _, r := range routesToCompare(undone, restored) {
-			failed, _ := route.Match(undone, r) // without a match, it has no guards
+			failed, _ := route.Match(undone, r) // without a match, it has no access rules
 			present, covered := route.Match(restored, r)
 			k := KeptRule{present, present.Route, v.SubmittedUnixMs}
 			k.Route = r
@@ -56,7 +56,7 @@ func KeptRules(
 	return kept
 }
 
-// routesToCompare returns the routes at which the guards of two versions may begin to differ.
+// routesToCompare returns the routes at which the access rules of two versions may begin to differ.
 func routesToCompare(undone, restored []route.Rule) (all []route.Route) {
 	for _, r := range slices.Concat(undone, restored) {
 		all = append(all, r.Route)
@@ -72,8 +72,8 @@ func routesToCompare(undone, restored []route.Rule) (all []route.Route) {
 }
 
 func (k KeptRule) isDropped(get func(key string) (registry.Record, bool)) bool {
-	record, _ := get(registry.KeptGuardsKey)
-	guards, _ := registry.Decode[registry.KeptGuards](record) // without the record, none is dropped
+	record, _ := get(registry.KeptAccessRulesKey)
+	guards, _ := registry.Decode[registry.KeptAccessRules](record) // without the record, none is dropped
 	until, dropped := guards.GetDroppedUnixMs()[k.Route.String()]
 	return dropped && k.UnixMs <= until
 }
@@ -97,13 +97,13 @@ func (p *Snapshot) IngressMachines() (all []registry.MachineID) {
 	return all
 }
 
-// GuardGaps are the host names of the ingress machines that don't follow the options of routes.
-type GuardGaps struct {
+// AccessRuleGaps are the host names of the ingress machines that don't follow the options of routes.
+type AccessRuleGaps struct {
 	CutOff []string // they may serve an earlier table
 }
 
-// GuardGaps returns the gaps that the registry knows of.
-func (p *Snapshot) GuardGaps() (gaps GuardGaps) {
+// AccessRuleGaps returns the gaps that the registry knows of.
+func (p *Snapshot) AccessRuleGaps() (gaps AccessRuleGaps) {
 	for _, id := range p.IngressMachines() {
 		switch m := p.Machine(id); {
 		case registry.Lookup[registry.Away](p.View, registry.AwayKey(id)).GetShutdown():
@@ -115,7 +115,7 @@ func (p *Snapshot) GuardGaps() (gaps GuardGaps) {
 }
 
 // Warnings describes the gaps; a fix follows a semicolon.
-func (g GuardGaps) Warnings() (all []string) {
+func (g AccessRuleGaps) Warnings() (all []string) {
 	hosts := func(names []string) string { return phrase.FirstOf(slices.Sorted(slices.Values(names)), 5) }
 	if len(g.CutOff) > 0 {
 		all = append(all, "new guards and passwords don't reach "+hosts(g.CutOff)+", where the proxy may still serve its last routes; restore the connection to the cluster, or keep visitors away from there")
