@@ -44,7 +44,7 @@ func TestJudgements(t *testing.T) {
 		{"a systemd that doesn't read ours", readsUnits([]string{"/etc/systemd/system"}), Bad, "doesn't read"},
 		{"room enough", room("/var", 0.79), Good, "/var: 79% used"},
 		{"a disk that fills", room("/var", 0.8), Doubt, "80%"},
-		{"one that lacks inodes", roomOf("/var", machine.Disk{UsedBytes: 39, FreeBytes: 61, UsedInodes: 93, FreeInodes: 7}),
+		{"one that lacks inodes", spaceOf("/var", machine.Disk{UsedBytes: 39, FreeBytes: 61, UsedInodes: 93, FreeInodes: 7}),
 			Doubt, "93% used (inodes)"},
 		{"a full one", room("/var", 0.999), Bad, "100%"},
 		{"a new certificate", lasts(now.Add(-day), now.Add(364*day), now, false, false), Good, "2027-04-30"},

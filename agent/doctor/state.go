@@ -34,14 +34,14 @@ func disks(context.Context) []Finding {
 			continue
 		}
 		seen[disk.ID] = true
-		found = append(found, roomOf(dir, disk))
+		found = append(found, spaceOf(dir, disk))
 	}
 	found = append(found, poolSupport()...)
 	return append(found, partialCopies(store.New("/var/lib/nsrun", "/run/nsrun"))...)
 }
 
-// roomOf judges a disk by the scarcer of its bytes and its inodes.
-func roomOf(dir string, disk machine.Disk) Finding {
+// spaceOf judges a disk by the scarcer of its bytes and its inodes.
+func spaceOf(dir string, disk machine.Disk) Finding {
 	f := room(dir, disk.Used())
 	if disk.LacksInodes() {
 		f.Is += " (inodes)"

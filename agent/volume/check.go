@@ -103,9 +103,9 @@ func attributeKind(name string) string {
 // reserveMax bounds the part of a disk that a move leaves free, which is 2% otherwise.
 const reserveMax = 256 << 20
 
-// Room says what this machine has for a copy of a volume, and which of the kinds of attributes
+// FreeSpace says what this machine has for a copy of a volume, and which of the kinds of attributes
 // it can't keep. It is an error if the name is taken. Nothing is changed.
-func (s *Store) Room(ctx context.Context, name string, attributes []string) (api.VolumeRoom, error) {
+func (s *Store) FreeSpace(ctx context.Context, name string, attributes []string) (api.VolumeRoom, error) {
 	if err := s.dir.MayAdoptVolume(name); err != nil {
 		return api.VolumeRoom{}, err
 	}

@@ -417,7 +417,7 @@ func TestFullDiskIsNotLeftFull(t *testing.T) {
 	onOwnDisk(t, to, "tmpfs", "size=200k")
 	found, err := from.Survey(t.Context(), "pgdata")
 	must(t, err)
-	if room, err := to.Room(t.Context(), "pgdata", nil); err != nil || room.FreeBytes != 196<<10 || found.DiskBytes < 300_000 {
+	if room, err := to.FreeSpace(t.Context(), "pgdata", nil); err != nil || room.FreeBytes != 196<<10 || found.DiskBytes < 300_000 {
 		t.Errorf("%+v, %v for %+v", room, err, found)
 	}
 	if _, err := move(t, from, to, api.VolumeTake{}, math.MaxInt); !errors.Is(err, unix.ENOSPC) {
@@ -433,7 +433,7 @@ func TestAttributesAreDroppedOnlyOnRequest(t *testing.T) {
 	onOwnDisk(t, to, "ramfs", "")
 	found, err := from.Survey(t.Context(), "pgdata")
 	must(t, err)
-	if room, err := to.Room(t.Context(), "pgdata", []string{"trusted.*"}); err != nil || len(room.Unsupported) != 1 || found.Attributes["trusted.*"] != `"a-empty"` {
+	if room, err := to.FreeSpace(t.Context(), "pgdata", []string{"trusted.*"}); err != nil || len(room.Unsupported) != 1 || found.Attributes["trusted.*"] != `"a-empty"` {
 		t.Errorf("%+v, %v for %+v", room, err, found)
 	}
 	const want = `"a-empty": its attribute "trusted.note" can't be stored here`

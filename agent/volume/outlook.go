@@ -14,7 +14,7 @@ import (
 func (s *Store) Outlook(names []string) paths.Outlook {
 	out := paths.Outlook{Docker: dockerVolumes("/", names)}
 	if room, err := pool.Foresee(s.dir.PoolDir(), s.PoolDisk, s.dir.Path("volumes")); err == nil {
-		out.Room = &room
+		out.FreeSpace = &room
 	}
 	return out
 }

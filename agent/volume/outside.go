@@ -95,8 +95,8 @@ func (o Outside) Survey(ctx context.Context, name string) (api.VolumeSurvey, err
 	return ask[api.VolumeSurvey](ctx, o, "survey", name, request{})
 }
 
-// Room is Store's.
-func (o Outside) Room(ctx context.Context, name string, attributes []string) (api.VolumeRoom, error) {
+// FreeSpace is Store's.
+func (o Outside) FreeSpace(ctx context.Context, name string, attributes []string) (api.VolumeRoom, error) {
 	return ask[api.VolumeRoom](ctx, o, "room", name, request{Attributes: attributes})
 }
 
@@ -182,7 +182,7 @@ func (s *Store) Serve(ctx context.Context, args []string, in io.Reader, out io.W
 		found, err := s.Survey(ctx, name)
 		return errors.Join(err, json.NewEncoder(out).Encode(found))
 	case "room":
-		room, err := s.Room(ctx, name, r.Attributes)
+		room, err := s.FreeSpace(ctx, name, r.Attributes)
 		return errors.Join(err, json.NewEncoder(out).Encode(room))
 	case "send":
 		return s.Send(ctx, name, r.Read, out)

@@ -214,7 +214,7 @@ func (u *unpacker) file(ctx context.Context, e filetree.Entry, h *tar.Header, co
 	return f.Truncate(size) // it may end with a hole
 }
 
-// metered is a writer that takes the room for what the next writer gets.
+// metered is a writer that takes the space for what the next writer gets.
 type metered struct{ room *diskspace.Meter }
 
 func (m metered) Write(p []byte) (int, error) { return len(p), m.room.Write(int64(len(p))) }

@@ -62,7 +62,7 @@ func tooMany(verb string, rest []string) error {
 
 // loader returns a loader and the display of its progress; the caller closes the display.
 func (t *tool) loader(quiet bool, platform string) (*archive.Loader, *progress.Display, error) {
-	cfg := archive.Config{Room: t.room("")}
+	cfg := archive.Config{FreeSpace: t.room("")}
 	var err error
 	if platform != "" {
 		if cfg.Platform, err = image.ParsePlatform(platform); err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 func (t *tool) forDaemon(ctx context.Context, args []string) (err error) {
-	v := daemonverbs.Verbs{Stdin: t.stdin, Stdout: t.stdout, Room: t.room("")}
+	v := daemonverbs.Verbs{Stdin: t.stdin, Stdout: t.stdout, FreeSpace: t.room("")}
 	if len(args) == 2 && (args[0] == "volumes" || args[0] == "access") {
 		return t.askRegistry(ctx, v, args[0], args[1])
 	}

@@ -172,7 +172,7 @@ func (t *tool) pullConfig(name string, o pullOptions) (cfg pull.Config, err erro
 	if cfg.Policy = policy; t.root == image.Dir {
 		cfg.Socket = neighbour.Socket
 	}
-	cfg.Room = t.room(ref.String())
+	cfg.FreeSpace = t.room(ref.String())
 	cfg.Store, err = t.store()
 	return cfg, err
 }

@@ -66,7 +66,7 @@ var (
 	LocalSurveyVolumeCall = api.Call[api.None, api.VolumeSurvey]{Method: "POST", Path: "/local/volumes/{volume}/survey",
 		Allow: api.ForOperators | api.ForControl, Scope: api.EachMachine,
 		Summary: "Requirements for a copy of this machine's volume"}
-	LocalVolumeRoomCall = api.Call[api.VolumeRoomRequest, api.VolumeRoom]{
+	LocalVolumeSpaceCall = api.Call[api.VolumeRoomRequest, api.VolumeRoom]{
 		Method: "POST", Path: "/local/volumes/{volume}/room",
 		Allow: api.ForOperators | api.ForControl, Scope: api.EachMachine,
 		Summary: "This machine's capacity for a copy of a volume"}

@@ -17,7 +17,7 @@ const touchedMax = 32
 //
 // A rollback that was planned before must not be committed afterwards, nor this after a rollback. So
 // it is guarded by the units and sets that name the image, and changes a key that guards each rollback.
-func (r *Room) GiveUp(v Verdict, record *Record) (preconditions []registry.Precondition, ops []registry.Op) {
+func (r *Eviction) GiveUp(v Verdict, record *Record) (preconditions []registry.Precondition, ops []registry.Op) {
 	view := r.p.View
 	preconditions = []registry.Precondition{view.Unchanged(registry.ImageKey(record.ID))}
 	ops = []registry.Op{

@@ -41,7 +41,7 @@ func (c *Control) Commit(ctx context.Context, preconditions []registry.Precondit
 	if err := version.Check(version.Current, version.ParseFloor(lowest.Value)); err != nil {
 		return 0, err
 	}
-	if len(ops) == 0 || max(len(ops), len(preconditions)) >= c.Store.OpsMax() { // no need or no room for a receipt
+	if len(ops) == 0 || max(len(ops), len(preconditions)) >= c.Store.OpsMax() { // no need or no space for a receipt
 		return c.send(ctx, preconditions, ops)
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.wait, commitWait))

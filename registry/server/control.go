@@ -48,7 +48,7 @@ type Control struct {
 	// join are told.
 	KeyPrefix string
 	// Notice is what operators should know of the registry's etcd, such as that
-	// it runs out of room; nil, or empty: nothing.
+	// it runs out of space; nil, or empty: nothing.
 	Notice func() string
 	// Explain says why a unit is where it is; nil: there is no engine to ask.
 	Explain units.Explainer

@@ -39,7 +39,7 @@ func (v *reportedVolumes) Survey(_ context.Context, name string) (api.VolumeSurv
 	return api.VolumeSurvey{Files: 2, Stamp: "1", Origin: strings.Repeat("1", int(v.takes.Load()))}, nil
 }
 
-func (v *reportedVolumes) Room(_ context.Context, name string, _ []string) (api.VolumeRoom, error) {
+func (v *reportedVolumes) FreeSpace(_ context.Context, name string, _ []string) (api.VolumeRoom, error) {
 	if v.has(name) {
 		return api.VolumeRoom{}, errors.New("there is such a volume already")
 	}

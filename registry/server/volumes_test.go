@@ -23,7 +23,7 @@ func (sizedVolumes) Survey(context.Context, string) (api.VolumeSurvey, error) {
 	return api.VolumeSurvey{Bytes: 60 << 20, DiskBytes: 60 << 20}, nil
 }
 
-func (sizedVolumes) Room(context.Context, string, []string) (api.VolumeRoom, error) {
+func (sizedVolumes) FreeSpace(context.Context, string, []string) (api.VolumeRoom, error) {
 	return api.VolumeRoom{FreeBytes: 100 << 20, FreeFiles: -1}, nil
 }
 

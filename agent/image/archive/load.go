@@ -25,7 +25,7 @@ type Config struct {
 	Policy       *image.Policy  // nil: everything is allowed
 	Platform     image.Platform // zero: this machine's
 	Limits       unpack.Limits
-	Room         diskspace.Client
+	FreeSpace    diskspace.Client
 	LayersAtOnce int                // 0: 2; a disk gains nothing from more
 	Progress     io.Writer          // gets a line for anything unusual; nil: silence
 	Watch        func(image.Status) // told how far each layer is, from several goroutines at once; nil: nobody
@@ -309,7 +309,7 @@ func (l *Loader) layer(ctx context.Context, from files, want layer, fresh image.
 		return fmt.Errorf("%w: %s has %d bytes, should have %d", image.ErrMismatch, want.Blob, size, want.BlobBytes)
 	}
 	watched := &watched{Reader: in, watch: l.cfg.Watch, status: image.Status{Layer: want.DiffID, Phase: image.Downloading, Total: size}}
-	want.Room = l.cfg.Room.Meter(ctx, fresh.Root())
+	want.FreeSpace = l.cfg.FreeSpace.Meter(ctx, fresh.Root())
 	report, err := unpack.Into(ctx, fresh, watched, want.Want, l.cfg.Limits)
 	if err != nil {
 		return err

@@ -21,14 +21,14 @@ import (
 )
 
 const (
-	// DescriptionBytesMax has room for three documents and their signatures.
+	// DescriptionBytesMax has space for three documents and their signatures.
 	DescriptionBytesMax = 6 * image.DocumentBytesMax
 )
 
 // Receiver stores parcels.
 type Receiver struct {
-	Store *image.Store
-	Room  diskspace.Client
+	Store     *image.Store
+	FreeSpace diskspace.Client
 	// Pushed says that this machine must be able to pass the image on.
 	Pushed bool
 	Watch  func(image.Status) // nil: nobody
@@ -81,7 +81,7 @@ func (r Receiver) Receive(ctx context.Context, ref image.Reference, from io.Read
 	if err := session.Claim(c.DiffIDs...); err != nil { // the parcel lacks those that are here
 		return err
 	}
-	r.Room.TakeLast(ctx, r.Store.Dir())
+	r.FreeSpace.TakeLast(ctx, r.Store.Dir())
 	if ref.Tag != "" {
 		ref.Digest = ""
 	}
@@ -130,7 +130,7 @@ func (r Receiver) layers(ctx context.Context, session *image.Session, in *tar.Re
 
 func (r Receiver) layer(ctx context.Context, fresh image.Fresh, in io.Reader, id image.Digest, size int64) error {
 	in = &watched{in, r, image.Status{Layer: id, Phase: image.Downloading, Total: size}}
-	want := unpack.Want{BlobBytes: size, DiffID: id, Room: r.Room.MeterWithFloor(ctx, fresh.Root())}
+	want := unpack.Want{BlobBytes: size, DiffID: id, FreeSpace: r.FreeSpace.MeterWithFloor(ctx, fresh.Root())}
 	if _, err := unpack.Into(ctx, fresh, in, want, unpack.Limits{}); err != nil || !r.Pushed {
 		return err
 	}

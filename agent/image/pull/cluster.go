@@ -66,7 +66,7 @@ func (p *Puller) pullWithHelp(ctx context.Context, name string, ref image.Refere
 	defer help.Close()
 	help.Pushed = help.Pushed || ref.Registry == bundle.ProgramRegistry // no image registry has a program
 	fetch := func(others bool) error {
-		to := parcel.Receiver{Store: p.cfg.Store, Room: p.cfg.Room, Watch: p.cfg.Watch, Admit: p.cfg.Admit}
+		to := parcel.Receiver{Store: p.cfg.Store, FreeSpace: p.cfg.FreeSpace, Watch: p.cfg.Watch, Admit: p.cfg.Admit}
 		return help.Fetch(ctx, to, exact, others, p.cfg.Progress)
 	}
 	fetched := func() (*image.Image, bool, error) {

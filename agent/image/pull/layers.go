@@ -16,7 +16,7 @@ import (
 // layers brings all layers into the store, several at a time. The first
 // failure ends the others.
 func (p *Puller) layers(ctx context.Context, session *image.Session, from *repository, blobs []image.Descriptor, diffIDs []image.Digest) error {
-	if err := session.Claim(diffIDs...); err != nil { // so that the first don't take the room of the later ones
+	if err := session.Claim(diffIDs...); err != nil { // so that the first don't take the space of the later ones
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -93,7 +93,7 @@ func (p *Puller) layer(ctx context.Context, session *image.Session, from *reposi
 	done := false
 	defer func() { f.close(done) }()
 	want := unpack.Want{Blob: blob.Digest, BlobBytes: blob.Size, DiffID: diffID, Busy: p.busy}
-	want.Room = p.cfg.Room.Meter(ctx, fresh.Root())
+	want.FreeSpace = p.cfg.FreeSpace.Meter(ctx, fresh.Root())
 	report, err := unpack.Into(ctx, fresh, f, want, p.cfg.Limits)
 	if errors.Is(err, image.ErrMismatch) && f.resumed > 0 {
 		p.logf("layer %s: the partial download is damaged; fetching the whole layer", blob.Digest.Short())

@@ -26,7 +26,7 @@ type Config struct {
 	Keychain     authn.Keychain    // nil: docker's and podman's files of logins
 	Policy       *image.Policy     // nil: everything is allowed
 	Socket       string            // at which clusterd helps; empty: there is none
-	Room         diskspace.Client
+	FreeSpace    diskspace.Client
 	Platform     image.Platform // zero: this machine's
 	Limits       unpack.Limits
 	LayersAtOnce int // 0: 4
@@ -162,7 +162,7 @@ func (p *Puller) pullFrom(ctx context.Context, session *image.Session, ref image
 		}
 	}
 	p.logf("%s: fetching from %s", ref.Familiar(), src)
-	p.cfg.Room.TakeLast(ctx, p.cfg.Store.Dir())
+	p.cfg.FreeSpace.TakeLast(ctx, p.cfg.Store.Dir())
 	chosen, err := p.find(ctx, session.PutBlob, from, want, p.cfg.Platform)
 	if err != nil {
 		return false, err

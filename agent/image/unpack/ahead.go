@@ -25,7 +25,7 @@ type ahead struct {
 	running bool
 	stop    chan struct{}
 	empty   chan []byte
-	full    chan chunk // has room for all buffers; closed at the end
+	full    chan chunk // has space for all buffers; closed at the end
 
 	now  chunk
 	left []byte // of the current chunk

@@ -63,7 +63,7 @@ type Want struct {
 	BlobBytes int64
 	DiffID    image.Digest     // of the archive in it
 	Frame     io.Writer        // gets the archive's frame, see Join; nil: it isn't wanted
-	Room      *diskspace.Meter // is told of all that is written; nil: nobody
+	FreeSpace *diskspace.Meter // is told of all that is written; nil: nobody
 	Busy      func() bool      // whether other layers keep all processors busy; nil: they don't
 }
 

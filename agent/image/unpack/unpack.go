@@ -43,7 +43,7 @@ func Layer(ctx context.Context, dir string, blob io.Reader, want Want, limits Li
 	if want.BlobBytes > limits.BytesMax { // its sender might never stop
 		return nil, fmt.Errorf("%w: a blob of %d bytes", ErrBomb, want.BlobBytes)
 	}
-	if err := want.Room.Expect(want.BlobBytes); err != nil {
+	if err := want.FreeSpace.Expect(want.BlobBytes); err != nil {
 		return nil, err
 	}
 	in := &source{ctx: ctx, r: io.LimitReader(blob, want.BlobBytes+1), promised: want.BlobBytes}
@@ -92,7 +92,7 @@ func layer(in *source, dir string, limits Limits, want Want) (*Report, image.Dig
 		return nil, "", err
 	}
 	t.framer = framer
-	t.room = want.Room
+	t.room = want.FreeSpace
 	defer t.close()
 	archive := tar.NewReader(diff)
 	for {

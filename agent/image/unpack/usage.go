@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/agent/linux/diskspace"
 )
 
-// DiskUsage estimates the room that a layer of the store takes, from the list of [WriteSums].
+// DiskUsage estimates the space that a layer of the store takes, from the list of [WriteSums].
 func DiskUsage(store *image.Store, diffID image.Digest) (usage diskspace.Amount, _ error) {
 	const blockBytes = 4096
 	add := func(bytes int64) {

@@ -22,8 +22,8 @@ type Config struct {
 	// Sources, CheckNeed, Rank and GiveUp ask a control machine.
 	Sources   func(context.Context, api.ImageName) (api.ImageSources, error)
 	CheckNeed func(context.Context, api.ImageNeed) error
-	Rank      func(context.Context, calls.RoomQuery) (calls.ImageRanking, error)
-	GiveUp    func(context.Context, calls.RoomQuery) error
+	Rank      func(context.Context, calls.EvictionQuery) (calls.ImageRanking, error)
+	GiveUp    func(context.Context, calls.EvictionQuery) error
 	// Peer returns a client for another machine, which the caller does not close.
 	Peer func(m registry.MachineID, hostPort string) (*api.Client, error)
 	// Tool runs nsrun-image outside clusterd's sandbox. stdin and stdout may be nil.

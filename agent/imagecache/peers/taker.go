@@ -71,7 +71,7 @@ func (x *Exchange) Serve(ctx context.Context, l net.Listener) error {
 			handle(r.Context(), w, in, ref)
 		})
 	}
-	routes.HandleFunc("POST "+diskspace.Path, x.takeRoom)
+	routes.HandleFunc("POST "+diskspace.Path, x.takeSpace)
 	server := http.Server{Handler: routes, ReadHeaderTimeout: answerMax}
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {

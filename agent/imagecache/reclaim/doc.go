@@ -1,4 +1,4 @@
-// Package reclaim takes room from what a machine merely keeps, in bytes and in inodes.
+// Package reclaim takes space from what a machine merely keeps, in bytes and in inodes.
 //
 // [Reclaimer.Take] is the one function through which pushes, pulls, loads, copies of images, volumes
 // and the pool get room; package agent/linux/diskspace brings their needs to clusterd. The order is:

@@ -61,7 +61,7 @@ func (s stock) withoutLeftovers() stock {
 	return rest
 }
 
-// total is the room that is freed if all goes.
+// total is the space that is freed if all goes.
 func (s stock) total() diskspace.Amount {
 	sum := s.caches
 	for _, size := range s.layers {
@@ -149,7 +149,7 @@ func (s stock) first(lack diskspace.Amount) choice {
 	return chosen
 }
 
-// roomyAmount returns what should be free on a filling disk, or zero while it has room. Images are
+// roomyAmount returns what should be free on a filling disk, or zero while it has space. Images are
 // removed from 78 % of its bytes or inodes, until 72 %. The cluster reports a disk at 80 %.
 func roomyAmount(disk diskspace.Disk) (free diskspace.Amount) {
 	const fullPercent = 78

@@ -40,8 +40,8 @@ type Config struct {
 	Store *image.Store
 	Log   *slog.Logger
 	// Rank and GiveUp ask a control machine.
-	Rank   func(context.Context, calls.RoomQuery) (calls.ImageRanking, error)
-	GiveUp func(context.Context, calls.RoomQuery) error
+	Rank   func(context.Context, calls.EvictionQuery) (calls.ImageRanking, error)
+	GiveUp func(context.Context, calls.EvictionQuery) error
 	// Evict runs [retention.Evict] outside clusterd's sandbox, and returns the removed names.
 	Evict func(ctx context.Context, refs []string, usedUntil time.Time) ([]string, error)
 }
@@ -62,7 +62,7 @@ func New(c Config) *Reclaimer {
 	return &Reclaimer{Config: c, measure: diskspace.Measure, unitFiles: retention.UnitFiles}
 }
 
-// Take frees the room of a need, as far as anything can give way.
+// Take frees the space of a need, as far as anything can give way.
 func (r *Reclaimer) Take(ctx context.Context, need diskspace.Need) diskspace.Answer {
 	answer, err := r.takeImages(ctx, need)
 	if err != nil && ctx.Err() == nil {
@@ -147,7 +147,7 @@ func untilSettled(images []candidate, unused time.Duration) (wait time.Duration)
 func (r *Reclaimer) remove(ctx context.Context, images []candidate, need diskspace.Need, why string) error {
 	var refs, holders []string
 	var usedUntil time.Time
-	query := calls.RoomQuery{For: need.Image, Sets: need.Sets}
+	query := calls.EvictionQuery{For: need.Image, Sets: need.Sets}
 	for _, c := range images {
 		refs = append(refs, c.ref)
 		if c.used.After(usedUntil) {
@@ -225,7 +225,7 @@ func (r *Reclaimer) awaitPool(ctx context.Context, need diskspace.Need) {
 }
 
 // Tend is called every minute. It removes the unused images that have expired, and others from a
-// filling disk. If running units are about to fill the disk, it takes room for them.
+// filling disk. If running units are about to fill the disk, it takes space for them.
 func (r *Reclaimer) Tend(ctx context.Context) {
 	disk, err := r.measure(r.Store.Dir())
 	if err == nil {

@@ -66,7 +66,7 @@ func tagOf(name string) string {
 
 func holderOf(tag string) string { return strings.ReplaceAll(tag, ":", "-") }
 
-func (r *rig) rank(_ context.Context, in calls.RoomQuery) (ranking calls.ImageRanking, _ error) {
+func (r *rig) rank(_ context.Context, in calls.EvictionQuery) (ranking calls.ImageRanking, _ error) {
 	for _, name := range in.Images {
 		if slices.Contains(r.stay, tagOf(name)) {
 			ranking.Stay = append(ranking.Stay, name)
@@ -81,7 +81,7 @@ func (r *rig) rank(_ context.Context, in calls.RoomQuery) (ranking calls.ImageRa
 	return ranking, r.rankErr
 }
 
-func (r *rig) giveUp(_ context.Context, in calls.RoomQuery) (err error) {
+func (r *rig) giveUp(_ context.Context, in calls.EvictionQuery) (err error) {
 	for _, name := range in.Images {
 		err = errors.Join(err, r.Store.Release(retention.HolderPrefix+holderOf(tagOf(name))))
 	}

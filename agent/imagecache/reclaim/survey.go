@@ -31,7 +31,7 @@ func (r *Reclaimer) survey(ctx context.Context, need diskspace.Need) (s stock, u
 	}
 	units := r.unitFiles()
 	inUse := map[string]bool{}
-	query := calls.RoomQuery{For: need.Image, Sets: need.Sets}
+	query := calls.EvictionQuery{For: need.Image, Sets: need.Sets}
 	for _, img := range found.Images {
 		c := candidate{ref: img.Ref, name: nameOf(img), layers: img.DiffIDs, used: img.Pulled}
 		for _, holder := range found.Holders[img.ConfigID] {

@@ -21,12 +21,12 @@ const answerMax = 2 * time.Minute
 // Need asks for free room on the disk of Dir.
 type Need struct {
 	Dir string `json:"dir"`
-	// Least must be free, or the room is of no use: if it is out of reach, nothing is given up.
+	// Least must be free, or the space is of no use: if it is out of reach, nothing is given up.
 	Least Amount `json:"least,omitzero"`
 	// Wanted should be free. Unused images go for any part of it, rollback targets only for the whole.
 	Wanted Amount `json:"wanted,omitzero"`
 
-	Image string   `json:"image,omitempty"` // that needs the room, if it is one
+	Image string   `json:"image,omitempty"` // that needs the space, if it is one
 	Sets  []string `json:"sets,omitempty"`  // of a deployer who pushes: only their rollback targets give way
 
 	// ForPool says that the pool asks, so its spare room does not count.
@@ -44,7 +44,7 @@ type Answer struct {
 	Problem    string `json:"problem,omitempty"` // why something that is kept has not given way
 }
 
-// Client asks clusterd for room. The zero value asks nobody.
+// Client asks clusterd for space. The zero value asks nobody.
 type Client struct {
 	Socket string
 	// Image and Sets are those of its needs.
@@ -52,7 +52,7 @@ type Client struct {
 	Sets  []string
 }
 
-// Take returns once the room is free, or nothing more gives way. The caller measures again, and
+// Take returns once the space is free, or nothing more gives way. The caller measures again, and
 // decides itself whether to go on.
 func (c Client) Take(ctx context.Context, need Need) (answer Answer) {
 	if c.Socket == "" {
@@ -80,12 +80,12 @@ func (c Client) Take(ctx context.Context, need Need) (answer Answer) {
 	return answer
 }
 
-// Kept returns the room that could be taken on the disk of dir, without the pool's spare room.
+// Kept returns the space that could be taken on the disk of dir, without the pool's spare room.
 func (c Client) Kept(ctx context.Context, dir string) Amount {
 	return c.Take(ctx, Need{Dir: dir, DryRun: true}).Kept
 }
 
-// TakeLast takes the room for a writer's first few files, if the disk of dir is all but full.
+// TakeLast takes the space for a writer's first few files, if the disk of dir is all but full.
 func (c Client) TakeLast(ctx context.Context, dir string) {
 	if disk, err := Measure(dir); err == nil && !disk.Free.Covers(disk.Last()) {
 		c.Take(ctx, Need{Dir: dir, Wanted: disk.Last()})

@@ -90,14 +90,14 @@ func (d Disk) Is(other Disk) bool {
 // ReserveBytes stay free on a machine's own disk of this size, for the registry, images and logs.
 func ReserveBytes(sizeBytes int64) int64 { return min(max(sizeBytes/20, 512<<20), 2<<30) }
 
-// Reserve is the room that a writer leaves free if anything can give way.
+// Reserve is the space that a writer leaves free if anything can give way.
 func (d Disk) Reserve() Amount {
 	const inodesMax = 100_000
 	bytes := min(ReserveBytes(d.Size.Bytes), d.Size.Bytes/4)
 	return Amount{max(bytes, d.forPool()), min(d.Size.Inodes/20, inodesMax)}
 }
 
-// Last is the room below which the writes of running units are about to fail. It is less than what
+// Last is the space below which the writes of running units are about to fail. It is less than what
 // a push must leave, so that no push leads to it.
 func (d Disk) Last() Amount {
 	const bytesMax = 128 << 20
@@ -106,7 +106,7 @@ func (d Disk) Last() Amount {
 }
 
 // forPool returns the free bytes below which the machine's pool would delete snapshots. It is 0 if
-// the pool is not on this disk, or if the disk is so small that its pool is always short of room.
+// the pool is not on this disk, or if the disk is so small that its pool is always short of space.
 func (d Disk) forPool() int64 {
 	reserve := ReserveBytes(d.Size.Bytes)
 	pool, err := measure(poolDir)

@@ -17,7 +17,7 @@ const (
 	floorBytes = 256 << 20
 )
 
-// Meter takes room ahead of one writer. A nil Meter does nothing.
+// Meter takes space ahead of one writer. A nil Meter does nothing.
 type Meter struct {
 	take    func(Need) Answer
 	measure func() (Disk, error)
@@ -78,7 +78,7 @@ func (m *Meter) spend(next Amount) error {
 	return nil
 }
 
-// look makes sure of the room for the next write, and renews the credit. The error wraps ENOSPC.
+// look makes sure of the space for the next write, and renews the credit. The error wraps ENOSPC.
 func (m *Meter) look(next Amount) error {
 	disk, err := m.measure()
 	if err != nil {

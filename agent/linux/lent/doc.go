@@ -1,4 +1,4 @@
-// Package lent measures the room that a disk has lent to the machine's pool.
+// Package lent measures the space that a disk has lent to the machine's pool.
 //
 // A pool in a file holds gigabytes of free room, and returns them as its disk fills. Code that judges
 // how full the disk is counts them as free. Otherwise a protected volume would raise alarms, cost

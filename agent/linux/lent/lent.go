@@ -13,7 +13,7 @@ const reservedAttribute = "user.clusterd.reserved"
 // keptBytes is the free room that a pool may keep until its disk is all but full.
 const keptBytes = 2 << 30
 
-// Bytes returns the room that the disk of dir can get back; 0 if the pool is not in a file there.
+// Bytes returns the space that the disk of dir can get back; 0 if the pool is not in a file there.
 func Bytes(dir string) int64 { return To("/var/lib/nsrun/pool", dir) }
 
 // To is [Bytes] for the pool that is mounted at poolDir.

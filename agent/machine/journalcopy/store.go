@@ -98,7 +98,7 @@ func checkBatch(from journals.StoredJournal, batch entries) error {
 }
 
 func (s *Store) keep(from journals.StoredJournal, batch entries) error {
-	if err := cmp.Or(s.load(), s.checkRoom()); err != nil || len(batch) == 0 {
+	if err := cmp.Or(s.load(), s.checkSpace()); err != nil || len(batch) == 0 {
 		return err
 	}
 	c := s.copyOf(from.Machine)
@@ -116,7 +116,7 @@ func (s *Store) keep(from journals.StoredJournal, batch entries) error {
 	return nil
 }
 
-func (s *Store) checkRoom() error {
+func (s *Store) checkSpace() error {
 	var disk syscall.Statfs_t
 	if err := cmp.Or(os.MkdirAll(s.dir, 0o700), syscall.Statfs(s.dir, &disk)); err != nil {
 		return err

@@ -191,7 +191,7 @@ func (d *dataset) sendBackups(
 func backupWarnings(ctx context.Context, repo *restic.Repository, volume string, sent restic.Snapshot) (warnings []string) {
 	const holesBytesMax = 1 << 30
 	size, _ := sent.Size()
-	if room, err := repo.RoomFor(ctx, sent); err == nil && room-size > holesBytesMax {
+	if room, err := repo.SpaceFor(ctx, sent); err == nil && room-size > holesBytesMax {
 		warnings = append(warnings, fmt.Sprintf("a restore of %s needs %d MiB, because this restic fills the holes of sparse files; install restic 0.15 or later", volume, room>>20))
 	}
 	return warnings

@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// checkRoomBytes must be free in the pool besides a backup, for what both containers write.
-	checkRoomBytes = 768 << 20
-	checkStopMax   = 2 * time.Minute
+	// checkSpaceBytes must be free in the pool besides a backup, for what both containers write.
+	checkSpaceBytes = 768 << 20
+	checkStopMax    = 2 * time.Minute
 )
 
 // check is a unit, to be started a second time on restored backups.
@@ -83,7 +83,7 @@ func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) 
 			out.Empty = append(out.Empty, written)
 			continue
 		}
-		from, err := d.unpackLatest(ctx, o, volume, checkRoomBytes)
+		from, err := d.unpackLatest(ctx, o, volume, checkSpaceBytes)
 		if err != nil {
 			return out, err
 		}

@@ -238,7 +238,7 @@ func (d *dataset) unpackAll(ctx context.Context, l *download) error {
 	return d.unpackInto(ctx, l, repos, dir)
 }
 
-// unpackInto also counts the room that the machine's other downloads have yet to fill.
+// unpackInto also counts the space that the machine's other downloads have yet to fill.
 func (d *dataset) unpackInto(ctx context.Context, l *download, repos []*restic.Repository, dir string) error {
 	size, promised := l.sizeBytes.Load(), &d.replicator.promisedBytes
 	if limit := d.next.Load().GetDataMaxBytes(); limit > 0 && size > 2*limit { // sizes count whole blocks, and no compression
@@ -246,7 +246,7 @@ func (d *dataset) unpackInto(ctx context.Context, l *download, repos []*restic.R
 	}
 	advance := func(to int64) { promised.Add(l.bytes.Swap(to) - to) }
 	defer advance(size)
-	if err := d.replicator.makeRoom(promised.Add(size)); err != nil {
+	if err := d.replicator.makeSpace(promised.Add(size)); err != nil {
 		return err
 	}
 	for i, b := range l.Backups {

@@ -32,12 +32,12 @@ func resolveBackup(ctx context.Context, repo *restic.Repository, b volumeop.Back
 		from := matches[len(matches)-1]
 		b.ID, b.Time, b.Tags, b.LatestTags = from.ID, from.Instant(), from.Tags, all[len(all)-1].Tags
 	}
-	b.Bytes, err = repo.RoomFor(ctx, restic.Snapshot{ID: b.ID, Tags: b.Tags})
+	b.Bytes, err = repo.SpaceFor(ctx, restic.Snapshot{ID: b.ID, Tags: b.Tags})
 	return b, err
 }
 
-// makeRoom refuses backups that would fill the pool, to which units are writing.
-func (k *replicator) makeRoom(bytes int64) error {
+// makeSpace refuses backups that would fill the pool, to which units are writing.
+func (k *replicator) makeSpace(bytes int64) error {
 	p, err := k.openPool()
 	if err == nil {
 		err = p.Reserve(bytes)
@@ -72,7 +72,7 @@ func (d *dataset) unpackLatest(ctx context.Context, o order, volume string, spar
 	if b, err = resolveBackup(ctx, repo, volumeop.Backup{Volume: volume, Of: volume}); err != nil {
 		return b, err
 	}
-	if err := errors.Join(d.replicator.makeRoom(b.Bytes+spareBytes), os.MkdirAll(d.restoreDir(), 0o700)); err != nil {
+	if err := errors.Join(d.replicator.makeSpace(b.Bytes+spareBytes), os.MkdirAll(d.restoreDir(), 0o700)); err != nil {
 		return b, err
 	}
 	return b, d.unpack(ctx, repo, b, d.restoreDir(), func(int64) {})

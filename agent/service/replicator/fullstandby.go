@@ -40,7 +40,7 @@ func (d *dataset) checkFrees(ctx context.Context, s *standby) {
 	s.peer.measureNext = began.Add(max(tidyEvery, measuringShare*time.Since(began)))
 }
 
-// advanceFor is how much of a request's stream is taken without a check for room.
+// advanceFor is how much of a request's stream is taken without a check for space.
 func advanceFor(r *http.Request) int {
 	if r.URL.Query().Has(freesParameter) {
 		return advanceBytes

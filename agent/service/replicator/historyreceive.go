@@ -69,7 +69,7 @@ func (d *dataset) followOffer(o offer) (answer offerAnswer, err error) {
 			reply = history.Has
 		case !isName, o.Dropped, slices.Contains(expired, s):
 			reply = history.Declines
-		case d.lacksRoomFor(s, all):
+		case d.lacksSpaceFor(s, all):
 			reply = history.Declines
 		}
 		answer.Replies = append(answer.Replies, reply)

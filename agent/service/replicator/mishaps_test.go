@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/volume/history"
 )
 
-// loseSnapshots deletes the snapshots of the rounds, as someone who needs room might.
+// loseSnapshots deletes the snapshots of the rounds, as someone who needs space might.
 func (m *rigMachine) loseSnapshots() {
 	m.rig.pass(time.Minute)
 	paths, _ := filepath.Glob(m.data().snapshotDir() + "/*")

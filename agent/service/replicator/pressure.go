@@ -27,7 +27,7 @@ const (
 	parentsWait = time.Minute
 )
 
-// pressure is the state of a pool that is or was short of room. A published one is not changed.
+// pressure is the state of a pool that is or was short of space. A published one is not changed.
 type pressure struct {
 	short        bool
 	largest      string // the dataset
@@ -39,9 +39,9 @@ type pressure struct {
 	thinnedAt    time.Time
 }
 
-// tendRoom deletes snapshots while room is short, and gives back what the pool no longer needs.
+// tendSpace deletes snapshots while room is short, and gives back what the pool no longer needs.
 // It runs beside maintain, since the pool must be able to grow meanwhile.
-func (k *replicator) tendRoom(ctx context.Context) {
+func (k *replicator) tendSpace(ctx context.Context) {
 	var state pressure
 	var nextAt time.Time
 	var failed error
@@ -53,7 +53,7 @@ func (k *replicator) tendRoom(ctx context.Context) {
 		if p == nil {
 			continue
 		}
-		room, err := p.Room()
+		room, err := p.FreeSpace()
 		if becameShort := room < space.LowBytes && !state.short; time.Now().Before(nextAt) && !becameShort {
 			if failed == nil { // a fast writer could fill the disk before the next turn
 				failed = k.giveBack(ctx, p)
@@ -95,10 +95,10 @@ func reclaim(ctx context.Context, p host.Pool) (roomBytes int64, err error) {
 	if err := p.Reclaim(ctx); err != nil && ctx.Err() == nil {
 		return 0, err
 	}
-	return p.Room()
+	return p.FreeSpace()
 }
 
-// relieve brings the state up to date, and deletes snapshots if the pool is short of room.
+// relieve brings the state up to date, and deletes snapshots if the pool is short of space.
 func (k *replicator) relieve(ctx context.Context, p host.Pool, state *pressure, roomBytes int64) (err error) {
 	if state.short = roomBytes < space.LowBytes; state.short {
 		if roomBytes, err = reclaim(ctx, p); err != nil { // what is deleted already may be enough
@@ -124,7 +124,7 @@ func (k *replicator) relieve(ctx context.Context, p host.Pool, state *pressure, 
 	}
 	isAny := func(n int) bool { return n > 0 }
 	p.Take(ctx, space.LowBytes-roomBytes, slices.ContainsFunc(space.Thin(frees, space.LowBytes-roomBytes), isAny))
-	if taken, failed := p.Room(); failed == nil && taken > roomBytes { // images give way before snapshots
+	if taken, failed := p.FreeSpace(); failed == nil && taken > roomBytes { // images give way before snapshots
 		roomBytes = taken
 	}
 	if roomBytes >= space.LowBytes {
@@ -215,8 +215,8 @@ func (d *dataset) giveUpParents() error {
 	return d.pruneSent()
 }
 
-// lacksRoomFor says that a standby would delete one of the sorted snapshots again if it got it.
-func (d *dataset) lacksRoomFor(s history.Snapshot, all []history.Snapshot) bool {
+// lacksSpaceFor says that a standby would delete one of the sorted snapshots again if it got it.
+func (d *dataset) lacksSpaceFor(s history.Snapshot, all []history.Snapshot) bool {
 	p := d.replicator.pressure.Load()
 	return p != nil && (slices.Contains(p.thinned, d.historyPath(s)) || p.short && slices.Contains(space.Expendable(all), s))
 }

@@ -167,7 +167,7 @@ func (d *dataset) readStream(path string, abort *func(), w http.ResponseWriter, 
 	defer context.AfterFunc(ctx, func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })() // fails only if the connection has ended
 	*abort = cancel
 	d.mu.Unlock()
-	err := d.host.Receive(ctx, filepath.Dir(path), &roomReader{from: r.Body, pool: d.replicator.pool, full: stop, unchecked: -advanceFor(r)})
+	err := d.host.Receive(ctx, filepath.Dir(path), &spaceReader{from: r.Body, pool: d.replicator.pool, full: stop, unchecked: -advanceFor(r)})
 	d.mu.Lock()
 	if *abort = nil; err != nil {
 		return cmp.Or(context.Cause(ctx), err)
@@ -178,15 +178,15 @@ func (d *dataset) readStream(path string, abort *func(), w http.ResponseWriter, 
 	return nil
 }
 
-// roomReader ends a stream before it fills the pool, in which units may have their volumes.
-type roomReader struct {
+// spaceReader ends a stream before it fills the pool, in which units may have their volumes.
+type spaceReader struct {
 	from      io.Reader
 	pool      host.Pool
 	full      func(error)
 	unchecked int
 }
 
-func (r *roomReader) Read(p []byte) (int, error) {
+func (r *spaceReader) Read(p []byte) (int, error) {
 	const checkEveryBytes = 32 << 20
 	if r.unchecked >= checkEveryBytes {
 		r.unchecked = 0

@@ -223,7 +223,7 @@ func (k *replicator) take(ctx context.Context, orders replica.Orders) {
 		k.fenceEnded, k.leases = orders.FenceEnded, k.host.Leases(filepath.Dir(orders.FenceEnded))
 		k.mu.Unlock()
 		k.workers.Go(func() { k.maintain(ctx) })
-		k.workers.Go(func() { k.tendRoom(ctx) })
+		k.workers.Go(func() { k.tendSpace(ctx) })
 	}
 	found, _ := os.ReadDir(k.store.PoolDir()) // the pool's trouble is reported
 	// The lock must not wait for the disk.
@@ -310,7 +310,7 @@ func (k *replicator) maintain(ctx context.Context) {
 			k.opening.Lock()
 			disk := k.disk
 			k.opening.Unlock()
-			err = errors.Join(k.keepRoom(p), p.CheckOn(disk))
+			err = errors.Join(k.keepSpace(p), p.CheckOn(disk))
 		}
 		if !listening {
 			if serve, failed := k.host.Peers.Listen(k.pki); failed != nil {

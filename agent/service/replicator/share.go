@@ -10,7 +10,7 @@ import (
 )
 
 // demand is the free room that the orders ask of the pool. A standby has the same demand as a
-// primary, so that a failover finds the room there.
+// primary, so that a failover finds the space there.
 func (k *replicator) demand() (all space.Demand) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -31,8 +31,8 @@ func (k *replicator) isToHave(o *registry.Dataset) bool {
 	return o != nil && !o.Removed && !slices.Contains(o.Dropped, k.machine)
 }
 
-// keepRoom grows the pool for the present demand, and notes the free room that results.
-func (k *replicator) keepRoom(p host.Pool) error {
+// keepSpace grows the pool for the present demand, and notes the free room that results.
+func (k *replicator) keepSpace(p host.Pool) error {
 	p.Keep(k.demand())
 	err := p.Reserve(0)
 	free, unknown := p.Free()
@@ -48,7 +48,7 @@ type shareState struct {
 }
 
 // tendShare precedes the report that lets units start: many programs read their free room only
-// once. Between starts, maintain keeps the room. Only run calls tendShare.
+// once. Between starts, maintain keeps the space. Only run calls tendShare.
 func (d *dataset) tendShare() {
 	d.mu.Lock()
 	next := shareState{attempt: d.order.attempt, serves: d.serves}
@@ -63,7 +63,7 @@ func (d *dataset) tendShare() {
 	if err != nil {
 		return // follow has reported that
 	}
-	_ = d.replicator.keepRoom(p) // maintain reports the error, and a unit with little room is better than none
+	_ = d.replicator.keepSpace(p) // maintain reports the error, and a unit with little space is better than none
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.share = next

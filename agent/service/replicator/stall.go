@@ -34,7 +34,7 @@ func (d *dataset) reportStall(r *registry.DatasetReplica) {
 	problem := d.sendProblem()
 	confirms := d.serves && len(d.order.GetConfirmsFor()) > 0
 	switch {
-	case !confirms, hasConfirmed, problem == nil, d.lacksRoom(problem):
+	case !confirms, hasConfirmed, problem == nil, d.lacksSpace(problem):
 		s.since = time.Time{}
 	case s.since.IsZero() && isOwed:
 		s.since = time.Now()
@@ -44,8 +44,8 @@ func (d *dataset) reportStall(r *registry.DatasetReplica) {
 	}
 }
 
-// lacksRoom says that an error may come from a full pool or volume. The same data would fill the next primary.
-func (d *dataset) lacksRoom(err error) bool {
+// lacksSpace says that an error may come from a full pool or volume. The same data would fill the next primary.
+func (d *dataset) lacksSpace(err error) bool {
 	isFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 	return isFull || d.limit.reached || errors.Is(d.replicator.problem(), pool.ErrFull)
 }

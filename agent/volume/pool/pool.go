@@ -56,7 +56,7 @@ func (p *Pool) image() string { return p.Dir + ".img" }
 // on btrfs; empty: the pool is in dir itself, or in a file beside it.
 func Open(dir, disk string) (*Pool, error) { return OpenTaking(dir, disk, diskspace.Client{}) }
 
-// OpenTaking is Open for a pool that takes the room which it lacks from what the machine merely keeps.
+// OpenTaking is Open for a pool that takes the space which it lacks from what the machine merely keeps.
 func OpenTaking(dir, disk string, disks diskspace.Client) (*Pool, error) {
 	p := &Pool{Dir: dir, disk: disk, disks: disks}
 	err := p.open()
@@ -117,7 +117,7 @@ func (p *Pool) format() error {
 	} else if spare < minBytes {
 		return fmt.Errorf("the disk of %s %w; make room there", filepath.Dir(p.Dir), ErrFull)
 	}
-	if err := unix.Fallocate(int(f.Fd()), 0, 0, room{spare: spare}.growth(0)); err != nil {
+	if err := unix.Fallocate(int(f.Fd()), 0, 0, freeSpace{spare: spare}.growth(0)); err != nil {
 		return os.NewSyscallError("fallocate", err)
 	}
 	if err := run("mkfs.btrfs", "--quiet", "--nodiscard", "--metadata", "single", f.Name()); err != nil {

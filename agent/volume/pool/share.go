@@ -12,7 +12,7 @@ import (
 )
 
 // IsDiskShared says that other machines write to this machine's disk, as in a lab, which leaves this
-// mark. Each pool would take half of the room that the others have left, so none takes a share.
+// mark. Each pool would take half of the space that the others have left, so none takes a share.
 func IsDiskShared() bool { return exists("/run/shared-disk") }
 
 // Keep sets the free room for which [Pool.Reserve] grows a file, and which [Pool.Shrink] leaves.
@@ -32,21 +32,21 @@ func (p *Pool) Free() (int64, error) {
 	return free, err
 }
 
-// readDemand is readRoom with the demand. The lock is held.
-func (p *Pool) readDemand() (room, error) {
-	r, err := p.readRoom()
+// readDemand is readSpace with the demand. The lock is held.
+func (p *Pool) readDemand() (freeSpace, error) {
+	r, err := p.readSpace()
 	r.demand = p.demand
 	return r, err
 }
 
-// keeps is the room that must still be free once so many more bytes are written.
-func (r room) keeps(bytes int64) int64 {
+// keeps is the space that must still be free once so many more bytes are written.
+func (r freeSpace) keeps(bytes int64) int64 {
 	return r.demand.Keeps(r.size-r.free+bytes, r.free+r.spare-bytes)
 }
 
-// finishGrowth recovers, once, the room that the file got just before a crash. Neither the disk nor
+// finishGrowth recovers, once, the space that the file got just before a crash. Neither the disk nor
 // the file system has that room. The lock is held.
-func (p *Pool) finishGrowth(r *room) (err error) {
+func (p *Pool) finishGrowth(r *freeSpace) (err error) {
 	if p.isFilled || p.endShrink != nil {
 		return nil
 	}
@@ -61,7 +61,7 @@ func (p *Pool) finishGrowth(r *room) (err error) {
 	return err
 }
 
-// Foresee returns the room of the pool that [Open] would give, and that of the plain volumes in
+// Foresee returns the space of the pool that [Open] would give, and that of the plain volumes in
 // plainDir. It changes nothing.
 func Foresee(dir, disk, plainDir string) (o space.Outlook, err error) {
 	p := &Pool{Dir: dir}

@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
-// wantFree lets the pool settle, and checks the room that a program sees.
+// wantFree lets the pool settle, and checks the space that a program sees.
 func wantFree(t *testing.T, p *Pool, when string, leastMiB, mostMiB int64) {
 	t.Helper()
 	must(t, p.Reserve(0))

@@ -9,10 +9,10 @@ import (
 	"github.com/clusterd/clusterd/agent/linux/diskspace"
 )
 
-// takePause is the least time between two requests for the room that the pool always keeps.
+// takePause is the least time between two requests for the space that the pool always keeps.
 const takePause = 10 * time.Second
 
-// Take asks for so much more room on the machine's disk, before snapshots are deleted for it. With
+// Take asks for so much more space on the machine's disk, before snapshots are deleted for it. With
 // savesData, some would be: then any part of it helps.
 func (p *Pool) Take(ctx context.Context, bytes int64, savesData bool) {
 	if p.device != "" || p.sharesDisk {
@@ -50,7 +50,7 @@ func (p *Pool) takeFor(bytes int64) {
 }
 
 // lack is how much more the machine's disk must have free for a reservation.
-func (r room) lack(bytes int64) int64 {
+func (r freeSpace) lack(bytes int64) int64 {
 	if r.free+max(r.spare, 0) < bytes+minBytes {
 		return bytes + minBytes - r.free - r.spare
 	}

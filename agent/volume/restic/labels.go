@@ -119,8 +119,8 @@ func (s Snapshot) IsEmpty() bool {
 	return known && size == 0
 }
 
-// RoomFor returns how many bytes this machine's restic writes when it restores a snapshot.
-func (r *Repository) RoomFor(ctx context.Context, s Snapshot) (int64, error) {
+// SpaceFor returns how many bytes this machine's restic writes when it restores a snapshot.
+func (r *Repository) SpaceFor(ctx context.Context, s Snapshot) (int64, error) {
 	size, hasSize := s.Size()
 	length, hasLength := s.Length()
 	switch {

@@ -49,7 +49,7 @@ func TestTagsDescribeTheVolume(t *testing.T) {
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	for help, wantMiB := range map[string]int64{"--target": 6 << 10, "--sparse": 0} {
 		succeeds(t, os.WriteFile(bin+"/restic", []byte("#!/bin/sh\necho "+help), 0o755))
-		if room, err := new(Repository).RoomFor(t.Context(), s); room>>20 != wantMiB || err != nil {
+		if room, err := new(Repository).SpaceFor(t.Context(), s); room>>20 != wantMiB || err != nil {
 			t.Errorf("a restic with %s needs %d bytes, %v", help, room, err)
 		}
 	}

@@ -47,7 +47,7 @@ func (d Dirs) Install(m Mount, bytes int64, fill func(dir string) error) (kept [
 	if err := os.RemoveAll(staging); err != nil {
 		return nil, err
 	}
-	if err := checkRoom(parent, bytes); err != nil {
+	if err := checkSpace(parent, bytes); err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(staging) // the next attempt removes what stays
@@ -69,7 +69,7 @@ func (d Dirs) Install(m Mount, bytes int64, fill func(dir string) error) (kept [
 	return kept, atomicfile.SyncFS(place) // the other machine is about to delete its copy
 }
 
-func checkRoom(dir string, bytes int64) error {
+func checkSpace(dir string, bytes int64) error {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
 		return err

@@ -34,7 +34,7 @@ type overviewPage struct {
 
 type machineCard struct {
 	overview.Machine
-	Room  room
+	Room  freeResources
 	Named bool
 }
 
@@ -111,8 +111,8 @@ func severityOf(p attention.Problem) overview.State {
 	return overview.State{Word: "Warning", Grade: overview.Warn}
 }
 
-// room is what a machine has free.
-type room struct {
+// freeResources is what a machine has free.
+type freeResources struct {
 	Memory, MemoryUsed uint64 // bytes that are free, and the percentage that is not
 	CPUs               float64
 	CPUUsed            int // percent
@@ -122,15 +122,15 @@ type room struct {
 }
 
 // watchRooms returns a function for the room of machines. CPU takes two answers.
-func watchRooms(v *visit) func([]registry.MachineID) map[registry.MachineID]room {
-	var before map[registry.MachineID]room
-	return slowly(v, 3*time.Second, func(ctx context.Context, ids []registry.MachineID) map[registry.MachineID]room {
+func watchRooms(v *visit) func([]registry.MachineID) map[registry.MachineID]freeResources {
+	var before map[registry.MachineID]freeResources
+	return slowly(v, 3*time.Second, func(ctx context.Context, ids []registry.MachineID) map[registry.MachineID]freeResources {
 		if len(ids) == 0 {
 			return nil
 		}
 		call := api.UsageCall.With("units", "no").With("machine", output.Map(ids, func(id registry.MachineID) string { return string(id) })...)
 		all, _ := call.Do(ctx, v.client, api.None{}) // the machines then show no figures
-		now := map[registry.MachineID]room{}
+		now := map[registry.MachineID]freeResources{}
 		for _, u := range all {
 			if u.MemoryTotal > 0 {
 				now[u.Machine] = roomOf(u, before[u.Machine].usage)
@@ -141,9 +141,9 @@ func watchRooms(v *visit) func([]registry.MachineID) map[registry.MachineID]room
 	})
 }
 
-func roomOf(u, before api.Usage) room {
+func roomOf(u, before api.Usage) freeResources {
 	used := min(u.Memory, u.MemoryTotal)
-	r := room{Memory: u.MemoryTotal - used, MemoryUsed: 100 * used / u.MemoryTotal, Disks: output.Map(u.Disks, diskOf), usage: u}
+	r := freeResources{Memory: u.MemoryTotal - used, MemoryUsed: 100 * used / u.MemoryTotal, Disks: output.Map(u.Disks, diskOf), usage: u}
 	if busy, known := (reading{u.CPU, u.Uptime}).coresSince(reading{before.CPU, before.Uptime}); known {
 		busy = min(busy, float64(u.CPUs))
 		r.HasCPU = true

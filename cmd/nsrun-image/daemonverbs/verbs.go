@@ -19,12 +19,12 @@ import (
 
 // Verbs is what the verbs work with.
 type Verbs struct {
-	Store  *image.Store
-	Policy *image.Policy
-	Room   diskspace.Client
-	Admit  func(context.Context, *image.Image) error
-	Stdin  io.Reader
-	Stdout io.Writer
+	Store     *image.Store
+	Policy    *image.Policy
+	FreeSpace diskspace.Client
+	Admit     func(context.Context, *image.Image) error
+	Stdin     io.Reader
+	Stdout    io.Writer
 }
 
 // Run carries out one of these:
@@ -62,9 +62,9 @@ func (v Verbs) Run(ctx context.Context, args []string) error {
 	if err := errors.Join(v.Policy.Check(ref), v.Policy.CheckArchive()); err != nil {
 		return err
 	}
-	v.Room.Image = ref.String()
-	v.Room.Sets = args[2:]
-	return parcel.Receiver{Store: v.Store, Room: v.Room, Pushed: true, Admit: v.Admit}.Receive(ctx, ref, v.Stdin)
+	v.FreeSpace.Image = ref.String()
+	v.FreeSpace.Sets = args[2:]
+	return parcel.Receiver{Store: v.Store, FreeSpace: v.FreeSpace, Pushed: true, Admit: v.Admit}.Receive(ctx, ref, v.Stdin)
 }
 
 // evict prints the names of the images that it has removed.

@@ -711,7 +711,7 @@ var mutants = []mutant{
 	{
 		what: "a full holder is replaced",
 		file: "agent/service/replicator/stall.go",
-		old:  ", d.lacksRoom(problem):",
+		old:  ", d.lacksSpace(problem):",
 		new:  ":",
 		seed: 1,
 		tale: stalls,

@@ -37,6 +37,6 @@ type NewVolumes struct {
 
 // Outlook is what a plan needs to know of a machine's disks.
 type Outlook struct {
-	Room   *space.Outlook    `json:"room,omitempty"`   // nil: not known
-	Docker map[string]string `json:"docker,omitempty"` // by name, the directories of docker's volumes with files
+	FreeSpace *space.Outlook    `json:"room,omitempty"`   // nil: not known
+	Docker    map[string]string `json:"docker,omitempty"` // by name, the directories of docker's volumes with files
 }

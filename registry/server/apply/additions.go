@@ -14,7 +14,7 @@ import (
 )
 
 // checkAdditions refuses a deployer's volume that would get the copies or backups
-// of an operator's group without a grant. It would take room on the standbys and in the repository.
+// of an operator's group without a grant. It would take space on the standbys and in the repository.
 func (c *changeSet) checkAdditions(p *status.Snapshot, set string, steps []step) error {
 	before := unitRecords{}
 	for name, u := range p.StoredUnits() {

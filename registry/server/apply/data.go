@@ -38,8 +38,8 @@ func (c *changeSet) noteData(
 	if change.Pair != nil {
 		change.Pair.Foresee = h.Foresee.machines(ctx, whole, c.scenario(whole.View, steps, change.After), change)
 	}
-	change.Room = h.askRoom(ctx, whole)
-	change.Rooms = h.askRooms(ctx, whole)
+	change.FreeSpace = h.askSpace(ctx, whole)
+	change.Rooms = h.askSpaces(ctx, whole)
 	if c.seesDocker(caller) {
 		change.InDocker = func(names []string) forecast.DockerVolumes { return h.askDocker(ctx, whole, names) }
 	}

@@ -9,13 +9,13 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-// checkGivenUp refuses a new version whose image was given up for lack of room: the unit would stop,
+// checkGivenUp refuses a new version whose image was given up for lack of space: the unit would stop,
 // and not start again. A plan only warns, unless it goes back: apply pushes what it builds afterwards.
 func (c *changeSet) checkGivenUp(p *status.Snapshot, old, next *registry.Unit, goesBack bool, s *step) error {
 	if next.Target == registry.Target_GONE || old != nil && registry.SameVersion(old, next) {
 		return nil
 	}
-	if goesBack && p.HasPushedOrPulled() { // see images.Room.GiveUp
+	if goesBack && p.HasPushedOrPulled() { // see images.Eviction.GiveUp
 		s.preconditions = append(s.preconditions, p.View.Unchanged(registry.LastImageKey))
 	}
 	gone := images.FindGivenUp(p, s.name, next.Set, next)

@@ -17,8 +17,8 @@ import (
 	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
-// askRoom makes the Room of a forecast. Each machine is asked once.
-func (h Applier) askRoom(ctx context.Context, p *status.Snapshot) func(string) (space.Outlook, bool) {
+// askSpace makes the Room of a forecast. Each machine is asked once.
+func (h Applier) askSpace(ctx context.Context, p *status.Snapshot) func(string) (space.Outlook, bool) {
 	rooms := map[registry.MachineID]*space.Outlook{}
 	return func(volume string) (space.Outlook, bool) {
 		v, err := p.FindVolume(volume, "", "")
@@ -26,7 +26,7 @@ func (h Applier) askRoom(ctx context.Context, p *status.Snapshot) func(string) (
 			return space.Outlook{}, false
 		}
 		if _, asked := rooms[v.Machine]; !asked {
-			rooms[v.Machine] = h.askOutlook(ctx, p, v.Machine, nil).Room
+			rooms[v.Machine] = h.askOutlook(ctx, p, v.Machine, nil).FreeSpace
 		}
 		if rooms[v.Machine] == nil {
 			return space.Outlook{}, false
@@ -79,13 +79,13 @@ func (h Applier) askDocker(ctx context.Context, p *status.Snapshot, names []stri
 	return found
 }
 
-// askRooms makes the Rooms of a forecast. The machines are asked once.
-func (h Applier) askRooms(ctx context.Context, p *status.Snapshot) func() map[string]space.Outlook {
+// askSpaces makes the Rooms of a forecast. The machines are asked once.
+func (h Applier) askSpaces(ctx context.Context, p *status.Snapshot) func() map[string]space.Outlook {
 	return sync.OnceValue(func() map[string]space.Outlook {
 		rooms := map[string]space.Outlook{}
 		for id, answer := range h.askOutlooks(ctx, p, nil) {
-			if answer.Room != nil && p.Machine(id).Record.GetFacts()[registry.FactPool] == registry.PoolBtrfs {
-				rooms[p.Called(id)] = *answer.Room
+			if answer.FreeSpace != nil && p.Machine(id).Record.GetFacts()[registry.FactPool] == registry.PoolBtrfs {
+				rooms[p.Called(id)] = *answer.FreeSpace
 			}
 		}
 		return rooms
@@ -116,7 +116,7 @@ func (h Applier) askOutlooks(ctx context.Context, p *status.Snapshot, volumes []
 	return answers
 }
 
-// askOutlook returns nothing for a machine that is away. The plan then says that the room
+// askOutlook returns nothing for a machine that is away. The plan then says that the space
 // is not known, or only that the volumes start empty.
 func (h Applier) askOutlook(ctx context.Context, p *status.Snapshot, m registry.MachineID, of []string) paths.Outlook {
 	client, err := h.Peer(p, m)

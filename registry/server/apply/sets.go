@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// checkSets judges what no single text shows: what a deployer's change removes, how much room it
+// checkSets judges what no single text shows: what a deployer's change removes, how much space it
 // takes, and what an operator's change entrusts to deployers.
 func (c *changeSet) checkSets(p *status.Snapshot, steps []step, caller handler.Caller) error {
 	if !caller.IsDeployer() {

@@ -87,7 +87,7 @@ func (h handlers) planPush(r *handler.Request, in api.ImagePush) (*api.ImagePush
 	if err != nil {
 		return nil, err
 	}
-	if err := roomFor(p, r.Caller, record).Check(1); err != nil {
+	if err := spaceFor(p, r.Caller, record).Check(1); err != nil {
 		return nil, err
 	}
 	all, _ := images.WithMachines(p.View)
@@ -167,7 +167,7 @@ func (h handlers) push(r *handler.Request, in api.ImagePush) error {
 				cancel(api.NoAnswer("it has stopped answering; try again, and another machine is chosen"))
 			}
 		}()
-		upload := &quota.Upload{From: parcel, Room: roomFor(p, r.Caller, record)}
+		upload := &quota.Upload{From: parcel, Room: spaceFor(p, r.Caller, record)}
 		delivery := calls.ImageDelivery{Image: ref.String(), Sets: record.DeployerSets}
 		if err := api.SendArchive(sending, client, calls.LocalReceiveImageCall, delivery, upload); err != nil {
 			if refused := upload.Room.Check(upload.Sent.Load()); refused != nil {
@@ -203,7 +203,7 @@ func awaitLoss(ctx context.Context, every time.Duration, reachable func() bool) 
 func (h handlers) add(ctx context.Context, caller handler.Caller, record *registry.Image, has ...registry.MachineID) error {
 	id := images.ID(record)
 	_, err := h.Update(ctx, func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, _ error) {
-		if err := checkRoom(p, caller, record); err != nil {
+		if err := checkSpace(p, caller, record); err != nil {
 			return nil, nil, err
 		}
 		record.AddedUnixMs, record.UnusedUnixMs, record.Number = h.Now().UnixMilli(), h.Now().UnixMilli(), 1
@@ -226,18 +226,18 @@ func (h handlers) add(ctx context.Context, caller handler.Caller, record *regist
 	return err
 }
 
-// roomFor returns the room for a push. Only deployers are limited.
-func roomFor(p *status.Snapshot, caller handler.Caller, record *registry.Image) quota.Push {
+// spaceFor returns the space for a push. Only deployers are limited.
+func spaceFor(p *status.Snapshot, caller handler.Caller, record *registry.Image) quota.Push {
 	if !caller.IsDeployer() || !record.IsPushed() {
 		return quota.Push{}
 	}
 	return quota.PushOf(p.View, record)
 }
 
-// checkRoom refuses a new record beyond the set's limits. Another push may have ended since this one began.
-func checkRoom(p *status.Snapshot, caller handler.Caller, record *registry.Image) error {
+// checkSpace refuses a new record beyond the set's limits. Another push may have ended since this one began.
+func checkSpace(p *status.Snapshot, caller handler.Caller, record *registry.Image) error {
 	if _, known := p.View.Get(registry.ImageKey(images.ID(record))); known || !caller.IsDeployer() {
 		return nil
 	}
-	return cmp.Or(roomFor(p, caller, record).Check(record.SentBytes), quota.CheckRecords(p.View, record.Set, uint64(len(registry.Encode(record))), 0))
+	return cmp.Or(spaceFor(p, caller, record).Check(record.SentBytes), quota.CheckRecords(p.View, record.Set, uint64(len(registry.Encode(record))), 0))
 }

@@ -22,7 +22,7 @@ import (
 type Store interface {
 	// Survey says what a copy of a volume needs, and Room what this machine has for one.
 	Survey(ctx context.Context, name string) (api.VolumeSurvey, error)
-	Room(ctx context.Context, name string, attributes []string) (api.VolumeRoom, error)
+	FreeSpace(ctx context.Context, name string, attributes []string) (api.VolumeRoom, error)
 	// Send writes a volume to w, except for the parts that the receiver already has.
 	Send(ctx context.Context, name string, read api.VolumeRead, w io.Writer) error
 	// Take makes a volume of what fetch gets from another machine's Send.
@@ -140,12 +140,12 @@ func (h handlers) surveyVolume(r *handler.Request) error {
 	return answerSlowly(r, func(ctx context.Context) (api.VolumeSurvey, error) { return h.store.Survey(ctx, name) })
 }
 
-func (h handlers) volumeRoom(r *handler.Request, in api.VolumeRoomRequest) error {
+func (h handlers) volumeSpace(r *handler.Request, in api.VolumeRoomRequest) error {
 	name, err := h.localVolume(r)
 	if err != nil {
 		return err
 	}
-	return answerSlowly(r, func(ctx context.Context) (api.VolumeRoom, error) { return h.store.Room(ctx, name, in.Attributes) })
+	return answerSlowly(r, func(ctx context.Context) (api.VolumeRoom, error) { return h.store.FreeSpace(ctx, name, in.Attributes) })
 }
 
 // fetchVolume reads a volume from the machine that has offered it, in requests of at most bodyMax bytes.

@@ -56,7 +56,7 @@ func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, st
 		handler.Action(calls.LocalRemoveVolumeCall, h.dropVolume),
 		handler.Action(calls.LocalOfferVolumeCall, h.offerVolume),
 		handler.Raw(calls.LocalSurveyVolumeCall, h.surveyVolume),
-		handler.Stream(calls.LocalVolumeRoomCall, h.volumeRoom),
+		handler.Stream(calls.LocalVolumeSpaceCall, h.volumeSpace),
 		handler.Action(calls.LocalHaveVolumeCall, h.haveVolume),
 		handler.Stream(calls.LocalReadVolumeCall, h.readVolume),
 		handler.Stream(calls.LocalTakeVolumeCall, h.receiveVolume),
@@ -314,11 +314,11 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 			continue
 		}
 		ask := api.VolumeRoomRequest{Attributes: slices.Sorted(maps.Keys(survey.Attributes))}
-		room, err := api.DoSlowly(ctx, taker, calls.LocalVolumeRoomCall.At(v.Name), ask)
+		room, err := api.DoSlowly(ctx, taker, calls.LocalVolumeSpaceCall.At(v.Name), ask)
 		if err != nil {
 			return nil, t.targetError(v, err)
 		}
-		copies = append(copies, volumemove.Replica{Name: v.Name, Survey: survey, Room: room})
+		copies = append(copies, volumemove.Replica{Name: v.Name, Survey: survey, FreeSpace: room})
 	}
 	return volumemove.CheckCopies(copies, t.target(), t.request.DropAttributes)
 }

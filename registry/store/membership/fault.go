@@ -11,12 +11,12 @@ import (
 // Fault is why this machine's etcd member doesn't run. The machine goes on as an ordinary
 // one meanwhile, through the other control machines' gates, so that its units stay.
 type Fault struct {
-	Reason    string // for operators; empty: nothing to report
-	Since     time.Time
-	Unfit     bool   // the cause isn't lack of room, so the member's data is not trusted
-	RoomBytes uint64 // bytes that must be free for the next try; 0: the usual amount
-	Tries     int    // to start a new member
-	Lost      uint64 // the member that was given up; it is reported for a while, so that this machine gets its place back
+	Reason     string // for operators; empty: nothing to report
+	Since      time.Time
+	Unfit      bool   // the cause isn't lack of space, so the member's data is not trusted
+	SpaceBytes uint64 // bytes that must be free for the next try; 0: the usual amount
+	Tries      int    // to start a new member
+	Lost       uint64 // the member that was given up; it is reported for a while, so that this machine gets its place back
 }
 
 // DiskFull is the Reason of a fault that ends once there is room.
@@ -32,7 +32,7 @@ func (f Fault) IsSet() bool { return f.Reason != "" || f.Unfit }
 func FaultOf(why string, now time.Time) Fault {
 	switch {
 	case strings.Contains(why, "no space left on device"), strings.Contains(why, "disk quota exceeded"):
-		return Fault{Reason: DiskFull, Since: now, RoomBytes: grownRoom}
+		return Fault{Reason: DiskFull, Since: now, SpaceBytes: grownRoom}
 	case strings.Contains(why, "tocommit"): // raft: the leader knows that this member had more entries
 		why = "its data was restored to an older state"
 	}
@@ -45,7 +45,7 @@ type Local struct {
 	Answered bool             // the registry has answered
 	Record   *registry.Member // the registry's record of it; nil: there is none
 	HasData  bool
-	HasRoom  bool
+	HasSpace bool
 	Fault    Fault
 	Now      time.Time
 }
@@ -54,14 +54,14 @@ type Local struct {
 type Action string
 
 const (
-	Wait         Action = "wait"
-	ReportNoRoom Action = "say that there is no room"
-	StartNew     Action = "start a new member"
-	Resume       Action = "start the member with its data"
-	GiveUp       Action = "ask for the member to be replaced"
-	PutAside     Action = "put the data aside"
-	ClearFault   Action = "be a machine like all others"
-	StayOrdinary Action = "be an ordinary machine"
+	Wait          Action = "wait"
+	ReportNoSpace Action = "say that there is no room"
+	StartNew      Action = "start a new member"
+	Resume        Action = "start the member with its data"
+	GiveUp        Action = "ask for the member to be replaced"
+	PutAside      Action = "put the data aside"
+	ClearFault    Action = "be a machine like all others"
+	StayOrdinary  Action = "be an ordinary machine"
 )
 
 const (
@@ -81,9 +81,9 @@ func (s Local) Next() Action {
 		switch {
 		case s.Answered && (s.Record == nil || s.Fault.Lost != 0 && !givenUp):
 			return PutAside
-		case !s.HasRoom:
-			return ReportNoRoom
-		case !s.Fault.Unfit && (s.Fault.RoomBytes == 0 || sickFor >= othersSilent): // a write may fail though there seems to be room
+		case !s.HasSpace:
+			return ReportNoSpace
+		case !s.Fault.Unfit && (s.Fault.SpaceBytes == 0 || sickFor >= othersSilent): // a write may fail though there seems to be room
 			return Resume
 		case !s.Fault.Unfit:
 			return Wait
@@ -97,14 +97,14 @@ func (s Local) Next() Action {
 	switch {
 	case !s.Answered, givenUp: // also true for the records of an outside etcd, which have no id
 		return Wait
-	case s.Record == nil && s.HasRoom && sickFor >= replaceLimit:
+	case s.Record == nil && s.HasSpace && sickFor >= replaceLimit:
 		return ClearFault
 	case s.Record == nil:
 		return StayOrdinary
 	case s.Record.Promoted: // it has voted, and has lost the record of its votes
 		return GiveUp
-	case !s.HasRoom:
-		return ReportNoRoom
+	case !s.HasSpace:
+		return ReportNoSpace
 	case s.Fault.Unfit && s.Fault.Lost == 0 && sickFor < replaceLimit: // it didn't start; the leader chooses another
 		return Wait
 	}

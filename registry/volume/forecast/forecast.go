@@ -40,9 +40,9 @@ type Change struct {
 	Changed       map[unit.Name]bool
 
 	// These ask machines, so they are called only for a change that needs them. Each may be nil.
-	Room     func(volume string) (_ space.Outlook, known bool) // on the machine of a stored volume
-	Rooms    func() map[string]space.Outlook                   // of the machines with pools that answer, by host name
-	InDocker func(volumes []string) DockerVolumes
+	FreeSpace func(volume string) (_ space.Outlook, known bool) // on the machine of a stored volume
+	Rooms     func() map[string]space.Outlook                   // of the machines with pools that answer, by host name
+	InDocker  func(volumes []string) DockerVolumes
 }
 
 // Stored is a volume that exists.
@@ -93,7 +93,7 @@ func Effects(c Change) (effects []api.DataEffect) {
 		f.compareHostNames(name, f.before.volumes[name], f.after.volumes[name])
 		f.warnOfPorts(name, f.before.volumes[name], f.after.volumes[name])
 	}
-	f.compareRoom(names)
+	f.compareSpace(names)
 	f.warnOfMissingBackups()
 	f.warnOfUnreported()
 	f.warnOfOverlaps()

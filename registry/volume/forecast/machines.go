@@ -61,9 +61,9 @@ func (v volume) reserved() int64 {
 	return v.group.DataFree()
 }
 
-// compareRoom warns when the program of an existing volume will see less free room than before, or
+// compareSpace warns when the program of an existing volume will see less free room than before, or
 // than it reserves. Some programs then refuse their own data.
-func (f *forecast) compareRoom(names []string) {
+func (f *forecast) compareSpace(names []string) {
 	for _, name := range names {
 		was := f.before.volumes[name]
 		is := f.after.volumes[name]
@@ -72,21 +72,21 @@ func (f *forecast) compareRoom(names []string) {
 		if asksMore && is.reserved() > 0 && f.Rooms != nil {
 			f.warnOfOtherPools(name, is)
 		}
-		if !exists || !is.used() || f.Room == nil {
+		if !exists || !is.used() || f.FreeSpace == nil {
 			continue
 		}
 		entersPool := stored.Copies == 0 && was.copies == 0 && is.copies > 0
 		if entersPool || was.reserved() != is.reserved() {
-			f.warnOfRoom(name, entersPool, was.reserved(), is.reserved())
+			f.warnOfSpace(name, entersPool, was.reserved(), is.reserved())
 		}
 	}
 }
 
-func (f *forecast) warnOfRoom(name string, entersPool bool, hadBytes, reservedBytes int64) {
+func (f *forecast) warnOfSpace(name string, entersPool bool, hadBytes, reservedBytes int64) {
 	const fix = "; if the program sizes itself by free room, reserve enough with DataFree="
 	size := func(bytes int64) string { return phrase.Size(uint64(bytes)) }
 	primary := f.Stored[name].Primary
-	room, known := f.Room(name)
+	room, known := f.FreeSpace(name)
 	before := room.Visible(hadBytes)
 	if entersPool {
 		before = room.PlainBytes
@@ -106,7 +106,7 @@ func (f *forecast) warnOfRoom(name string, entersPool bool, hadBytes, reservedBy
 }
 
 // warnOfOtherPools names the machines that can't keep a volume's reservation: its standbys, and those
-// that may get a new copy. warnOfRoom judges the primary.
+// that may get a new copy. warnOfSpace judges the primary.
 func (f *forecast) warnOfOtherPools(name string, is volume) {
 	stored, exists := f.Stored[name]
 	standbys := stored.Standbys[:min(len(stored.Standbys), max(is.copies-1, 0))]

@@ -24,7 +24,7 @@ func TestThePlanWarnsOfLessRoom(t *testing.T) {
 		{"", "Copies=2", space.Outlook{}, "may fall"},
 	} {
 		c := Change{Before: units(t, db+tt.before), After: units(t, db+tt.after), Stored: stored("pgdata"), Pools: 3}
-		c.Room = func(string) (space.Outlook, bool) { return tt.room, tt.room.PlainBytes > 0 }
+		c.FreeSpace = func(string) (space.Outlook, bool) { return tt.room, tt.room.PlainBytes > 0 }
 		got := said(c)
 		if !strings.Contains(got, tt.want) || strings.Contains(got, "!") != (tt.want != "") {
 			t.Errorf("from %q to %q: got %q, want %q", tt.before, tt.after, got, tt.want)

@@ -29,7 +29,7 @@ func (d Demand) Largest(limitBytes int64) (largest int64) {
 	return largest
 }
 
-// Keeps returns the free room for which a pool in a file grows. totalBytes is the room that it would
+// Keeps returns the free room for which a pool in a file grows. totalBytes is the space that it would
 // have with all the spare room of its disk. A reservation beyond that counts for nothing: it would
 // fill the disk, and still not be met.
 func (d Demand) Keeps(usedBytes, totalBytes int64) int64 {
@@ -41,7 +41,7 @@ func (d Demand) Keeps(usedBytes, totalBytes int64) int64 {
 	return max(bytes, d.Largest(totalBytes))
 }
 
-// Outlook is the room that a machine has for volumes, whether or not it has made its pool yet.
+// Outlook is the space that a machine has for volumes, whether or not it has made its pool yet.
 type Outlook struct {
 	PlainBytes int64 `json:"plainBytes"` // free for a volume outside the pool
 	UsedBytes  int64 `json:"usedBytes"`  // in the pool

@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	// LowBytes is the room below which a pool gives up snapshots.
+	// LowBytes is the space below which a pool gives up snapshots.
 	LowBytes = 512 << 20
 	// WorthBytes is the least for which a dataset loses any.
 	WorthBytes = 16 << 20
-	// OtherFiles is reported for a pool that is short of room, though its datasets together take
+	// OtherFiles is reported for a pool that is short of space, though its datasets together take
 	// less than WorthBytes.
 	OtherFiles = "its volumes are small, so other files have taken the room"
 )
 
-// Expendable returns those of the sorted snapshots that may be deleted for room, in that order: the
+// Expendable returns those of the sorted snapshots that may be deleted for space, in that order: the
 // oldest first. Manual ones stay, and so do those that undo the last release and the last restore.
 func Expendable(all []history.Snapshot) (found []history.Snapshot) {
 	hasNewer := map[history.Kind]bool{history.Hourly: true, history.Daily: true}

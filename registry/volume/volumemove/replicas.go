@@ -8,9 +8,9 @@ import (
 
 // Replica is what the two machines say about the copy of a volume.
 type Replica struct {
-	Name   string
-	Survey api.VolumeSurvey
-	Room   api.VolumeRoom
+	Name      string
+	Survey    api.VolumeSurvey
+	FreeSpace api.VolumeRoom
 }
 
 // CheckCopies returns an error if the target can't take all the volumes whole. The notes say what
@@ -21,7 +21,7 @@ func CheckCopies(copies []Replica, target string, dropAttributes bool) (notes []
 	for _, c := range copies {
 		name := c.Name
 		survey := c.Survey
-		for _, kind := range c.Room.Unsupported {
+		for _, kind := range c.FreeSpace.Unsupported {
 			lost := fmt.Sprintf("volume %s: the disk of %s can't store the attributes %s, for example of the file %s", name, target, kind, survey.Attributes[kind])
 			if !dropAttributes {
 				return nil, api.Conflict("%s; %s", lost, api.DropAttributesAdvice)
@@ -29,13 +29,13 @@ func CheckCopies(copies []Replica, target string, dropAttributes bool) (notes []
 			notes = append(notes, lost+"; they are left out")
 		}
 		names = append(names, name)
-		bytes += max(0, survey.DiskBytes-c.Room.ArrivedBytes)
-		files += max(0, survey.Files-c.Room.ArrivedFiles)
+		bytes += max(0, survey.DiskBytes-c.FreeSpace.ArrivedBytes)
+		files += max(0, survey.Files-c.FreeSpace.ArrivedFiles)
 		const advice = "free disk space there, or choose another machine"
-		if free := c.Room.FreeBytes; free >= 0 && bytes > free {
+		if free := c.FreeSpace.FreeBytes; free >= 0 && bytes > free {
 			return nil, api.Conflict("%s has too little space for %s: %d MiB are needed, and %d MiB are available; %s", target, list(names), (bytes+1<<20-1)>>20, free>>20, advice)
 		}
-		if free := c.Room.FreeFiles; free >= 0 && files > free {
+		if free := c.FreeSpace.FreeFiles; free >= 0 && files > free {
 			return nil, api.Conflict("%s has too little space for %s: %d inodes are needed, and %d are available; %s", target, list(names), files, free, advice)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 // Space is the part of [Pool] that shares its room.
 type Space interface {
-	Room() (int64, error)
+	FreeSpace() (int64, error)
 	Take(ctx context.Context, bytes int64, savesData bool)
 	Keep(space.Demand)
 	Free() (int64, error)

@@ -26,7 +26,7 @@ type Disk struct {
 	Counting atomic.Bool
 	// Demand is the free room that the replicator has last asked for.
 	Demand atomic.Pointer[space.Demand]
-	// ImageBytes is the room that the machine merely keeps, and that the pool can take.
+	// ImageBytes is the space that the machine merely keeps, and that the pool can take.
 	ImageBytes atomic.Int64
 
 	mu          sync.Mutex
@@ -241,7 +241,7 @@ func (d *Disk) Sync() {
 func (d *Disk) Write(path, text string, sync bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.checkRoom(path); err != nil {
+	if err := d.checkSpace(path); err != nil {
 		return err
 	}
 	err := writeFile(path, text)
@@ -266,7 +266,7 @@ func (d *Disk) Break() {
 	d.broken = true
 }
 
-// Resize sets the pool's size; with 0 it is full. Only data that is durable takes room.
+// Resize sets the pool's size; with 0 it is full. Only data that is durable takes space.
 func (d *Disk) Resize(sizeBytes int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -298,7 +298,7 @@ func (d *Disk) checkWritable(path string) error {
 	return nil
 }
 
-func (d *Disk) checkRoom(path string) error {
+func (d *Disk) checkSpace(path string) error {
 	if d.inPool(path) && d.freeBytes() == 0 {
 		return &fs.PathError{Op: "write", Path: path, Err: unix.ENOSPC}
 	}

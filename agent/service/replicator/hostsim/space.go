@@ -28,13 +28,13 @@ func bytesOf(text string) int64 {
 // LongName stands for a name that makes its path too long for a stream.
 const LongName = "too-long"
 
-func (s storage) Room() (bytes int64, err error) {
+func (s storage) FreeSpace() (bytes int64, err error) {
 	s.Disk.mu.Lock()
 	defer s.Disk.mu.Unlock()
 	return s.freeBytes(), nil
 }
 
-// Take adds the room of all the machine's images to the pool.
+// Take adds the space of all the machine's images to the pool.
 func (s storage) Take(context.Context, int64, bool) {
 	s.Disk.mu.Lock()
 	defer s.Disk.mu.Unlock()
@@ -44,7 +44,7 @@ func (s storage) Take(context.Context, int64, bool) {
 // Keep only notes the demand: a simulated pool has a disk of its own.
 func (s storage) Keep(d space.Demand) { s.Demand.Store(&d) }
 
-func (s storage) Free() (int64, error)                 { return s.Room() }
+func (s storage) Free() (int64, error)                 { return s.FreeSpace() }
 func (s storage) Reclaim(context.Context) error        { return s.SyncFS(s.pool) }
 func (s storage) Shrink(context.Context) (bool, error) { return false, nil }
 func (s storage) TidyQuotas() error                    { return nil }

@@ -39,10 +39,10 @@ func (s storage) change(operation, path string, work func() error) error {
 	})
 }
 
-// add is change for an operation that needs room.
+// add is change for an operation that needs space.
 func (s storage) add(operation, path string, work func() error) error {
 	return s.do(operation, path, func() error {
-		if err := s.checkRoom(path); err != nil {
+		if err := s.checkSpace(path); err != nil {
 			return err
 		}
 		return work()

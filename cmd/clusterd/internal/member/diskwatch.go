@@ -20,7 +20,7 @@ const (
 
 // diskWarning is what the cluster is told of this machine's disk.
 type diskWarning struct {
-	percent uint32 // 0: it has room
+	percent uint32 // 0: it has space
 	inodes  bool
 	users   string
 }

@@ -116,10 +116,10 @@ func (s *Supervisor) Reconcile(ctx context.Context, read bool, own *registry.Mem
 		f.Reason = "it exited unexpectedly"
 		s.setFault(f)
 	}
-	local := membership.Local{Answered: read, Record: own, HasData: etcd.Initialised(dir), HasRoom: s.hasRoom(f.RoomBytes), Fault: f, Now: time.Now()}
+	local := membership.Local{Answered: read, Record: own, HasData: etcd.Initialised(dir), HasSpace: s.hasSpace(f.SpaceBytes), Fault: f, Now: time.Now()}
 	switch local.Next() {
-	case membership.ReportNoRoom:
-		s.setFault(membership.Fault{Reason: membership.DiskFull, Since: f.Since, RoomBytes: f.RoomBytes})
+	case membership.ReportNoSpace:
+		s.setFault(membership.Fault{Reason: membership.DiskFull, Since: f.Since, SpaceBytes: f.SpaceBytes})
 	case membership.StartNew:
 		s.setFault(membership.Fault{Lost: f.Lost, Since: f.Since, Tries: f.Tries + 1})
 		var member *etcd.Member
@@ -166,7 +166,7 @@ func (s *Supervisor) Reconcile(ctx context.Context, read bool, own *registry.Mem
 func (s *Supervisor) Resume(ctx context.Context) (*etcd.Member, error) {
 	switch {
 	case s.Fault().IsSet():
-	case !s.hasRoom(0): // etcd would end the whole process
+	case !s.hasSpace(0): // etcd would end the whole process
 		s.setFault(membership.Fault{Reason: membership.DiskFull, Since: time.Now()})
 	default:
 		member, err := s.start(ctx, nil)
@@ -221,17 +221,17 @@ func (s *Supervisor) ReportCondition() {
 }
 
 const (
-	roomBytesMin = 16 << 20 // must be free for the etcd member to start
-	joinTries    = 15       // two seconds apart; then a new member counts as one that doesn't start
+	spaceBytesMin = 16 << 20 // must be free for the etcd member to start
+	joinTries     = 15       // two seconds apart; then a new member counts as one that doesn't start
 	// leaveLimit is how long the others may take to record that they have removed this member,
 	// which ends it. That takes an election if this machine led.
 	leaveLimit = 20 * time.Second
 )
 
-// hasRoom says whether the etcd member has roomBytesMin on its disk, and at least so many bytes.
-func (s *Supervisor) hasRoom(bytes uint64) bool {
+// hasSpace says whether the etcd member has spaceBytesMin on its disk, and at least so many bytes.
+func (s *Supervisor) hasSpace(bytes uint64) bool {
 	disk, err := s.disk()
-	return err != nil || disk.FreeBytes >= max(bytes, roomBytesMin) // the code that writes there reports what is wrong
+	return err != nil || disk.FreeBytes >= max(bytes, spaceBytesMin) // the code that writes there reports what is wrong
 }
 
 // disk is the one that the etcd member writes to, or would.

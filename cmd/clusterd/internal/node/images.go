@@ -18,10 +18,10 @@ func (d *daemon) newExchange(machines handler.Peers) (*peers.Exchange, error) {
 		Sources: func(ctx context.Context, in api.ImageName) (api.ImageSources, error) {
 			return identity.CallControl(ctx, d.certificates, calls.ImageSourcesCall, in)
 		},
-		Rank: func(ctx context.Context, in calls.RoomQuery) (calls.ImageRanking, error) {
+		Rank: func(ctx context.Context, in calls.EvictionQuery) (calls.ImageRanking, error) {
 			return identity.CallControl(ctx, d.certificates, calls.RankImagesCall, in)
 		},
-		GiveUp: func(ctx context.Context, in calls.RoomQuery) error {
+		GiveUp: func(ctx context.Context, in calls.EvictionQuery) error {
 			_, err := identity.CallControl(ctx, d.certificates, calls.GiveUpImagesCall, in)
 			return err
 		},

@@ -101,8 +101,8 @@ func stayingReleases(record *registry.Set) (staying []*registry.Release) {
 	return append(staying, apps.Waiting(record)...)
 }
 
-// Room judges which images may give way on a machine that lacks room. It reads all units and releases.
-type Room struct {
+// Eviction judges which images may give way on a machine that lacks space. It reads all units and releases.
+type Eviction struct {
 	p        *status.Snapshot
 	records  []*Record
 	mentions map[run.Image][]Mention
@@ -113,9 +113,9 @@ type Room struct {
 	placed  map[unit.Name]bool // on any machine
 }
 
-// RoomOf returns the judge for a machine.
-func RoomOf(p *status.Snapshot, m registry.MachineID) *Room {
-	r := &Room{p: p, machine: m, mentions: mentionsOf(p)}
+// EvictionOf returns the judge for a machine.
+func EvictionOf(p *status.Snapshot, m registry.MachineID) *Eviction {
+	r := &Eviction{p: p, machine: m, mentions: mentionsOf(p)}
 	r.records, _ = WithMachines(p.View)
 	r.units = map[unit.Name]bool{}
 	r.sets = map[string]bool{}
@@ -159,14 +159,14 @@ func (v Verdict) Compare(other Verdict) int {
 	return cmp.Or(byKind, cmp.Compare(v.lastUse(), other.lastUse()))
 }
 
-// Asker is who needs the room.
+// Asker is who needs the space.
 type Asker struct {
 	Image run.Image // zero: it is no image
 	Sets  []string  // of a deployer who is pushing it
 }
 
 // Judge returns the verdict on an image, which is named with its digest.
-func (r *Room) Judge(ref run.Image, asker Asker) Verdict {
+func (r *Eviction) Judge(ref run.Image, asker Asker) Verdict {
 	v := r.judge(ref)
 	if v.Stays || len(v.Records) == 0 {
 		return v
@@ -181,7 +181,7 @@ func (r *Room) Judge(ref run.Image, asker Asker) Verdict {
 	return v
 }
 
-func (r *Room) judge(ref run.Image) (v Verdict) {
+func (r *Eviction) judge(ref run.Image) (v Verdict) {
 	v.Mentions = r.mentionsOf(ref)
 	isWanted := slices.ContainsFunc(v.Mentions, func(m Mention) bool { return m.stays })
 	for _, record := range r.records {
@@ -203,18 +203,18 @@ func (r *Room) judge(ref run.Image) (v Verdict) {
 	return v
 }
 
-func (r *Room) mentionsOf(ref run.Image) []Mention {
+func (r *Eviction) mentionsOf(ref run.Image) []Mention {
 	others := func(m Mention) bool { return !IsSame(m.Ref, ref) }
 	return slices.DeleteFunc(slices.Clone(r.mentions[repositoryOf(ref)]), others)
 }
 
 // isNeededHere says that the machine has the unit, or may get it back with a rollback of its set.
-func (r *Room) isNeededHere(m Mention) bool {
+func (r *Eviction) isNeededHere(m Mention) bool {
 	mayReturn := m.Set != "" && r.sets[m.Set] && !r.placed[m.Unit]
 	return m.stays && (r.units[m.Unit] || mayReturn)
 }
 
-func (r *Room) isForStandby(ref run.Image) bool {
+func (r *Eviction) isForStandby(ref run.Image) bool {
 	for _, rec := range registry.Under[string](r.p.View, registry.StandbyImagesOf(r.machine)) {
 		order, _ := registry.Decode[registry.ImageOrder](rec) // one that can't be read is not carried out
 		if ordered, err := run.ParseImage(order.GetImage()); err == nil && IsSame(ordered, ref) {
@@ -225,7 +225,7 @@ func (r *Room) isForStandby(ref run.Image) bool {
 }
 
 // lacksCopies says that a cached copy of a pushed image may be needed to make up its image hosts.
-func (r *Room) lacksCopies(record *Record) bool {
+func (r *Eviction) lacksCopies(record *Record) bool {
 	return record.IsPushed() && record.Describe(r.p).Reachable() < int(record.Copies)
 }
 
@@ -241,7 +241,7 @@ func (r *Record) awaitsUse(mentions []Mention, now time.Time) bool {
 
 // setsOf returns the only sets whose images give way to an asker. That holds for a deployer's push,
 // and for each further copy of its image, unless another set needs the same image.
-func (r *Room) setsOf(asker Asker) (own []string, isLimited bool) {
+func (r *Eviction) setsOf(asker Asker) (own []string, isLimited bool) {
 	if len(asker.Sets) > 0 {
 		return asker.Sets, true
 	}
@@ -265,6 +265,6 @@ func (v Verdict) belongsTo(own []string) bool {
 
 // IsOldTarget says that only versions which could give way have a record's image.
 func IsOldTarget(p *status.Snapshot, record *Record) bool {
-	mentions := (&Room{mentions: mentionsOf(p)}).mentionsOf(record.Ref)
+	mentions := (&Eviction{mentions: mentionsOf(p)}).mentionsOf(record.Ref)
 	return len(mentions) > 0 && !slices.ContainsFunc(mentions, func(m Mention) bool { return m.stays })
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // readQuery returns the images of a query, and who needs their room.
-func readQuery(in calls.RoomQuery) (refs []run.Image, asker images.Asker, err error) {
+func readQuery(in calls.EvictionQuery) (refs []run.Image, asker images.Asker, err error) {
 	for _, name := range in.Images {
 		ref, err := parse(name)
 		if err != nil {
@@ -31,7 +31,7 @@ func readQuery(in calls.RoomQuery) (refs []run.Image, asker images.Asker, err er
 }
 
 // rank says which images must stay, and in which order the others may be given up.
-func (h handlers) rank(r *handler.Request, in calls.RoomQuery) (*calls.ImageRanking, error) {
+func (h handlers) rank(r *handler.Request, in calls.EvictionQuery) (*calls.ImageRanking, error) {
 	refs, asker, err := readQuery(in)
 	if err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func (h handlers) rank(r *handler.Request, in calls.RoomQuery) (*calls.ImageRank
 	if err != nil {
 		return nil, err
 	}
-	room := images.RoomOf(p, callerOf(r))
+	room := images.EvictionOf(p, callerOf(r))
 	ranking := &calls.ImageRanking{}
 	verdicts := map[string]images.Verdict{}
 	for i, name := range in.Images {
@@ -63,7 +63,7 @@ func (h handlers) rank(r *handler.Request, in calls.RoomQuery) (*calls.ImageRank
 }
 
 // giveUp judges each image again, and passes over one that has come into use since it was ranked.
-func (h handlers) giveUp(r *handler.Request, in calls.RoomQuery) error {
+func (h handlers) giveUp(r *handler.Request, in calls.EvictionQuery) error {
 	refs, asker, err := readQuery(in)
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func (h handlers) giveUpRecord(
 ) (isLeft bool, _ error) {
 	var v images.Verdict
 	_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
-		room := images.RoomOf(p, m)
+		room := images.EvictionOf(p, m)
 		if v = room.Judge(ref, asker); len(v.Records) == 0 {
 			return nil, nil, nil
 		}

@@ -97,7 +97,7 @@ func (s *shop) snapshot() *status.Snapshot {
 
 // spares lists the numbers of the images that the cluster would give up, in their order.
 func (s *shop) spares(asker Asker) string {
-	room := RoomOf(s.snapshot(), "m1")
+	room := EvictionOf(s.snapshot(), "m1")
 	numbers := slices.DeleteFunc([]int{7, 6, 5, 4, 3, 2, 1}, func(n int) bool {
 		return len(room.Judge(refOf(n), asker).Records) == 0
 	})
@@ -154,7 +154,9 @@ func TestOnlyTheUnitsMachineKeepsAPulledImage(t *testing.T) {
 	s := newShop(t)
 	s.commit(nil, registry.Op{Delete: registry.Prefix(registry.ImagesPrefix)})
 	s.put(registry.AssignmentsOf("m1")+"web.service", &registry.Assignment{File: s.unit.File, Images: s.unit.Images})
-	stays := func(m registry.MachineID, n int) bool { return RoomOf(s.snapshot(), m).Judge(refOf(n), Asker{}).Stays }
+	stays := func(m registry.MachineID, n int) bool {
+		return EvictionOf(s.snapshot(), m).Judge(refOf(n), Asker{}).Stays
+	}
 	got := []bool{stays("m1", 5), stays("m1", 4), stays("m1", 3), stays("m2", 5)}
 	if want := []bool{true, true, false, false}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -164,7 +166,7 @@ func TestOnlyTheUnitsMachineKeepsAPulledImage(t *testing.T) {
 func TestAGivenUpImageIsKnownUntilItIsPushedAgain(t *testing.T) {
 	s := newShop(t)
 	giveUp := func(n int) ([]registry.Precondition, []registry.Op) {
-		room := RoomOf(s.snapshot(), "m1")
+		room := EvictionOf(s.snapshot(), "m1")
 		v := room.Judge(refOf(n), Asker{})
 		return room.GiveUp(v, v.Records[0])
 	}

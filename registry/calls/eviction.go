@@ -2,12 +2,12 @@ package calls
 
 import "github.com/clusterd/clusterd/registry/api"
 
-// The calls by which a machine that lacks room learns which of its images may go.
+// The calls by which a machine that lacks space learns which of its images may go.
 var (
-	RankImagesCall = api.Call[RoomQuery, ImageRanking]{Method: "POST", Path: "/images/rank",
+	RankImagesCall = api.Call[EvictionQuery, ImageRanking]{Method: "POST", Path: "/images/rank",
 		Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Which of the caller's images must stay, and in which order the cluster would give up others"}
-	GiveUpImagesCall = api.Call[RoomQuery, api.None]{Method: "POST", Path: "/images/give-up",
+	GiveUpImagesCall = api.Call[EvictionQuery, api.None]{Method: "POST", Path: "/images/give-up",
 		Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Give up old images that the caller keeps for the cluster, because it lacks room"}
 )
@@ -23,14 +23,14 @@ type ImageDelivery struct {
 	Sets  []string `json:"sets,omitempty"` // of the deployer who pushes; none: it is an operator
 }
 
-// RoomQuery is about some images of the calling machine, which are named with their digests.
-type RoomQuery struct {
+// EvictionQuery is about some images of the calling machine, which are named with their digests.
+type EvictionQuery struct {
 	Images []string `json:"images"`
-	For    string   `json:"for,omitempty"`  // the image that needs the room, if it is one
+	For    string   `json:"for,omitempty"`  // the image that needs the space, if it is one
 	Sets   []string `json:"sets,omitempty"` // as in ImageDelivery
 }
 
-// ImageRanking answers a RoomQuery. The cluster has no use for the images that it leaves out.
+// ImageRanking answers a EvictionQuery. The cluster has no use for the images that it leaves out.
 type ImageRanking struct {
 	Stay   []string     `json:"stay,omitempty"`
 	Spares []SpareImage `json:"spares,omitempty"` // the first is to go first

@@ -25,11 +25,11 @@ const (
 	promiseLasts = 10 * time.Minute
 )
 
-// ErrFull says that a pool lacks room, and is otherwise in order.
+// ErrFull says that a pool lacks space, and is otherwise in order.
 var ErrFull = errors.New("is full")
 
-// room is in bytes.
-type room struct {
+// freeSpace is in bytes.
+type freeSpace struct {
 	size, free int64 // of the pool's file system
 	// Only for a pool in a file:
 	file, holes int64
@@ -48,7 +48,7 @@ func (p *Pool) spareBytes() (int64, error) {
 	return free - diskspace.ReserveBytes(size), err
 }
 
-func (p *Pool) readRoom() (r room, err error) {
+func (p *Pool) readSpace() (r freeSpace, err error) {
 	if r.size, r.free, err = statDisk(p.Dir); p.sharesDisk {
 		r.free -= diskspace.ReserveBytes(r.size)
 	}
@@ -68,14 +68,14 @@ func (p *Pool) readRoom() (r room, err error) {
 	return r, err
 }
 
-// Room returns how many more bytes the pool can take while the machine's disk keeps its reserve.
+// FreeSpace returns how many more bytes the pool can take while the machine's disk keeps its reserve.
 // It is negative if the pool would have to lose data for that.
-func (p *Pool) Room() (int64, error) {
-	r, err := p.readRoom()
+func (p *Pool) FreeSpace() (int64, error) {
+	r, err := p.readSpace()
 	return r.free + r.spare, err
 }
 
-// Reserve grows the pool until it has room for so many bytes, and some more. If it would be nearly
+// Reserve grows the pool until it has space for so many bytes, and some more. If it would be nearly
 // full with them, the error is [ErrFull], and nothing is allocated.
 func (p *Pool) Reserve(bytes int64) error {
 	p.takeFor(bytes)
@@ -108,7 +108,7 @@ func (p *Pool) Reserve(bytes int64) error {
 }
 
 // growth is by how much the file is to grow for a reservation.
-func (r room) growth(bytes int64) int64 {
+func (r freeSpace) growth(bytes int64) int64 {
 	kept := r.keeps(bytes)
 	more := min(bytes+kept+stepBytes-r.free, r.spare) &^ (1<<20 - 1)
 	urgent := r.free < bytes+minBytes
@@ -119,7 +119,7 @@ func (r room) growth(bytes int64) int64 {
 }
 
 // excess is by how much the file is to shrink next. It never leads to growth.
-func (r room) excess() int64 {
+func (r freeSpace) excess() int64 {
 	var less int64
 	kept := max(r.keeps(0), r.demand.Largest(math.MaxInt64)) // a reservation that no longer fits keeps its room
 	if r.free-kept >= 2*stepBytes && !r.demand.Unknown {
@@ -135,7 +135,7 @@ func (r room) excess() int64 {
 
 // allocate grows the file, and fills the holes that fstrim punches in spite of nodiscard. A loop
 // device could be told to refuse those, but would keep that setting for its next user.
-func (p *Pool) allocate(r room, moreBytes int64) error {
+func (p *Pool) allocate(r freeSpace, moreBytes int64) error {
 	f, err := os.OpenFile(p.image(), os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -169,7 +169,7 @@ func (p *Pool) fillFile() error {
 }
 
 // Shrink gives a part of a file's unused room back to its disk, and says whether it has. That may
-// move data, and take a while. A reservation that needs the room interrupts it.
+// move data, and take a while. A reservation that needs the space interrupts it.
 func (p *Pool) Shrink(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -11,8 +11,8 @@ import (
 	"github.com/clusterd/clusterd/agent/linux/diskspace"
 )
 
-// takeRoom answers a [diskspace.Need].
-func (x *Exchange) takeRoom(w http.ResponseWriter, r *http.Request) {
+// takeSpace answers a [diskspace.Need].
+func (x *Exchange) takeSpace(w http.ResponseWriter, r *http.Request) {
 	var need diskspace.Need
 	body, _ := io.ReadAll(r.Body) // to its end, or the server would not notice that the asker is gone
 	if err := json.Unmarshal(body, &need); err != nil {

@@ -110,7 +110,7 @@ func shrinkFully(t *testing.T, p *Pool) {
 func TestTheFileGivesSpaceBack(t *testing.T) {
 	p, _ := newFilePool(t, "12G")
 	must(t, p.Reserve(8000*mib))
-	shrinkFully(t, p) // the room is promised
+	shrinkFully(t, p) // the space is promised
 	must(t, Create(p.Dir+"/big"))
 	must(t, Create(p.Dir+"/live"))
 	// What stays is spread over the whole file.
@@ -181,7 +181,7 @@ func TestAPoolOnTheMachinesBtrfsLeavesTheReserve(t *testing.T) {
 func TestTheFilesSizeSettles(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 10_000 {
-		first := room{free: random.Int64N(6000 * mib), spare: random.Int64N(5000*mib) - 2000*mib}
+		first := freeSpace{free: random.Int64N(6000 * mib), spare: random.Int64N(5000*mib) - 2000*mib}
 		first.spare += random.Int64N(2) * random.Int64N(30<<30)
 		first.free += random.Int64N(2) * random.Int64N(8<<30)
 		reserved := []int64{random.Int64N(20 << 30), random.Int64N(20 << 30)}
