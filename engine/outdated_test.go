@@ -40,12 +40,12 @@ func (w *world) versions() string {
 
 func TestOutdatedMachinesGetNothingNew(t *testing.T) {
 	const (
-		floor   = "floor\n"
-		web     = "unit web.service launched Image=shop/web"
-		mixed   = "machine m1 previous\nmachine m2\n"
-		onOld   = "machine m1 previous\n" + web
-		next    = web + ":2 g2 was:Image=shop/web"
-		handler = "unit web.service inactive Image=shop/web\nunit a.service launched OnFailure=web.service"
+		minVersion = "floor\n"
+		web        = "unit web.service launched Image=shop/web"
+		mixed      = "machine m1 previous\nmachine m2\n"
+		onOld      = "machine m1 previous\n" + web
+		next       = web + ":2 g2 was:Image=shop/web"
+		handler    = "unit web.service inactive Image=shop/web\nunit a.service launched OnFailure=web.service"
 	)
 	for _, tt := range []struct {
 		about string
@@ -54,38 +54,38 @@ func TestOutdatedMachinesGetNothingNew(t *testing.T) {
 	}{
 		{"before the floor rises, the previous release will do", []string{mixed + web, next}, "m1/web g2"},
 		{"but no earlier one", []string{"machine m1 ancient\nmachine m2\n" + web}, "m2/web g1"},
-		{"a new unit", []string{mixed + floor + web}, "m2/web g1"},
-		{"one that comes with the floor", []string{mixed, floor + web}, "m2/web g1"},
-		{"no other machine", []string{floor + onOld}, ""},
-		{"until it is upgraded", []string{floor + onOld, "machine m1"}, "m1/web g1"},
-		{"a pinned unit", []string{mixed + floor + web + " MachineID=m1"}, ""},
-		{"a job", []string{floor + onOld + " Type=oneshot"}, ""},
-		{"a global unit", []string{mixed + floor + web + " Global=yes"}, "m2/web g1"},
-		{"a machine that returns later", []string{"machine m2\n" + floor + web + " Global=yes", mixed}, "m2/web g1"},
-		{"a failover", []string{mixed + "machine m3\n" + floor + web, "dies m2\nconfirmed m2"}, "m3/web g1"},
-		{"a drain", []string{mixed + floor + web, "drain m2"}, "m2/web g1"},
-		{"a move", []string{mixed + floor + web, web + " wish:m1"}, "m2/web g1"},
-		{"a unit that follows one there", []string{onOld, floor + "unit a.service launched MachineOf=web.service"}, "m1/web g1"},
-		{"a unit that requires one there", []string{onOld, floor + "unit a.service launched Requires=web.service"}, "m1/web g1"},
-		{"a handler", []string{onOld, floor + "unit h.service inactive\n" + web + " g2 OnFailure=h.service"}, "m1/web g1"},
+		{"a new unit", []string{mixed + minVersion + web}, "m2/web g1"},
+		{"one that comes with the floor", []string{mixed, minVersion + web}, "m2/web g1"},
+		{"no other machine", []string{minVersion + onOld}, ""},
+		{"until it is upgraded", []string{minVersion + onOld, "machine m1"}, "m1/web g1"},
+		{"a pinned unit", []string{mixed + minVersion + web + " MachineID=m1"}, ""},
+		{"a job", []string{minVersion + onOld + " Type=oneshot"}, ""},
+		{"a global unit", []string{mixed + minVersion + web + " Global=yes"}, "m2/web g1"},
+		{"a machine that returns later", []string{"machine m2\n" + minVersion + web + " Global=yes", mixed}, "m2/web g1"},
+		{"a failover", []string{mixed + "machine m3\n" + minVersion + web, "dies m2\nconfirmed m2"}, "m3/web g1"},
+		{"a drain", []string{mixed + minVersion + web, "drain m2"}, "m2/web g1"},
+		{"a move", []string{mixed + minVersion + web, web + " wish:m1"}, "m2/web g1"},
+		{"a unit that follows one there", []string{onOld, minVersion + "unit a.service launched MachineOf=web.service"}, "m1/web g1"},
+		{"a unit that requires one there", []string{onOld, minVersion + "unit a.service launched Requires=web.service"}, "m1/web g1"},
+		{"a handler", []string{onOld, minVersion + "unit h.service inactive\n" + web + " g2 OnFailure=h.service"}, "m1/web g1"},
 
-		{"the floor stops nothing", []string{onOld, mixed + floor}, "m1/web g1"},
-		{"nor a global unit", []string{onOld + " Global=yes", mixed + floor}, "m1/web g1, m2/web g1"},
-		{"nor a handler", []string{mixed + handler, floor}, "m1/a g1, m1/web g1"},
-		{"nor does a downgrade", []string{"machine m1\n" + floor + web, mixed}, "m1/web g1"},
-		{"nor a restore", []string{mixed + floor + web + "\nrestored\nobserved m1 web.service active unclaimed"}, "m1/web g1"},
-		{"the version there restarts", []string{onOld, mixed + floor, web + " g2"}, "m1/web g2"},
-		{"and is destroyed", []string{onOld, floor, "unit web.service gone g2 Image=shop/web"}, ""},
-		{"a change that restarts nothing", []string{onOld, mixed + floor, web + " g2 Priority=1 was:Image=shop/web"}, "m1/web g2"},
+		{"the floor stops nothing", []string{onOld, mixed + minVersion}, "m1/web g1"},
+		{"nor a global unit", []string{onOld + " Global=yes", mixed + minVersion}, "m1/web g1, m2/web g1"},
+		{"nor a handler", []string{mixed + handler, minVersion}, "m1/a g1, m1/web g1"},
+		{"nor does a downgrade", []string{"machine m1\n" + minVersion + web, mixed}, "m1/web g1"},
+		{"nor a restore", []string{mixed + minVersion + web + "\nrestored\nobserved m1 web.service active unclaimed"}, "m1/web g1"},
+		{"the version there restarts", []string{onOld, mixed + minVersion, web + " g2"}, "m1/web g2"},
+		{"and is destroyed", []string{onOld, minVersion, "unit web.service gone g2 Image=shop/web"}, ""},
+		{"a change that restarts nothing", []string{onOld, mixed + minVersion, web + " g2 Priority=1 was:Image=shop/web"}, "m1/web g2"},
 
-		{"an update moves", []string{onOld, mixed + floor, next}, "m2/web g2"},
-		{"also after a downgrade", []string{"machine m1\n" + floor + web, mixed, next}, "m2/web g2"},
-		{"also of the digest alone", []string{onOld + " digest:1", mixed + floor, web + " g2 digest:2 was:Image=shop/web"}, "m2/web g2"},
-		{"or is rolled back", []string{onOld, floor, next}, "m1/web g3"},
-		{"or waits", []string{onOld + " digest:1", floor, web + " g2 digest:2"}, "m1/web g1"},
-		{"until the upgrade", []string{onOld + " digest:1", floor, web + " g2 digest:2", "machine m1"}, "m1/web g2"},
-		{"also for a machine that is away", []string{onOld, mixed + "machine m3\n" + floor, "dies m1\n" + web + ":2 g2"}, "m1/web g1"},
-		{"a global unit leaves", []string{onOld + " Global=yes", mixed + floor, web + ":2 g2 Global=yes"}, "m2/web g2"},
+		{"an update moves", []string{onOld, mixed + minVersion, next}, "m2/web g2"},
+		{"also after a downgrade", []string{"machine m1\n" + minVersion + web, mixed, next}, "m2/web g2"},
+		{"also of the digest alone", []string{onOld + " digest:1", mixed + minVersion, web + " g2 digest:2 was:Image=shop/web"}, "m2/web g2"},
+		{"or is rolled back", []string{onOld, minVersion, next}, "m1/web g3"},
+		{"or waits", []string{onOld + " digest:1", minVersion, web + " g2 digest:2"}, "m1/web g1"},
+		{"until the upgrade", []string{onOld + " digest:1", minVersion, web + " g2 digest:2", "machine m1"}, "m1/web g2"},
+		{"also for a machine that is away", []string{onOld, mixed + "machine m3\n" + minVersion, "dies m1\n" + web + ":2 g2"}, "m1/web g1"},
+		{"a global unit leaves", []string{onOld + " Global=yes", mixed + minVersion, web + ":2 g2 Global=yes"}, "m2/web g2"},
 	} {
 		for _, newLeaders := range []bool{false, true} {
 			t.Run(fmt.Sprint(tt.about, ", new leaders: ", newLeaders), func(t *testing.T) {

@@ -157,7 +157,7 @@ func (w *world) say(text string) {
 		case "deployed":
 			w.put(registry.DeployedKey(words[1]), &registry.Owner{Set: words[1]})
 		case "floor":
-			w.put(registry.FloorKey, &registry.Floor{Release: uint32(version.Current)})
+			w.put(registry.MinVersionKey, &registry.MinVersion{Release: uint32(version.Current)})
 		case "enabled":
 			w.put(registry.IngressKey, &registry.Ingress{Metadata: strings.Join(words[1:], " ")})
 		case "disabled":

@@ -25,7 +25,7 @@ const (
 
 // Floor is kept under cluster/floor: the oldest release that the cluster admits. The first new
 // definition of a unit under a release writes it.
-type Floor struct {
+type MinVersion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Release       uint32                 `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"` // 5 is 0.5
@@ -33,20 +33,20 @@ type Floor struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Floor) Reset() {
-	*x = Floor{}
+func (x *MinVersion) Reset() {
+	*x = MinVersion{}
 	mi := &file_registry_floor_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Floor) String() string {
+func (x *MinVersion) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Floor) ProtoMessage() {}
+func (*MinVersion) ProtoMessage() {}
 
-func (x *Floor) ProtoReflect() protoreflect.Message {
+func (x *MinVersion) ProtoReflect() protoreflect.Message {
 	mi := &file_registry_floor_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -58,19 +58,19 @@ func (x *Floor) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Floor.ProtoReflect.Descriptor instead.
-func (*Floor) Descriptor() ([]byte, []int) {
+// Deprecated: Use MinVersion.ProtoReflect.Descriptor instead.
+func (*MinVersion) Descriptor() ([]byte, []int) {
 	return file_registry_floor_proto_rawDescGZIP(), []int{0}
 }
 
-func (x *Floor) GetVersion() uint32 {
+func (x *MinVersion) GetVersion() uint32 {
 	if x != nil {
 		return x.Version
 	}
 	return 0
 }
 
-func (x *Floor) GetRelease() uint32 {
+func (x *MinVersion) GetRelease() uint32 {
 	if x != nil {
 		return x.Release
 	}
@@ -81,8 +81,9 @@ var File_registry_floor_proto protoreflect.FileDescriptor
 
 const file_registry_floor_proto_rawDesc = "" +
 	"\n" +
-	"\x14registry/floor.proto\x12\x11clusterd.registry\"A\n" +
-	"\x05Floor\x12\x18\n" +
+	"\x14registry/floor.proto\x12\x11clusterd.registry\"F\n" +
+	"\n" +
+	"MinVersion\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\rR\areleaseJ\x04\b\x03\x10\x04B'Z%github.com/clusterd/clusterd/registryb\x06proto3"
 
@@ -100,7 +101,7 @@ func file_registry_floor_proto_rawDescGZIP() []byte {
 
 var file_registry_floor_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
 var file_registry_floor_proto_goTypes = []any{
-	(*Floor)(nil), // 0: clusterd.registry.Floor
+	(*MinVersion)(nil), // 0: clusterd.registry.MinVersion
 }
 var file_registry_floor_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type

@@ -27,7 +27,7 @@ const (
 	ClusterPrefix      = "cluster/"
 	MembersPrefix      = "cluster/members/"
 	LearnerKey         = "cluster/learner"
-	FloorKey           = "cluster/floor"
+	MinVersionKey      = "cluster/floor"
 	OperatorsPrefix    = "cluster/operators/"
 	FormerPrefix       = "cluster/former/"
 	FilesPrefix        = "files/"

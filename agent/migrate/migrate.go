@@ -70,7 +70,7 @@ func (f Files) Convert() error {
 func (f Files) AtStart(dataDir string, mayDowngrade bool, convert func() error) error {
 	done := stampIn(dataDir)
 	if mayDowngrade {
-		if err := done.remove(); err != nil { // the restore of a backup has lowered the floor
+		if err := done.remove(); err != nil { // the restore of a backup has lowered the minimum version
 			return err
 		}
 	} else if done.isCurrent() {

@@ -64,9 +64,9 @@ func (m *machine) install(release version.Number) {
 func (w *world) submitAboveFloor() {
 	u := unit.Name(fmt.Sprintf("web%d.service", len(w.names)+1))
 	w.names = append(w.names, u)
-	if _, hasRisen := w.latest[registry.FloorKey]; !hasRisen {
-		floor := registry.Encode(&registry.Floor{Release: uint32(version.Current)})
-		_, err := w.commit(nil, []registry.Op{{Key: registry.FloorKey, Value: floor}})
+	if _, hasRisen := w.latest[registry.MinVersionKey]; !hasRisen {
+		floor := registry.Encode(&registry.MinVersion{Release: uint32(version.Current)})
+		_, err := w.commit(nil, []registry.Op{{Key: registry.MinVersionKey, Value: floor}})
 		w.say("operator: the floor rises: error %v", err)
 	}
 	w.submit(u)
@@ -80,8 +80,8 @@ func (m *machine) reportedRelease() version.Number {
 
 // checkFloor is told of each change of the registry.
 func (w *world) checkFloor() {
-	rise := w.latest[registry.FloorKey]
-	floor := version.ParseFloor(rise.Value)
+	rise := w.latest[registry.MinVersionKey]
+	floor := version.ParseMinVersion(rise.Value)
 	election := w.latest[registry.LeaderKey]
 	leader, err := registry.Decode[registry.Leader](election)
 	if err == nil && election.Created > rise.Modified && version.Number(leader.Release) < floor {

@@ -9,7 +9,7 @@
 // The previous release may be running, and a machine may be downgraded to it, until the cluster's
 // floor rises. So a step only adds what that release tolerates. It changes no unit's text, and
 // nothing that restarts a unit. The steps run at each start of a control machine, and again when
-// the floor rises. After that, [SchemaKey] has the number of steps that are done for good.
+// the minimum version rises. After that, [SchemaKey] has the number of steps that are done for good.
 //
 // A damaged record is left as it is. The cluster's own record is never written, because its
 // revision marks a restore. A machine's files are converted by package agent/migrate.

@@ -41,11 +41,11 @@ func readPlan(ctx context.Context, store registry.Records, cluster string) (*pla
 	}
 	slices.Sort(prefixes)
 
-	floor := version.ParseFloor(p.background[registry.FloorKey].Value)
+	minVersion := version.ParseMinVersion(p.background[registry.MinVersionKey].Value)
 	own := p.background[registry.ClusterKey]
 	identity, err := registry.Identity{ID: cluster}.Check(registry.Event{Record: own})
-	mayWrite := err == nil && version.Check(version.Current, floor) == nil
-	p.isFinal = mayWrite && floor >= version.Current
+	mayWrite := err == nil && version.Check(version.Current, minVersion) == nil
+	p.isFinal = mayWrite && minVersion >= version.Current
 	var restoredAt registry.Revision
 	if identity.Epoch > 1 {
 		restoredAt = own.Modified
@@ -100,7 +100,7 @@ func (p *plan) unchanged(key string) registry.Precondition {
 // commit returns how many records it has written. The schema's number comes last, so that it is
 // never stored ahead of a record.
 func (p *plan) commit(ctx context.Context, store registry.Records) (written int, err error) {
-	sameCluster := []registry.Precondition{p.unchanged(registry.ClusterKey), p.unchanged(registry.FloorKey)}
+	sameCluster := []registry.Precondition{p.unchanged(registry.ClusterKey), p.unchanged(registry.MinVersionKey)}
 	var conflict error
 	for rest := p.writes; len(rest) > 0; {
 		preconditions, ops := nextBatch(rest, sameCluster)

@@ -9,7 +9,7 @@ import (
 )
 
 // SchemaKey holds, in decimal digits, how many steps no record needs any more. It is absent until
-// the floor has risen.
+// the minimum version has risen.
 const SchemaKey = "cluster/schema"
 
 // step converts records whose keys begin with prefix.

@@ -83,18 +83,18 @@ func (s *Store) attempt(ctx context.Context) (written int, _ error) {
 const (
 	// refusedPause is the time between two attempts with a store that refuses writes.
 	refusedPause = time.Minute
-	// floorPause is the least time between two looks at the floor, as changes come in bursts.
-	floorPause = time.Second
+	// minVersionPause is the least time between two looks at the minimum version, as changes come in bursts.
+	minVersionPause = time.Second
 )
 
-// Finish migrates again when the floor rises, and after a refused write. It returns when no such
+// Finish migrates again when the minimum version rises, and after a refused write. It returns when no such
 // run is left, or ctx ends. Call it after Migrate has returned nil, while copied is running.
 func (s *Store) Finish(ctx context.Context, copied *registry.Cache) {
 	for s.isRefused || !s.last.isFinal {
 		if s.isRefused {
 			backoff.Sleep(ctx, refusedPause)
 		} else {
-			s.awaitFloor(ctx, copied)
+			s.awaitMinVersion(ctx, copied)
 		}
 		if ctx.Err() != nil || s.Migrate(ctx) != nil {
 			return
@@ -102,14 +102,14 @@ func (s *Store) Finish(ctx context.Context, copied *registry.Cache) {
 	}
 }
 
-// awaitFloor returns once the floor is this release, and the last run has not seen that, or has not
+// awaitMinVersion returns once the minimum version is this release, and the last run has not seen that, or has not
 // seen the cluster's record.
-func (s *Store) awaitFloor(ctx context.Context, copied *registry.Cache) {
-	for backoff.Sleep(ctx, floorPause) {
+func (s *Store) awaitMinVersion(ctx context.Context, copied *registry.Cache) {
+	for backoff.Sleep(ctx, minVersionPause) {
 		changed := copied.Changed()
 		view := copied.View()
 		isNew := func(key string) bool { return view.Unchanged(key).Modified > s.last.unchanged(key).Modified }
-		if version.Floor(view) >= version.Current && (isNew(registry.FloorKey) || isNew(registry.ClusterKey)) {
+		if version.MinVersion(view) >= version.Current && (isNew(registry.MinVersionKey) || isNew(registry.ClusterKey)) {
 			return
 		}
 		select {

@@ -64,8 +64,8 @@ func (r *rig) put(key string, m registry.Message) {
 	r.must(err)
 }
 
-func (r *rig) raiseFloor(n version.Number) {
-	r.put(registry.FloorKey, &registry.Floor{Release: uint32(n)})
+func (r *rig) raiseMinVersion(n version.Number) {
+	r.put(registry.MinVersionKey, &registry.MinVersion{Release: uint32(n)})
 }
 
 func (r *rig) read(keys registry.Range) registry.Snapshot {
@@ -145,7 +145,7 @@ func TestPowerCutAfterAnyCommit(t *testing.T) {
 	wasCut := true
 	for commits := 0; wasCut; commits++ {
 		r := newRig(t)
-		r.raiseFloor(version.Current)
+		r.raiseMinVersion(version.Current)
 		want := Records(r.read(registry.Everything()).Records)
 		ctx, cut := context.WithCancel(t.Context())
 		left := commits
@@ -214,13 +214,13 @@ func TestCopyOfARemovalEndsWithItsLease(t *testing.T) {
 	}
 }
 
-func TestStepsRunAgainWhenTheFloorRisesAndThenNoMore(t *testing.T) {
+func TestStepsRunAgainWhenTheMinVersionRisesAndThenNoMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.start()
 		r.put("units/late.service", &registry.Unit{File: "f"})
-		r.raiseFloor(version.Current)
-		time.Sleep(2 * floorPause)
+		r.raiseMinVersion(version.Current)
+		time.Sleep(2 * minVersionPause)
 		if r.old() != 0 || !r.hasSchema() {
 			t.Errorf("%d old records, schema %v", r.old(), r.hasSchema())
 		}
@@ -268,7 +268,7 @@ func TestFullStoreIsReadInThePresentForm(t *testing.T) {
 func TestUnitsKeepTheRevisionsThatShowARestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
-		r.raiseFloor(version.Current)
+		r.raiseMinVersion(version.Current)
 		r.put(registry.ClusterKey, &registry.Cluster{Id: "c1", Epoch: 2})
 		restoredAt := r.revision()
 		copied := r.start()
@@ -291,11 +291,11 @@ func TestNothingIsWrittenWhereThisMachineMustNotAct(t *testing.T) {
 	for name, change := range map[string]func(*rig){
 		"another cluster":  func(r *rig) { r.put(registry.ClusterKey, &registry.Cluster{Id: "c2"}) },
 		"a damaged record": func(r *rig) { r.put(registry.ClusterKey, &registry.Cluster{Version: 2}) },
-		"a higher floor":   func(r *rig) { r.raiseFloor(version.Current + 1) },
+		"a higher floor":   func(r *rig) { r.raiseMinVersion(version.Current + 1) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t)
-			r.raiseFloor(version.Current)
+			r.raiseMinVersion(version.Current)
 			change(r)
 			at := r.revision()
 			r.wantPresentUnits(r.start())

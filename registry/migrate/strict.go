@@ -7,7 +7,7 @@ import (
 )
 
 // strictKey is the key of the record by which release 0.5 knew a strict cluster. That release reads it
-// until the floor has risen, so it is deleted only with the last step.
+// until the minimum version has risen, so it is deleted only with the last step.
 const strictKey = "cluster/strict"
 
 // copyEarlierAllows keeps the stored allow= rules of a strict cluster as closed as they were. The two

@@ -37,8 +37,8 @@ func (c *Control) Commit(ctx context.Context, preconditions []registry.Precondit
 			return 0, api.Conflict("nothing is changed in a cluster that this machine's clusterd can't read: %v", err)
 		}
 	}
-	lowest, _ := c.Cache.Get(registry.FloorKey)
-	if err := version.Check(version.Current, version.ParseFloor(lowest.Value)); err != nil {
+	lowest, _ := c.Cache.Get(registry.MinVersionKey)
+	if err := version.Check(version.Current, version.ParseMinVersion(lowest.Value)); err != nil {
 		return 0, err
 	}
 	if len(ops) == 0 || max(len(ops), len(preconditions)) >= c.Store.OpsMax() { // no need or no space for a receipt

@@ -30,7 +30,7 @@ func upgradedRig(t *testing.T) *rig {
 	r := newRig(t)
 	r.mustApplyAll(intoSet("", "web.service", textAfter),
 		intoSet("", "web.service", textBefore, "job@.service", textBefore))
-	r.write(registry.Op{Delete: registry.Single(registry.FloorKey)})
+	r.write(registry.Op{Delete: registry.Single(registry.MinVersionKey)})
 	return r
 }
 
@@ -55,11 +55,11 @@ func TestFloorRisesWithTheFirstNewDefinition(t *testing.T) {
 		_, err := r.as(pki.Operator, "ada").DryRunApply(t.Context(), intoSet("", "new.service", textBefore))
 		must(t, err)
 		r.change(api.Change{Name: "web.service", Target: api.TargetLaunched})
-		if r.writtenAt(registry.FloorKey) != 0 {
+		if r.writtenAt(registry.MinVersionKey) != 0 {
 			t.Fatal("a dry run or a start has raised the floor")
 		}
 		notes := ask(r)
-		if at := r.writtenAt(registry.FloorKey); at != r.writtenAt(key) || !strings.Contains(fmt.Sprint(notes), "floor") {
+		if at := r.writtenAt(registry.MinVersionKey); at != r.writtenAt(key) || !strings.Contains(fmt.Sprint(notes), "floor") {
 			t.Errorf("%s has revision %d, and the floor %d; the notes are %q", key, r.writtenAt(key), at, notes)
 		}
 	}
@@ -85,7 +85,7 @@ func TestHalfUpgradedClusterRefusesOnlyNewDefinitions(t *testing.T) {
 	r.change(api.Change{Name: "web.service", Version: 1})
 	r.change(api.Change{Name: "job@1.service", Target: api.TargetLaunched})
 	r.change(api.Change{Name: "web.service", Target: api.TargetGone})
-	if r.writtenAt(registry.FloorKey) != 0 {
+	if r.writtenAt(registry.MinVersionKey) != 0 {
 		t.Error("the floor has risen")
 	}
 }
@@ -108,7 +108,7 @@ func TestOnlyAnOperatorLetsTheFloorRiseAboveAMachine(t *testing.T) {
 
 func TestProgramBelowTheFloorWritesNothing(t *testing.T) {
 	r := newRig(t)
-	r.put(registry.FloorKey, &registry.Floor{Release: uint32(version.Current) + 1})
+	r.put(registry.MinVersionKey, &registry.MinVersion{Release: uint32(version.Current) + 1})
 	_, err := r.submit(textBefore, api.TargetLaunched, "web.service")
 	if !strings.Contains(fmt.Sprint(err), "below the cluster's floor") {
 		t.Errorf("got %v", err)

@@ -253,7 +253,7 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 		m.Gaps = p.gapsOf(id, r)
 	}
 	if m.Member {
-		m.Floor = max(version.Floor(p.View), version.Previous).String()
+		m.Floor = max(version.MinVersion(p.View), version.Previous).String()
 	}
 	var settings *registry.Settings
 	if rec, ok := p.View.Get(registry.SettingsKey(id)); ok {

@@ -26,7 +26,7 @@ func Admit(header http.Header) error {
 }
 
 // AdmitJoin refuses a new machine that lacks this release. It would hold the cluster's upgrade back,
-// or be below the floor.
+// or be below the minimum version.
 func AdmitJoin(header http.Header) error {
 	if ofCaller(header) >= Current {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
-// Rise is the part of a transaction that raises the floor. The zero value leaves the floor as it is.
+// Rise is the part of a transaction that raises the minimum version. The zero value leaves the minimum version as it is.
 type Rise struct {
 	Preconditions []registry.Precondition
 	Ops           []registry.Op
@@ -21,22 +21,22 @@ type Rise struct {
 // namesMax bounds the machines that a refusal names.
 const namesMax = 10
 
-// Raise admits new definitions of units, and returns the rise of the floor that must be written
+// Raise admits new definitions of units, and returns the rise of the minimum version that must be written
 // with them. It refuses while a machine has an earlier release. The view must be unfiltered.
 //
-// Once the floor has risen, no machine holds the cluster back. That includes one that is downgraded
+// Once the minimum version has risen, no machine holds the cluster back. That includes one that is downgraded
 // while the rise is on its way, so the rise needs no guard for the machines.
 func Raise(view registry.View) (Rise, error) {
-	if Floor(view) >= Current {
+	if MinVersion(view) >= Current {
 		return Rise{}, nil
 	}
 	if err := refuseBesideEarlier(view); err != nil {
 		return Rise{}, err
 	}
-	record := &registry.Floor{Release: uint32(Current)}
+	record := &registry.MinVersion{Release: uint32(Current)}
 	rise := Rise{
-		Preconditions: []registry.Precondition{view.Unchanged(registry.FloorKey)},
-		Ops:           []registry.Op{{Key: registry.FloorKey, Value: registry.Encode(record)}},
+		Preconditions: []registry.Precondition{view.Unchanged(registry.MinVersionKey)},
+		Ops:           []registry.Op{{Key: registry.MinVersionKey, Value: registry.Encode(record)}},
 	}
 	for range view.Range(registry.Prefix(registry.UnitsPrefix)) { // a new cluster has nothing to go back to
 		note := fmt.Sprintf("this raises the cluster's floor to %v: machines can't be downgraded afterwards", Current)
@@ -75,7 +75,7 @@ func refuseBesideEarlier(view registry.View) error {
 type committer func(context.Context, []registry.Precondition, []registry.Op) (registry.Revision, error)
 
 // Commit writes a transaction together with the rise, and clears r, so that a request's further
-// transactions can use it, too. If the transaction has no room left, the floor rises just before it.
+// transactions can use it, too. If the transaction has no room left, the minimum version rises just before it.
 func (r *Rise) Commit(
 	ctx context.Context, commit committer, preconditions []registry.Precondition, ops []registry.Op,
 ) (registry.Revision, error) {

@@ -17,7 +17,7 @@ type Controller struct {
 	*state.State
 	rollouts Rollouts
 
-	floor version.Number
+	minVersion version.Number
 	// hasSeenOne says that a machine has been outdated since this engine started.
 	hasSeenOne bool
 }
@@ -34,15 +34,15 @@ func New(s *state.State, rollouts Rollouts) *Controller {
 
 // Attach implements [controller.Controller].
 func (oc *Controller) Attach(h *controller.Hooks) {
-	h.Watch(registry.FloorKey, oc.applyFloor)
+	h.Watch(registry.MinVersionKey, oc.applyMinVersion)
 	h.DescribeMachine.Add(oc.describeMachine)
 	h.DescribeMachine.Add(describePrevious)
 	h.DescribeUnit.Add(oc.describeUnit)
 }
 
-func (oc *Controller) applyFloor(string, registry.Event) {
-	rec, _ := oc.Records.Get(registry.FloorKey) // a missing record is no floor
-	oc.floor = version.ParseFloor(rec.Value)
+func (oc *Controller) applyMinVersion(string, registry.Event) {
+	rec, _ := oc.Records.Get(registry.MinVersionKey) // a missing record is no minimum version
+	oc.minVersion = version.ParseMinVersion(rec.Value)
 	for id := range oc.Machines.ByID {
 		oc.Machines.Unsettled[id] = true
 	}
@@ -52,9 +52,9 @@ func (oc *Controller) describeMachine(m *state.Machine, to *placement.Machine) {
 	switch {
 	case m.Record == nil: // it can't be read
 		to.Outdated = m.Known.Outdated
-	case version.IsOutdated(m.Record, oc.floor):
+	case version.IsOutdated(m.Record, oc.minVersion):
 		to.Outdated = fmt.Sprintf("has clusterd %v, and gets nothing new until it is upgraded to %v",
-			version.OfMachine(m.Record), max(oc.floor, version.Previous))
+			version.OfMachine(m.Record), max(oc.minVersion, version.Previous))
 		oc.hasSeenOne = true
 	}
 }

@@ -11,7 +11,7 @@ var mutants = []mutant{
 	{
 		what: "an engine judges the floor only by its copy",
 		file: "engine/election.go",
-		old:  "e.log, sameFloor)\n\t\tstop()",
+		old:  "e.log, sameMinVersion)\n\t\tstop()",
 		new:  "e.log)\n\t\tstop()",
 		seed: 38,
 		tale: floors,
@@ -19,7 +19,7 @@ var mutants = []mutant{
 	{
 		what: "a machine below the floor gets new units",
 		file: "engine/controller/outdated/controller.go",
-		old:  "version.IsOutdated(m.Record, oc.floor)",
+		old:  "version.IsOutdated(m.Record, oc.minVersion)",
 		new:  "version.IsOutdated(m.Record, 0)",
 		seed: 1,
 		tale: floors,

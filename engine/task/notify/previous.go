@@ -11,7 +11,7 @@ import (
 // narrowAcknowledgements stores those of 0.5 under the IDs of the problems that they cover, so that they
 // end when those change. It waits for the floor, because a leader of 0.5 would delete the new records.
 func (c Config) narrowAcknowledgements(ctx context.Context, view registry.View, found []attention.Problem) {
-	if version.Floor(view) < version.Current {
+	if version.MinVersion(view) < version.Current {
 		return
 	}
 	for _, p := range found {

@@ -148,7 +148,7 @@ func play(t *testing.T, steps string) *world {
 			continue
 		}
 		if words[0] == "floor" {
-			w.put(registry.FloorKey, &registry.Floor{Release: uint32(version.Current)})
+			w.put(registry.MinVersionKey, &registry.MinVersion{Release: uint32(version.Current)})
 			continue
 		}
 		if words[0] == "mute" {

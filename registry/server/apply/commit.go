@@ -282,7 +282,7 @@ func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller handler.Ca
 	if err := rest.checkDatabasePorts(p.View, steps); err != nil {
 		return nil, err
 	}
-	want.rise, err = rest.checkFloor(p.View, steps)
+	want.rise, err = rest.checkMinVersion(p.View, steps)
 	if err != nil {
 		return nil, err
 	}

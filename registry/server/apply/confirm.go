@@ -40,13 +40,13 @@ type mentions struct {
 
 // confirmByDefault sets [registry.Unit.ConfirmsByDefault] in each new definition, and in the instances of a
 // template that has it. The release of an application with Copies= sets it in all its units, since a
-// route must wait also if only the database's file has changed. Each case implies that the floor is, or
+// route must wait also if only the database's file has changed. Each case implies that the minimum version is, or
 // becomes, this release, so no control machine ignores the field.
 func (c *changeSet) confirmByDefault(view registry.View, steps []step) {
 	isNew := func(s step) bool { return !c.restoresRelease && c.isNewDefinition(view, s) }
 	mayHaveCopies := func(s step) bool { return unit.MayHaveCopies(c.text(view, fileInForce(s.result))) }
 	isForAll := c.isRelease && !c.restoresRelease && slices.ContainsFunc(steps, mayHaveCopies)
-	isForAll = isForAll && (version.Floor(view) >= version.Current || slices.ContainsFunc(steps, isNew))
+	isForAll = isForAll && (version.MinVersion(view) >= version.Current || slices.ContainsFunc(steps, isNew))
 	followsTemplate := func(s step) bool {
 		template, isInstance := s.name.Template()
 		if !isInstance || s.record == nil {

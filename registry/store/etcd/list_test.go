@@ -54,7 +54,7 @@ func fill(b *testing.B, member *etcd.Member, prefix string) (machines []string) 
 }
 
 // BenchmarkList is the time to list a million records of two million: as the
-// registry does it, and the floor: etcd's own client that knows a thousand
+// registry does it, and the minimum version: etcd's own client that knows a thousand
 // equal parts beforehand, in fours.
 func BenchmarkList(b *testing.B) {
 	if os.Getenv("CLUSTERD_BENCH_LIST") == "" {
@@ -70,7 +70,7 @@ func BenchmarkList(b *testing.B) {
 			b.Fatalf("listed %d records", n)
 		}
 	}
-	floor := func(b *testing.B, parts [][2]string) {
+	minVersion := func(b *testing.B, parts [][2]string) {
 		for b.Loop() {
 			work, counts := make(chan [2]string), make(chan int, 4)
 			for range 4 {
@@ -114,9 +114,9 @@ func BenchmarkList(b *testing.B) {
 		}
 	}
 	for range 2 {
-		b.Run("by machine/floor", func(b *testing.B) { floor(b, byMachine) })
+		b.Run("by machine/floor", func(b *testing.B) { minVersion(b, byMachine) })
 		b.Run("by machine/List", func(b *testing.B) { list(b, registry.AssignmentsPrefix) })
-		b.Run("by name/floor", func(b *testing.B) { floor(b, byName) })
+		b.Run("by name/floor", func(b *testing.B) { minVersion(b, byName) })
 		b.Run("by name/List", func(b *testing.B) { list(b, registry.UnitsPrefix) })
 	}
 }

@@ -10,16 +10,16 @@ import (
 	"github.com/clusterd/clusterd/registry/version"
 )
 
-func TestMachineBelowTheFloorHasNoMember(t *testing.T) {
-	floors := map[uint32]bool{0: false, uint32(version.Previous): false, uint32(version.Current): true}
-	for lowest, isBarred := range floors {
+func TestMachineBelowTheMinVersionHasNoMember(t *testing.T) {
+	minVersions := map[uint32]bool{0: false, uint32(version.Previous): false, uint32(version.Current): true}
+	for lowest, isBarred := range minVersions {
 		machine := func(n version.Number, peer string) []byte {
 			return registry.Encode(n.MarkMachine(&registry.Machine{EtcdPeer: peer}))
 		}
 		first := &registry.Member{EtcdId: 9, PeerUrl: PeerURL("m1:1"), Promoted: true}
 		s := stateOf(t, []registry.Op{
 			{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{MembersWanted: 3})},
-			{Key: registry.FloorKey, Value: registry.Encode(&registry.Floor{Release: lowest})},
+			{Key: registry.MinVersionKey, Value: registry.Encode(&registry.MinVersion{Release: lowest})},
 			{Key: registry.MemberKey("m1"), Value: registry.Encode(first)},
 			{Key: registry.MachineKey("m1"), Value: machine(version.Current, "m1:1")}, {Key: registry.AliveKey("m1")},
 			{Key: registry.MachineKey("m2"), Value: machine(version.Previous, "m2:1")}, {Key: registry.AliveKey("m2")},

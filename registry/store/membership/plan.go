@@ -203,7 +203,7 @@ func (m members) mustGo(e Member) string {
 		return "its machine was removed"
 	case e.Learner && !c.Alive:
 		return "its machine died before it was a full member"
-	case c.BelowFloor, e.Learner && c.Outdated:
+	case c.BelowMinVersion, e.Learner && c.Outdated:
 		return "its clusterd is below the cluster's floor"
 	case c.Alive && c.Fault != "" && c.Lost == e.ID, e.Learner && !c.carries(e.ID):
 		return "its etcd member can't continue: " + c.Fault

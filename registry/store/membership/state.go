@@ -35,8 +35,8 @@ type Candidate struct {
 	Copy     *registry.LearnerReport // of its copy of the registry; nil: it has not reported yet
 	// Unreachable says that it accepts no connections from other machines.
 	Unreachable bool
-	// Outdated says that its release is too old to become a member. BelowFloor says that it can't stay one either.
-	Outdated, BelowFloor bool
+	// Outdated says that its release is too old to become a member. BelowMinVersion says that it can't stay one either.
+	Outdated, BelowMinVersion bool
 	// API, Gate and Gossip are what its record tells other machines.
 	API, Gate, Gossip string
 }
@@ -92,7 +92,7 @@ func Read(view registry.View) (State, error) {
 // whose record can't be read counts as registered, so that its member is left alone.
 func candidates(view registry.View) []Candidate {
 	var all []Candidate
-	floor := version.Floor(view)
+	minVersion := version.MinVersion(view)
 	since := map[registry.MachineID]registry.Revision{}
 	for rec := range view.Range(registry.Prefix(registry.MachinesPrefix)) {
 		c := Candidate{Machine: registry.MachineID(strings.TrimPrefix(rec.Key, registry.MachinesPrefix))}
@@ -108,8 +108,8 @@ func candidates(view registry.View) []Candidate {
 			c.Lost = m.MemberLost
 			c.Copy = m.GetLearner()
 			c.Unreachable = reportsUnreachable(m)
-			c.Outdated = version.IsOutdated(m, floor)
-			c.BelowFloor = version.OfMachine(m) < floor
+			c.Outdated = version.IsOutdated(m, minVersion)
+			c.BelowMinVersion = version.OfMachine(m) < minVersion
 			if c.Peer == "" {
 				c.Choice, c.KeepCopy = registry.Choice_DEMOTED, false
 			}
@@ -133,5 +133,5 @@ func (c Candidate) Name() string { return cmp.Or(c.Hostname, string(c.Machine)) 
 // machine that has lost one member's data is fit for the next.
 func (c Candidate) carries(id uint64) bool {
 	isSound := c.Fault == "" || c.Lost != 0 && c.Lost != id
-	return c.Alive && isSound && !c.BelowFloor
+	return c.Alive && isSound && !c.BelowMinVersion
 }

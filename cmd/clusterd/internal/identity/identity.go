@@ -39,8 +39,8 @@ type Identity struct {
 	Moved     bool               `json:"-"`                 // Address has changed since the last start
 	Epoch     uint64             `json:"epoch,omitempty"`   // of the registry, on control machines; 0: the first
 
-	// Floor is the cluster's; 0: it has none. cmd/package/floor.sh reads it, too.
-	Floor version.Number `json:"floor,omitempty"`
+	// MinVersion is the cluster's; 0: it has none. cmd/package/floor.sh reads it, too.
+	MinVersion version.Number `json:"floor,omitempty"`
 }
 
 // Path is the file that holds the identity.

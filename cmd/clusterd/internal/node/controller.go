@@ -97,7 +97,7 @@ func (c *controller) run(ctx context.Context) error {
 		{"addresses of machines", loop(reached.Checker{Cache: copied, Store: c.store, Identify: server.Identifier(c.id.Credentials), Log: c.log}.Follow())},
 		{"kept images", loop(c.images.Follow(copied, c.store))},
 		{"rules for signatures", loop(c.trust.Follow(copied, c.store))},
-		{"floor", loop(func(ctx context.Context) { c.followFloor(ctx, copied) })},
+		{"floor", loop(func(ctx context.Context) { c.followMinVersion(ctx, copied) })},
 		{"upkeep of etcd", loop(c.keeper.Run)},
 		{"gate", func(ctx context.Context) error {
 			defer context.AfterFunc(ctx, g.Stop)()

@@ -223,7 +223,7 @@ const migrateWait = 10 * time.Second
 func (d *daemon) migrateFiles(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, migrateWait)
 	defer cancel()
-	mayDowngrade := version.Number(d.id.Snapshot().Floor) < version.Current
+	mayDowngrade := version.Number(d.id.Snapshot().MinVersion) < version.Current
 	if err := d.volumes.Migrate(ctx, d.DataDir, mayDowngrade); err != nil {
 		d.log.Warn("files of an earlier release not converted", "error", err)
 	}

@@ -145,7 +145,7 @@ func (d *daemon) followMembers(ctx context.Context, members *registry.Cache, sto
 			d.justBooted = false
 			d.peers.LearnEpoch(members) // which a member of its etcd has, too
 			view := members.View()
-			d.keepFloor(view)
+			d.keepMinVersion(view)
 			own = d.peers.Learn(view)
 			d.server.LearnOperators(view)
 			conn.SetEndpoints(d.peers.Gates())

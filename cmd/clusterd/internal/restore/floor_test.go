@@ -51,7 +51,7 @@ func (p peer) start(t *testing.T) *etcd.Member {
 	m, err := etcd.StartMember(t.Context(), p.etcd)
 	must(t, err)
 	var following sync.WaitGroup
-	following.Go(func() { m.FollowFloor(t.Context(), p.Self.KeyPrefix, p.Self.RaiseFloor) })
+	following.Go(func() { m.FollowMinVersion(t.Context(), p.Self.KeyPrefix, p.Self.RaiseMinVersion) })
 	t.Cleanup(func() {
 		must(t, m.Stop(context.Background()))
 		following.Wait()
@@ -70,35 +70,35 @@ func waitUntil(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-func TestMemberSavesTheFloor(t *testing.T) {
+func TestMemberSavesTheMinVersion(t *testing.T) {
 	t.Parallel()
 	p := restoredPeer(t, backupOf(t), "a")
 	must(t, p.PreparePeer(time.Now()))
 	m := p.start(t)
 	waitUntil(t, "the member is ready", m.IsReady)
-	floor := registry.Encode(&registry.Floor{Release: uint32(version.Current)})
-	rise := []registry.Op{{Key: registry.FloorKey, Value: floor}}
+	minVersion := registry.Encode(&registry.MinVersion{Release: uint32(version.Current)})
+	rise := []registry.Op{{Key: registry.MinVersionKey, Value: minVersion}}
 	must(t, commitAll(t.Context(), etcd.NewStore(m.Connection(), etcd.DefaultPrefix), rise))
 	waitUntil(t, "it has saved the floor", func() bool {
 		id, err := identity.Read(p.Self.DataDir)
-		return err == nil && id.Floor == version.Current
+		return err == nil && id.MinVersion == version.Current
 	})
 }
 
-func TestMemberDoesNotStartBelowItsFloor(t *testing.T) {
+func TestMemberDoesNotStartBelowItsMinVersion(t *testing.T) {
 	t.Parallel()
 	saved := backupOf(t)
-	later := registry.Encode(&registry.Floor{Release: uint32(version.Current) + 1})
-	saved.Records = append([]registry.Record{{Key: registry.FloorKey, Value: later}}, saved.Records...)
+	later := registry.Encode(&registry.MinVersion{Release: uint32(version.Current) + 1})
+	saved.Records = append([]registry.Record{{Key: registry.MinVersionKey, Value: later}}, saved.Records...)
 	p := restoredPeer(t, saved, "a")
 	if err := p.PreparePeer(time.Now()); !strings.Contains(fmt.Sprint(err), "below the cluster's floor") {
 		t.Errorf("got %v", err)
 	}
-	must(t, p.Self.KeepFloor(0)) // an older backup was restored elsewhere
+	must(t, p.Self.KeepMinVersion(0)) // an older backup was restored elsewhere
 	must(t, p.PreparePeer(time.Now()))
 }
 
-func TestAProgramBelowTheFloorNeitherRestoresNorRecovers(t *testing.T) {
+func TestAProgramBelowTheMinVersionNeitherRestoresNorRecovers(t *testing.T) {
 	needs.Root(t)
 	t.Parallel()
 	for lowest, wantRefusal := range map[version.Number]bool{version.Current: false, version.Current + 1: true} {
@@ -109,8 +109,8 @@ func TestAProgramBelowTheFloorNeitherRestoresNorRecovers(t *testing.T) {
 			}
 		}
 		saved := storedBackup(t, "0a82093c.backup")
-		at, _ := find(saved, registry.FloorKey)
-		record := registry.Record{Key: registry.FloorKey, Value: registry.Encode(&registry.Floor{Release: uint32(lowest)})}
+		at, _ := find(saved, registry.MinVersionKey)
+		record := registry.Record{Key: registry.MinVersionKey, Value: registry.Encode(&registry.MinVersion{Release: uint32(lowest)})}
 		saved.Records = slices.Insert(saved.Records, at, record)
 		key, err := age.GenerateHybridIdentity()
 		must(t, err)

@@ -19,7 +19,7 @@ func TestMemberWithACertificateOfThePreviousReleaseGivesAQuorum(t *testing.T) {
 	must(t, os.RemoveAll(second.etcd.Dir))
 	must(t, first.PreparePeer(time.Now()))
 	must(t, second.PreparePeer(time.Now()))
-	second.useCertificateOfFloor5(t)
+	second.useCertificateOfMinVersion5(t)
 
 	upgraded := first.start(t)
 	waitUntil(t, "the first member is ready", upgraded.IsReady)
@@ -30,8 +30,8 @@ func TestMemberWithACertificateOfThePreviousReleaseGivesAQuorum(t *testing.T) {
 	waitUntil(t, "the second member has a quorum", second.start(t).IsReady)
 }
 
-// useCertificateOfFloor5 issues the member's certificate as 0.5 does under the floor 0.5.
-func (p peer) useCertificateOfFloor5(t *testing.T) {
+// useCertificateOfMinVersion5 issues the member's certificate as 0.5 does under the minimum version 0.5.
+func (p peer) useCertificateOfMinVersion5(t *testing.T) {
 	dir := p.Self.PKI
 	root, err := dir.PeerAuthority()
 	must(t, err)

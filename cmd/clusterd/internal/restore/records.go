@@ -49,10 +49,10 @@ func lookup[T any, P registry.MessageOf[T]](saved backup.Cluster, key string) (m
 	return m
 }
 
-// floorOf returns 0 for a backup without a floor.
-func floorOf(saved backup.Cluster) version.Number {
-	if at, found := find(saved, registry.FloorKey); found {
-		return version.ParseFloor(saved.Records[at].Value)
+// minVersionOf returns 0 for a backup without a minimum version.
+func minVersionOf(saved backup.Cluster) version.Number {
+	if at, found := find(saved, registry.MinVersionKey); found {
+		return version.ParseMinVersion(saved.Records[at].Value)
 	}
 	return 0
 }

@@ -34,7 +34,7 @@ func recoverable(ctx context.Context, c config.Config) (*identity.Identity, erro
 	case !etcd.Initialised(c.EtcdDir()) && !hasOnlyCopy(c), !identity.PKI(c.DataDir).Has(pki.CAKey):
 		return nil, errors.New("this machine is not a control machine, so it has no registry; run this on a control machine, or restore a backup: clusterd restore FILE")
 	}
-	if err := version.Check(version.Current, id.Floor); err != nil {
+	if err := version.Check(version.Current, id.MinVersion); err != nil {
 		return nil, err
 	}
 	// A log that can't be read is left to etcd, which repairs some and names what is wrong with others.
@@ -86,13 +86,13 @@ Do it on one machine only, and not while most of the others can come back by the
 func continueAlone(ctx context.Context, etcdConfig etcd.MemberConfig, id *identity.Identity) error {
 	etcdConfig.Alone = true
 	return withMember(ctx, etcdConfig, id.KeyPrefix, func(store *etcd.Store) (err error) {
-		found, err := store.Range(ctx, registry.Single(registry.FloorKey))
+		found, err := store.Range(ctx, registry.Single(registry.MinVersionKey))
 		if err != nil {
 			return err
 		}
-		id.Floor = 0 // a copy of the registry may end before the rise that its machine has seen
+		id.MinVersion = 0 // a copy of the registry may end before the rise that its machine has seen
 		for _, rec := range found.Records {
-			id.Floor = version.ParseFloor(rec.Value)
+			id.MinVersion = version.ParseMinVersion(rec.Value)
 		}
 		id.Epoch, err = raiseEpoch(ctx, store, id.Machine)
 		return err

@@ -60,7 +60,7 @@ func (r *Request) Open(ctx context.Context, keys []age.Identity) (err error) {
 		return &offsite.Stored{Cluster: saved}, err
 	})
 	if err == nil {
-		err = version.Check(version.Current, floorOf(r.stored.Cluster))
+		err = version.Check(version.Current, minVersionOf(r.stored.Cluster))
 	}
 	if err != nil || len(r.LeaveStopped) == 0 {
 		return err

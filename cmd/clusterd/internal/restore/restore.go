@@ -60,7 +60,7 @@ func restore(ctx context.Context, dataDir string, etcdConfig etcd.MemberConfig, 
 		return err
 	}
 	id.Cluster, id.KeyPrefix, id.Bootstrap = saved.ID, saved.Keys.KeyPrefix, true
-	id.Floor = floorOf(saved)
+	id.MinVersion = minVersionOf(saved)
 	if err := identity.WriteControl(identity.PKI(dataDir), id, ca, peerCA, saved.Keys.GossipKey, now); err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 // hasPreviousRelease says that a living machine has 0.5, whose proxies and tables know no evidence. No new
 // version of a unit is accepted meanwhile.
 func hasPreviousRelease(p *status.Snapshot) bool {
-	if version.Floor(p.View) >= version.Current {
+	if version.MinVersion(p.View) >= version.Current {
 		return false
 	}
 	for m := range registry.Under[registry.MachineID](p.View, registry.AlivePrefix) {

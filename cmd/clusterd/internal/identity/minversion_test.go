@@ -14,10 +14,10 @@ import (
 
 // refusalOfPackage runs the package's script on a machine with these programs, and returns what it
 // says if it refuses.
-func refusalOfPackage(t *testing.T, floor version.Number, args string, programs map[string]string) string {
+func refusalOfPackage(t *testing.T, minVersion version.Number, args string, programs map[string]string) string {
 	c := newRenewer(t, time.Now())
 	must(t, Write(c.Self.DataDir, c.Self.Identity))
-	must(t, c.Self.KeepFloor(floor))
+	must(t, c.Self.KeepMinVersion(minVersion))
 	bin := t.TempDir()
 	for name, body := range programs {
 		must(t, os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+body), 0o755))
@@ -32,14 +32,14 @@ func refusalOfPackage(t *testing.T, floor version.Number, args string, programs 
 }
 
 // The rows also check the number that is written in the script.
-func TestPackageReadsTheSavedFloor(t *testing.T) {
+func TestPackageReadsTheSavedMinVersion(t *testing.T) {
 	const (
 		current  = version.Current
 		previous = version.Previous
 	)
 	for _, row := range []struct {
-		args         string
-		floor, needs version.Number
+		args              string
+		minVersion, needs version.Number
 	}{
 		{"replaced-by " + previous.String() + ".0", 0, 0},
 		{"replaced-by " + previous.String() + ".0", previous, 0},
@@ -52,7 +52,7 @@ func TestPackageReadsTheSavedFloor(t *testing.T) {
 		{"2", current + 1, current + 1}, // rpm
 		{"abort-upgrade 0.9.0", current + 1, 0},
 	} {
-		said := refusalOfPackage(t, row.floor, row.args, map[string]string{"systemctl": "exit 3"})
+		said := refusalOfPackage(t, row.minVersion, row.args, map[string]string{"systemctl": "exit 3"})
 		if (said != "") != (row.needs != 0) || said != "" && !strings.Contains(said, "need "+row.needs.String()) {
 			t.Errorf("%+v: %s", row, said)
 		}
@@ -84,7 +84,7 @@ func TestPackageSkipsNoReleaseOfARunningCluster(t *testing.T) {
 func TestMakeInstallRefusesLikeThePackage(t *testing.T) {
 	c := newRenewer(t, time.Now())
 	must(t, Write(c.Self.DataDir, c.Self.Identity))
-	must(t, c.Self.KeepFloor(version.Current+1))
+	must(t, c.Self.KeepMinVersion(version.Current+1))
 	bin := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(bin, "clusterd"), []byte("#!/bin/sh\n"), 0o755))
 	prefix := filepath.Join(t.TempDir(), "usr")

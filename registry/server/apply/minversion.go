@@ -8,10 +8,10 @@ import (
 	"github.com/clusterd/clusterd/registry/version"
 )
 
-// checkFloor refuses new definitions of units during an upgrade, and returns the rise of the floor
+// checkMinVersion refuses new definitions of units during an upgrade, and returns the rise of the minimum version
 // that the first one afterwards needs. Stops, restarts, further instances and rollbacks bring none.
-func (c *changeSet) checkFloor(view registry.View, steps []step) (version.Rise, error) {
-	if c.restoresRelease || version.Floor(view) >= version.Current {
+func (c *changeSet) checkMinVersion(view registry.View, steps []step) (version.Rise, error) {
+	if c.restoresRelease || version.MinVersion(view) >= version.Current {
 		return version.Rise{}, nil
 	}
 	i := slices.IndexFunc(steps, func(s step) bool { return c.isNewDefinition(view, s) })
