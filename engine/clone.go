@@ -60,7 +60,7 @@ func (e *Engine) withClone(ctx context.Context, f func(*index)) error {
 // the registry's records. Machines are few, so this only takes a moment.
 func (x *index) clone() *index {
 	to := newIndex(slog.New(slog.DiscardHandler), x.Timing, x.Machines.Gossip, netip.Prefix{})
-	to.Identity, to.frozen, to.SliceKey = x.Identity, x.frozen, x.SliceKey
+	to.Identity, to.frozen, to.SubnetKey = x.Identity, x.frozen, x.SubnetKey
 	to.Records.View, to.Machines.Braked, to.RestoredAt = x.Records.View, x.Machines.Braked, x.RestoredAt
 	for id, m := range x.Machines.ByID {
 		is := *m

@@ -49,8 +49,8 @@ type Config struct {
 	Timing      Timing
 	// OverlayRange is where the blocks of overlay networks come from; zero: subnet.DefaultRange.
 	OverlayRange netip.Prefix
-	// SliceKey checks the slices that machines report after a restore; empty: no proof is valid.
-	SliceKey overlay.SliceKey
+	// SubnetKey checks the slices that machines report after a restore; empty: no proof is valid.
+	SubnetKey overlay.SubnetKey
 	// WhileLeading is other work that only the leader does. It is called each
 	// time this engine is elected, with the guard that every write of it must
 	// carry, and returns when ctx ends; nil: there is none.

@@ -148,7 +148,7 @@ func TestIngressMachinesKeepTheNetwork(t *testing.T) {
 	o.expect("unit web.service gone g3 Route=shop.example.org"+inShop, "(m1) m2 (m3)")
 	o.stuck = nil
 	o.expect("", "")
-	if left := o.records(registry.Prefix(registry.SlicesOf("shop.network"))); len(left) > 0 {
+	if left := o.records(registry.Prefix(registry.SubnetsOf("shop.network"))); len(left) > 0 {
 		t.Errorf("slices are left: %v", left)
 	}
 }

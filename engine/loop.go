@@ -39,7 +39,7 @@ func newLoop(e *Engine) *loop {
 		inbox:  inbox{arrived: make(chan struct{}, 1)},
 		terms:  make(chan activeTerm),
 	}
-	l.index.SliceKey = e.config.SliceKey
+	l.index.SubnetKey = e.config.SubnetKey
 	e.config.Cache.Subscribe(l.inbox.add)
 	return l
 }

@@ -100,14 +100,14 @@ type networkRecords struct {
 
 func (w *world) networkRecords(n unit.Network) networkRecords {
 	s := networkRecords{name: n, kept: map[string]bool{}, revisions: map[string]registry.Revision{}}
-	s.Slices, s.Addresses = map[registry.MachineID]netip.Prefix{}, map[string]netip.Addr{}
+	s.MachineSubnets, s.Addresses = map[registry.MachineID]netip.Prefix{}, map[string]netip.Addr{}
 	for _, rec := range w.records(registry.Single(registry.NetworkKey(n))) {
 		s.rec, _ = registry.Decode[registry.Network](rec)
 		s.Blocks, s.Pools = subnet.ReadPrefixes(s.rec.GetBlocks()), subnet.ReadPrefixes(s.rec.GetPools())
 	}
-	for _, rec := range w.records(registry.Prefix(registry.SlicesOf(n))) {
-		slice, _ := registry.Decode[registry.Slice](rec)
-		s.Slices[registry.MachineID(path.Base(rec.Key))], _ = netip.ParsePrefix(slice.GetPrefix())
+	for _, rec := range w.records(registry.Prefix(registry.SubnetsOf(n))) {
+		slice, _ := registry.Decode[registry.MachineSubnet](rec)
+		s.MachineSubnets[registry.MachineID(path.Base(rec.Key))], _ = netip.ParsePrefix(slice.GetPrefix())
 		s.revisions[rec.Key] = rec.Modified
 	}
 	for _, rec := range w.records(registry.Prefix(registry.ServiceAddressesOf(n))) {
@@ -123,7 +123,7 @@ func (w *world) networkRecords(n unit.Network) networkRecords {
 func (w *addressWorld) expect(when, want string) networkRecords {
 	w.t.Helper()
 	s := w.stored("shop.network")
-	got := fmt.Sprint(state.SortedKeys(s.Slices), state.SortedKeys(s.Addresses))
+	got := fmt.Sprint(state.SortedKeys(s.MachineSubnets), state.SortedKeys(s.Addresses))
 	if s.rec == nil && len(s.revisions) == 0 {
 		got = "nothing"
 	}
@@ -134,7 +134,7 @@ func (w *addressWorld) expect(when, want string) networkRecords {
 }
 
 func heldOf(s networkRecords, m registry.MachineID) *registry.HeldNetwork {
-	return &registry.HeldNetwork{Name: string(s.name), Blocks: s.rec.Blocks, Pools: s.rec.Pools, Slice: s.Slices[m].String()}
+	return &registry.HeldNetwork{Name: string(s.name), Blocks: s.rec.Blocks, Pools: s.rec.Pools, MachineSubnet: s.MachineSubnets[m].String()}
 }
 
 func TestSlicesFollowAssignments(t *testing.T) {
@@ -151,7 +151,7 @@ func TestSlicesFollowAssignments(t *testing.T) {
 	w.holds("m1", 1, heldOf(s, "m1"))
 	w.holds("m2", 1, heldOf(s, "m2"))
 	w.say("dies m2")
-	for m := range s.Slices {
+	for m := range s.MachineSubnets {
 		w.remove(registry.AssignmentKey(m, shopUnit))
 	}
 	w.expect("taken off", "[m1 m2] [systemd-web web]")
@@ -271,7 +271,7 @@ func TestOneChangeReadsFewRecords(t *testing.T) {
 	for _, a := range s.Addresses {
 		state.SetMember(distinct, a, a.IsValid())
 	}
-	if len(s.Addresses) != 30 || len(distinct) != 30 || len(s.Pools) != 3 || len(s.Slices) != 1 {
+	if len(s.Addresses) != 30 || len(distinct) != 30 || len(s.Pools) != 3 || len(s.MachineSubnets) != 1 {
 		t.Errorf("the network is %+v, want 30 names with addresses of their own", s.Network)
 	}
 }
@@ -310,7 +310,7 @@ func backUp(t *testing.T) (w *addressWorld, m1, m2 *registry.HeldNetwork) {
 	w.remove(registry.AssignmentKey("m1", shopUnit))
 	w.say("dies m1\ndies m2\nrestored")
 	m1, m2 = heldOf(s, "m1"), heldOf(s, "m1")
-	m2.Blocks, m2.Slice, m2.Pools = append(m2.Blocks, "10.48.0.0/20"), "10.48.3.0/24", append(m2.Pools, "10.48.4.0/24")
+	m2.Blocks, m2.MachineSubnet, m2.Pools = append(m2.Blocks, "10.48.0.0/20"), "10.48.3.0/24", append(m2.Pools, "10.48.4.0/24")
 	m2.Addresses = map[string]string{"web": "10.48.4.7", "db": "10.48.4.8"}
 	return w, m1, m2
 }
@@ -325,7 +325,7 @@ func TestRestoreAdoptsWhatMachinesHold(t *testing.T) {
 	w.holds("m2", 2, m2)
 	w.say("observed m2 db.service active unclaimed\nreturns m2 boot1")
 	s := w.expect("all have reported", "[m1 m2] [db web]")
-	if got := fmt.Sprint(s.rec.Epoch, s.Slices["m2"], s.Addresses); got != "2 10.48.3.0/24 map[db:10.48.4.8 web:10.48.4.7]" || w.stored("new.network").rec == nil {
+	if got := fmt.Sprint(s.rec.Epoch, s.MachineSubnets["m2"], s.Addresses); got != "2 10.48.3.0/24 map[db:10.48.4.8 web:10.48.4.7]" || w.stored("new.network").rec == nil {
 		t.Fatalf("adopted %s", got)
 	}
 	m2.Addresses = nil
@@ -351,8 +351,8 @@ func TestLateMachineIsAdopted(t *testing.T) {
 	}
 	w.holds("m2", 2, m2)
 	w.say("returns m2 boot1")
-	if s := w.expect("it is back", "[m1 m2] [web]"); s.Slices["m2"].String() != m2.Slice || s.rec.Full != "" {
-		t.Errorf("m2 got %s, and holds %s; full: %q", s.Slices["m2"], m2.Slice, s.rec.Full)
+	if s := w.expect("it is back", "[m1 m2] [web]"); s.MachineSubnets["m2"].String() != m2.MachineSubnet || s.rec.Full != "" {
+		t.Errorf("m2 got %s, and holds %s; full: %q", s.MachineSubnets["m2"], m2.MachineSubnet, s.rec.Full)
 	}
 }
 
@@ -399,15 +399,15 @@ func TestUnknownMachineGetsNoSliceThatIsInUse(t *testing.T) {
 	w.say("machine m9")
 	w.expect("m9 returns with the slice of m1", "[m1] [web]")
 	w.say("assigned m9 shop-network.service loaded")
-	if s := w.expect("it has a member", "[m1 m9] [web]"); s.Slices["m1"].String() != m1.Slice || s.Slices["m9"] == s.Slices["m1"] {
-		t.Errorf("the slices are %v", s.Slices)
+	if s := w.expect("it has a member", "[m1 m9] [web]"); s.MachineSubnets["m1"].String() != m1.MachineSubnet || s.MachineSubnets["m9"] == s.MachineSubnets["m1"] {
+		t.Errorf("the slices are %v", s.MachineSubnets)
 	}
 }
 
 func TestNetworkThatTheBackupLacks(t *testing.T) {
 	w := newAddressWorld(t, "machine m1\nrestored")
 	w.holds("m1", 2, &registry.HeldNetwork{
-		Name: "shop.network", Blocks: []string{"10.48.0.0/21"}, Slice: "10.48.3.0/24", Pools: []string{"10.48.0.0/24"}, Addresses: map[string]string{"web": "10.48.0.7"},
+		Name: "shop.network", Blocks: []string{"10.48.0.0/21"}, MachineSubnet: "10.48.3.0/24", Pools: []string{"10.48.0.0/24"}, Addresses: map[string]string{"web": "10.48.0.7"},
 	})
 	w.say("observed m1 web.service active unclaimed")
 	w.network("other.network", "Subnet=10.48.0.0/20")
@@ -417,7 +417,7 @@ func TestNetworkThatTheBackupLacks(t *testing.T) {
 	w.network("shop.network")
 	w.expect("the network is adopted", "[m1] [web]")
 	w.member("web.service", "ContainerName=web")
-	if s := w.expect("its member, too", "[m1] [web]"); fmt.Sprint(s.rec.Epoch, s.Slices, s.Addresses, s.kept) != "2 map[m1:10.48.3.0/24] map[web:10.48.0.7] map[]" {
+	if s := w.expect("its member, too", "[m1] [web]"); fmt.Sprint(s.rec.Epoch, s.MachineSubnets, s.Addresses, s.kept) != "2 map[m1:10.48.3.0/24] map[web:10.48.0.7] map[]" {
 		t.Errorf("it is %+v", s)
 	}
 }
@@ -428,7 +428,7 @@ func TestLateMachineKeepsANetworkThatTheBackupLacks(t *testing.T) {
 	w.settle()
 	w.now = w.now.Add(time.Minute)
 	w.settle()
-	w.holds("m2", 2, &registry.HeldNetwork{Name: "shop.network", Blocks: []string{"10.48.0.0/21"}, Slice: "10.48.3.0/24", Pools: []string{"10.48.0.0/24"}})
+	w.holds("m2", 2, &registry.HeldNetwork{Name: "shop.network", Blocks: []string{"10.48.0.0/21"}, MachineSubnet: "10.48.3.0/24", Pools: []string{"10.48.0.0/24"}})
 	w.say("returns m2 boot1")
 	w.expect("m2 is back", "[m2] []")
 }
@@ -451,20 +451,20 @@ func TestMachinesWordGivesNoSlice(t *testing.T) {
 		w.network("shop.network")
 		before := w.expect("at first", "[m1] []")
 		epoch, free := before.rec.Epoch, heldOf(before, "m1")
-		free.Slice = strings.Replace(before.rec.Blocks[0], "/21", "/24", 1)
+		free.MachineSubnet = strings.Replace(before.rec.Blocks[0], "/21", "/24", 1)
 		free.Pools, free.Addresses = nil, map[string]string{"../x": "1.2.3.4"}
-		invented := &registry.HeldNetwork{Name: "invented.network", Blocks: []string{"10.200.0.0/21"}, Slice: "10.200.1.0/24"}
-		w.holds("m2", epoch, free, invented, &registry.HeldNetwork{Name: "a/slices/b.network"}, &registry.HeldNetwork{Name: "bad.network", Blocks: []string{"::/0"}, Slice: "::/0"})
+		invented := &registry.HeldNetwork{Name: "invented.network", Blocks: []string{"10.200.0.0/21"}, MachineSubnet: "10.200.1.0/24"}
+		w.holds("m2", epoch, free, invented, &registry.HeldNetwork{Name: "a/slices/b.network"}, &registry.HeldNetwork{Name: "bad.network", Blocks: []string{"::/0"}, MachineSubnet: "::/0"})
 		w.say("garbage tunnels/m1")
 		if w.settle() > 0 {
 			t.Errorf("%q: a machine's record changed the networks", since)
 		}
 		w.holds("m3", epoch, heldOf(before, "m1"))
 		w.say("assigned m3 shop-network.service loaded")
-		if s := w.expect("m3 names the slice of m1", "[m1 m3] []"); s.Slices["m1"] != before.Slices["m1"] || s.Slices["m3"] == s.Slices["m1"] {
-			t.Errorf("%q: the slices are %v", since, s.Slices)
+		if s := w.expect("m3 names the slice of m1", "[m1 m3] []"); s.MachineSubnets["m1"] != before.MachineSubnets["m1"] || s.MachineSubnets["m3"] == s.MachineSubnets["m1"] {
+			t.Errorf("%q: the slices are %v", since, s.MachineSubnets)
 		}
-		if w.network("invented.network"); len(w.stored("invented.network").Slices) > 0 {
+		if w.network("invented.network"); len(w.stored("invented.network").MachineSubnets) > 0 {
 			t.Errorf("%q: a machine got a slice of a network by naming it first", since)
 		}
 	}

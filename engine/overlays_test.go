@@ -281,13 +281,13 @@ func TestOverlayMembersEndUpWithSlices(t *testing.T) {
 			}
 		}
 	}
-	assigned, slices := w.records(registry.Prefix(registry.AssignmentsPrefix)), len(w.records(registry.Prefix(registry.SlicesOf("shop.network"))))
+	assigned, slices := w.records(registry.Prefix(registry.AssignmentsPrefix)), len(w.records(registry.Prefix(registry.SubnetsOf("shop.network"))))
 	if slices >= members || len(assigned) != members+slices {
 		t.Errorf("%d assignments on %d slices, want each member, and the network on each slice", len(assigned), slices)
 	}
 	for _, rec := range assigned {
 		id, _, _ := registry.CutMachineUnit(strings.TrimPrefix(rec.Key, registry.AssignmentsPrefix))
-		if len(w.records(registry.Single(registry.SliceKey("shop.network", id)))) == 0 {
+		if len(w.records(registry.Single(registry.SubnetKey("shop.network", id)))) == 0 {
 			t.Errorf("%s is on a machine without a slice", rec.Key)
 		}
 	}

@@ -140,7 +140,7 @@ func (w *world) say(text string) {
 			}
 			w.put(registry.NetworkKey(unit.Network(words[1])), n)
 		case "slice":
-			w.put(registry.SliceKey(unit.Network(words[1]), registry.MachineID(words[2])), &registry.Slice{})
+			w.put(registry.SubnetKey(unit.Network(words[1]), registry.MachineID(words[2])), &registry.MachineSubnet{})
 		case "tunnel":
 			t := &registry.Tunnel{}
 			if len(words) > 2 {

@@ -30,7 +30,7 @@ type Shortage int32
 const (
 	Shortage_SHORTAGE_UNSPECIFIED Shortage = 0
 	Shortage_SHORTAGE_REPORTS     Shortage = 1 // after a restore, machines have yet to report the addresses that they hold
-	Shortage_SHORTAGE_SLICES      Shortage = 2 // no further machine gets a slice
+	Shortage_SHORTAGE_SLICES      Shortage = 2 // no further machine gets a machine subnet
 	Shortage_SHORTAGE_ADDRESSES   Shortage = 3 // besides, a name has no service address
 )
 
@@ -78,7 +78,7 @@ func (Shortage) EnumDescriptor() ([]byte, []int) {
 }
 
 // Network is kept under networks/<network>, written by the leader. Its blocks are cut into
-// pieces of equal size. A piece is one machine's slice, or a pool of service addresses.
+// pieces of equal size. A piece is one machine's machine subnet, or a pool of service addresses.
 type Network struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
@@ -203,8 +203,8 @@ func (x *Network) GetShortage() Shortage {
 	return Shortage_SHORTAGE_UNSPECIFIED
 }
 
-// Slice is kept under networks/<network>/slices/<machine>, written by the leader.
-type Slice struct {
+// Slice is kept under networks/<network>/machine subnets/<machine>, written by the leader.
+type MachineSubnet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	Prefix        string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
@@ -212,20 +212,20 @@ type Slice struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Slice) Reset() {
-	*x = Slice{}
+func (x *MachineSubnet) Reset() {
+	*x = MachineSubnet{}
 	mi := &file_registry_network_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Slice) String() string {
+func (x *MachineSubnet) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Slice) ProtoMessage() {}
+func (*MachineSubnet) ProtoMessage() {}
 
-func (x *Slice) ProtoReflect() protoreflect.Message {
+func (x *MachineSubnet) ProtoReflect() protoreflect.Message {
 	mi := &file_registry_network_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -237,19 +237,19 @@ func (x *Slice) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Slice.ProtoReflect.Descriptor instead.
-func (*Slice) Descriptor() ([]byte, []int) {
+// Deprecated: Use MachineSubnet.ProtoReflect.Descriptor instead.
+func (*MachineSubnet) Descriptor() ([]byte, []int) {
 	return file_registry_network_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *Slice) GetVersion() uint32 {
+func (x *MachineSubnet) GetVersion() uint32 {
 	if x != nil {
 		return x.Version
 	}
 	return 0
 }
 
-func (x *Slice) GetPrefix() string {
+func (x *MachineSubnet) GetPrefix() string {
 	if x != nil {
 		return x.Prefix
 	}
@@ -403,16 +403,16 @@ func (x *Tunnel) GetKeyProof() []byte {
 }
 
 // HeldNetwork is what a machine uses of a network. A machine records it before a container gets
-// an address, so the leader frees no slice that is in use, and finds it again after a restore.
+// an address, so the leader frees no machine subnet that is in use, and finds it again after a restore.
 type HeldNetwork struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Blocks        []string               `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`
-	Slice         string                 `protobuf:"bytes,3,opt,name=slice,proto3" json:"slice,omitempty"`
+	MachineSubnet string                 `protobuf:"bytes,3,opt,name=machine_subnet,json=machineSubnet,proto3" json:"machine_subnet,omitempty"`
 	Pools         []string               `protobuf:"bytes,4,rep,name=pools,proto3" json:"pools,omitempty"`
 	Addresses     map[string]string      `protobuf:"bytes,5,rep,name=addresses,proto3" json:"addresses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // service addresses by name; only after a restore, until the network has the new epoch
 	Refusal       string                 `protobuf:"bytes,6,opt,name=refusal,proto3" json:"refusal,omitempty"`                                                                               // why this machine can't have the network, with the fix; it then holds nothing
-	Proof         string                 `protobuf:"bytes,190,opt,name=proof,proto3" json:"proof,omitempty"`                                                                                 // that a control machine has given it the slice; only when addresses is
+	Proof         string                 `protobuf:"bytes,190,opt,name=proof,proto3" json:"proof,omitempty"`                                                                                 // that a control machine has given it the machine subnet; only when addresses is
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -461,9 +461,9 @@ func (x *HeldNetwork) GetBlocks() []string {
 	return nil
 }
 
-func (x *HeldNetwork) GetSlice() string {
+func (x *HeldNetwork) GetMachineSubnet() string {
 	if x != nil {
-		return x.Slice
+		return x.MachineSubnet
 	}
 	return ""
 }
@@ -514,8 +514,8 @@ const file_registry_network_proto_rawDesc = "" +
 	"\x04full\x18\t \x01(\tR\x04full\x12\x12\n" +
 	"\x04note\x18\n" +
 	" \x01(\tR\x04note\x127\n" +
-	"\bshortage\x18\v \x01(\x0e2\x1b.clusterd.registry.ShortageR\bshortage\"9\n" +
-	"\x05Slice\x12\x18\n" +
+	"\bshortage\x18\v \x01(\x0e2\x1b.clusterd.registry.ShortageR\bshortage\"A\n" +
+	"\rMachineSubnet\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\"X\n" +
 	"\x0eServiceAddress\x12\x18\n" +
@@ -529,11 +529,11 @@ const file_registry_network_proto_rawDesc = "" +
 	"\x04port\x18\x03 \x01(\rR\x04port\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12:\n" +
 	"\bnetworks\x18\x05 \x03(\v2\x1e.clusterd.registry.HeldNetworkR\bnetworks\x12\x1b\n" +
-	"\tkey_proof\x18\x06 \x01(\fR\bkeyProof\"\xa1\x02\n" +
+	"\tkey_proof\x18\x06 \x01(\fR\bkeyProof\"\xb2\x02\n" +
 	"\vHeldNetwork\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06blocks\x18\x02 \x03(\tR\x06blocks\x12\x14\n" +
-	"\x05slice\x18\x03 \x01(\tR\x05slice\x12\x14\n" +
+	"\x06blocks\x18\x02 \x03(\tR\x06blocks\x12%\n" +
+	"\x0emachine_subnet\x18\x03 \x01(\tR\rmachineSubnet\x12\x14\n" +
 	"\x05pools\x18\x04 \x03(\tR\x05pools\x12K\n" +
 	"\taddresses\x18\x05 \x03(\v2-.clusterd.registry.HeldNetwork.AddressesEntryR\taddresses\x12\x18\n" +
 	"\arefusal\x18\x06 \x01(\tR\arefusal\x12\x15\n" +
@@ -564,7 +564,7 @@ var file_registry_network_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_registry_network_proto_goTypes = []any{
 	(Shortage)(0),          // 0: clusterd.registry.Shortage
 	(*Network)(nil),        // 1: clusterd.registry.Network
-	(*Slice)(nil),          // 2: clusterd.registry.Slice
+	(*MachineSubnet)(nil),  // 2: clusterd.registry.MachineSubnet
 	(*ServiceAddress)(nil), // 3: clusterd.registry.ServiceAddress
 	(*Tunnel)(nil),         // 4: clusterd.registry.Tunnel
 	(*HeldNetwork)(nil),    // 5: clusterd.registry.HeldNetwork

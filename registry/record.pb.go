@@ -349,7 +349,7 @@ type Cluster struct {
 	MembersWanted  uint32                 `protobuf:"varint,4,opt,name=members_wanted,json=membersWanted,proto3" json:"members_wanted,omitempty"` // 1, 3 or 5 etcd members
 	CreatedUnixMs  int64                  `protobuf:"varint,5,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
 	BackupRevision int64                  `protobuf:"varint,6,opt,name=backup_revision,json=backupRevision,proto3" json:"backup_revision,omitempty"` // of the backup that this epoch began with; 0: none, or not known
-	SliceProofs    bool                   `protobuf:"varint,190,opt,name=slice_proofs,json=sliceProofs,proto3" json:"slice_proofs,omitempty"`        // when this epoch began, all machines were of a release that keeps HeldNetwork.proof
+	SubnetProofs   bool                   `protobuf:"varint,190,opt,name=subnet_proofs,json=subnetProofs,proto3" json:"subnet_proofs,omitempty"`     // when this epoch began, all machines were of a release that keeps HeldNetwork.proof
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -426,9 +426,9 @@ func (x *Cluster) GetBackupRevision() int64 {
 	return 0
 }
 
-func (x *Cluster) GetSliceProofs() bool {
+func (x *Cluster) GetSubnetProofs() bool {
 	if x != nil {
-		return x.SliceProofs
+		return x.SubnetProofs
 	}
 	return false
 }
@@ -4928,15 +4928,15 @@ var File_registry_record_proto protoreflect.FileDescriptor
 
 const file_registry_record_proto_rawDesc = "" +
 	"\n" +
-	"\x15registry/record.proto\x12\x11clusterd.registry\"\xed\x01\n" +
+	"\x15registry/record.proto\x12\x11clusterd.registry\"\xef\x01\n" +
 	"\aCluster\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12%\n" +
 	"\x0emembers_wanted\x18\x04 \x01(\rR\rmembersWanted\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x05 \x01(\x03R\rcreatedUnixMs\x12'\n" +
-	"\x0fbackup_revision\x18\x06 \x01(\x03R\x0ebackupRevision\x12\"\n" +
-	"\fslice_proofs\x18\xbe\x01 \x01(\bR\vsliceProofsJ\x06\b\x8e\x02\x10\x8f\x02\"\xd9\x01\n" +
+	"\x0fbackup_revision\x18\x06 \x01(\x03R\x0ebackupRevision\x12$\n" +
+	"\rsubnet_proofs\x18\xbe\x01 \x01(\bR\fsubnetProofsJ\x06\b\x8e\x02\x10\x8f\x02\"\xd9\x01\n" +
 	"\x06Member\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x17\n" +
 	"\aetcd_id\x18\x02 \x01(\x04R\x06etcdId\x12\x19\n" +

@@ -14,7 +14,7 @@ const Tunnel = "clusterd-wg"
 // the machine outside the tunnel.
 const UnreachableMetric = 2_000_007_425
 
-// Overlays has this machine's slices of overlay networks. clusterd-overlay.service puts one there
+// Overlays has this machine's machine subnets of overlay networks. clusterd-overlay.service puts one there
 // as [Named.Pending] until it has rules, and then routes. It runs nsrun-network overlays after it
 // has added, changed or removed one, and after it has made the tunnel's link anew.
 const Overlays Definitions = RunDir + "/overlays"
@@ -25,12 +25,12 @@ const ProbePort = 7426
 // OverlayLinkPrefix begins the name of each bridge of an overlay network.
 const OverlayLinkPrefix = "nso-"
 
-// OverlayLink is the name of the bridge that has a slice. No two slices of a machine overlap.
+// OverlayLink is the name of the bridge that has a slice. No two machine subnets of a machine overlap.
 func OverlayLink(slice Prefix) string {
 	return fmt.Sprintf("%s%08x", OverlayLinkPrefix, uint32(slice.Base))
 }
 
-// Overlay is a machine's slice of an overlay network.
+// Overlay is a machine's machine subnet of an overlay network.
 func Overlay(name string, slice Prefix, blocks []Prefix, internal bool, mtu int) Named {
 	return Named{
 		ID: fmt.Sprintf("%08x%08x%048x", hash(name), uint32(slice.Base), slice.Bits), Name: name, Link: OverlayLink(slice),
@@ -38,10 +38,10 @@ func Overlay(name string, slice Prefix, blocks []Prefix, internal bool, mtu int)
 	}
 }
 
-// IsOverlay says whether n is a slice of an overlay network.
+// IsOverlay says whether n is a machine subnet of an overlay network.
 func (n Named) IsOverlay() bool { return len(n.Blocks) > 0 }
 
-// SameOverlay says whether two definitions give a slice the same bridge and rules.
+// SameOverlay says whether two definitions give a machine subnet the same bridge and rules.
 func (n Named) SameOverlay(other Named) bool {
 	return n.ID == other.ID && n.Internal == other.Internal && n.Ingress == other.Ingress && n.MTU == other.MTU && slices.Equal(n.Blocks, other.Blocks)
 }

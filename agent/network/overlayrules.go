@@ -68,7 +68,7 @@ func (r Ruleset) writeOpen(b *strings.Builder) {
 	b.WriteString("\t}\n")
 }
 
-// Overlays are the slices of overlay networks among the named networks.
+// Overlays are the machine subnets of overlay networks among the named networks.
 func (r Ruleset) Overlays() (all []Named) {
 	for _, n := range r.Nets {
 		if n.IsOverlay() {
@@ -100,7 +100,7 @@ func (r Ruleset) tunnelGuards() (rules []Rule) {
 }
 
 // tunnelPassing decides on all packets that are forwarded from or to the tunnel. On the bridge's
-// side the address is in the slice: by the guards for a sender, by the route for a receiver.
+// side the address is in the machine subnet: by the guards for a sender, by the route for a receiver.
 func (r Ruleset) tunnelPassing() (rules []Rule) {
 	for _, n := range r.Overlays() {
 		rules = append(rules,
@@ -163,7 +163,7 @@ func (r Ruleset) tunnelChains() []Chain {
 }
 
 // tunnelPolicies close the blocks and the tunnel while the table is missing. The machine's own
-// packets have no mark, so it gets routes to other machines' slices for probes and ICMP only. For
+// packets have no mark, so it gets routes to other machines' machine subnets for probes and ICMP only. For
 // a packet from the tunnel to the machine, the reverse path filter then finds no route either.
 //
 // An ingress machine gets routes for TCP, too, and relies on the guard. A policy for the proxy's

@@ -25,7 +25,7 @@ func overlayRecord(ts *testscript.TestScript, _ bool, args []string) {
 	case "network":
 		put(registry.NetworkKey(unit.Network(args[1])), &registry.Network{})
 	case "slice":
-		put(registry.SliceKey(unit.Network(args[1]), machines[args[2]]), &registry.Slice{})
+		put(registry.SubnetKey(unit.Network(args[1]), machines[args[2]]), &registry.MachineSubnet{})
 	case "name":
 		put(registry.ServiceAddressKey(unit.Network(args[1]), args[2]), &registry.ServiceAddress{})
 	case "tunnel":

@@ -273,7 +273,7 @@ func (c *oracle) joins(k *checks, u *omember, m *omachine, stays bool) bool {
 		name, _ := service.Network()
 		n := c.networks[name]
 		why := ""
-		switch has := n.Slices[m.ID]; {
+		switch has := n.MachineSubnets[m.ID]; {
 		case stays && has && n.Refused[m.ID] == "":
 		case has:
 			why = cmp.Or(n.Problem, n.Refused[m.ID])

@@ -18,11 +18,11 @@ const RuleNetwork = "network"
 
 // Network is what limits the machines of an overlay network. Each text ends with its fix.
 type Network struct {
-	Problem string                        // why no machine can have it; empty: none
-	Full    string                        // why no further machine gets a slice; empty: it isn't full
-	Lacks   registry.Shortage             // the cause of Full
-	Slices  map[registry.MachineID]bool   // the machines that have a slice
-	Refused map[registry.MachineID]string // why machines refuse it
+	Problem        string                        // why no machine can have it; empty: none
+	Full           string                        // why no further machine gets a slice; empty: it isn't full
+	Lacks          registry.Shortage             // the cause of Full
+	MachineSubnets map[registry.MachineID]bool   // the machines that have a slice
+	Refused        map[registry.MachineID]string // why machines refuse it
 }
 
 // overlay is an overlay network whose unit is known.
@@ -36,7 +36,7 @@ type overlay struct {
 
 // SetNetwork says what limits a network. It keeps the maps.
 func (c *Cluster) SetNetwork(name unit.Network, n Network) {
-	if c.networks[name] = n; n.Problem == "" && n.Full == "" && len(n.Slices)+len(n.Refused) == 0 {
+	if c.networks[name] = n; n.Problem == "" && n.Full == "" && len(n.MachineSubnets)+len(n.Refused) == 0 {
 		delete(c.networks, name)
 	}
 }
@@ -178,7 +178,7 @@ func (c *Cluster) against(n *overlay, m *machine) problem {
 		return problem{RuleNetwork, "can't join " + string(n.name) + ": " + limits.Problem}
 	case limits.Refused[m.ID] != "":
 		return problem{RuleNetwork, "can't join " + string(n.name) + ": " + limits.Refused[m.ID]}
-	case limits.Full != "" && !limits.Slices[m.ID]:
+	case limits.Full != "" && !limits.MachineSubnets[m.ID]:
 		return problem{RuleNetwork, "can't join " + string(n.name) + ": " + limits.Full}
 	}
 	return problem{}
@@ -203,7 +203,7 @@ func (c *Cluster) keepsNetworks(k *checks, u *member, m *machine) bool {
 	}
 	for n := range c.overlaysOf(u) {
 		limits := c.networks[n.name]
-		hasSlice := limits.Slices[m.ID] && limits.Refused[m.ID] == ""
+		hasSlice := limits.MachineSubnets[m.ID] && limits.Refused[m.ID] == ""
 		if n.unit.updating || hasSlice {
 			continue
 		}
@@ -224,7 +224,7 @@ func (s *search) toNetworks(u *member) bool {
 			return false
 		}
 		if limits.Full != "" {
-			s.within(c.setOfIDs(maps.Keys(limits.Slices)))
+			s.within(c.setOfIDs(maps.Keys(limits.MachineSubnets)))
 		}
 		if len(limits.Refused) > 0 {
 			s.without(c.setOfIDs(maps.Keys(limits.Refused)))
@@ -265,7 +265,7 @@ func (r *refusals) networks() {
 		}
 		if limits.Full != "" {
 			rest.minus(refused)
-			rest.minus(r.c.setOfIDs(maps.Keys(limits.Slices)))
+			rest.minus(r.c.setOfIDs(maps.Keys(limits.MachineSubnets)))
 			all(&rest)
 		}
 	}

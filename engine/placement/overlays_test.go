@@ -81,7 +81,7 @@ func TestOverlayAdvice(t *testing.T) {
 	if o := c.Simulate(drain); len(o.Moves) != 1 || o.Moves[0].Unit != "a.service" || len(o.Pending) > 0 {
 		t.Errorf("a drain: %+v, want only the member to move", o)
 	}
-	c.SetNetwork("shop.network", Network{Full: "it is full", Slices: map[registry.MachineID]bool{"m1": true}})
+	c.SetNetwork("shop.network", Network{Full: "it is full", MachineSubnets: map[registry.MachineID]bool{"m1": true}})
 	if o := c.Simulate(drain); len(o.Moves) > 0 || len(o.Pending) != 1 || o.Pending[0].Unit != "a.service" {
 		t.Errorf("a drain in a full network: %+v, want the member to stay", o)
 	}

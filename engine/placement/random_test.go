@@ -105,10 +105,10 @@ func (p *pair) event() {
 // networkEvent changes a network's driver and limits.
 func (p *pair) networkEvent(name unit.Network) {
 	u := Unit{Name: name.Service(), Overlay: p.r.IntN(8) > 0}
-	n := Network{Slices: map[registry.MachineID]bool{}, Refused: map[registry.MachineID]string{}}
+	n := Network{MachineSubnets: map[registry.MachineID]bool{}, Refused: map[registry.MachineID]string{}}
 	n.Problem, n.Full = p.pick("", "", "", "", "", "it overlaps"), p.pick("", "", "it is full")
 	for range p.r.IntN(len(p.machines) + 1) {
-		n.Slices[p.anyMachine()] = true
+		n.MachineSubnets[p.anyMachine()] = true
 	}
 	for range p.r.IntN(3) {
 		n.Refused[p.anyMachine()] = p.pick("it has a route", "it has another route")

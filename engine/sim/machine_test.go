@@ -195,8 +195,8 @@ func (m *machine) stand(ctx context.Context, c *clusterd) {
 		Store: l, Cache: mirror, Machine: m.id, Incarnation: m.incarnation(), Log: log, Gossip: gossip{m}, OverlayRange: netip.MustParsePrefix(overlayRange),
 		Timing: engine.Timing{KeepAlive: m.by(1500 * time.Millisecond), Grace: m.by(grace), Settle: m.by(settle), Silence: m.by(silence), AwayLimit: m.by(awayLimit), Reboot: m.by(rebootLimit)},
 
-		Release:  m.release,
-		SliceKey: []byte(sliceKey),
+		Release:   m.release,
+		SubnetKey: []byte(sliceKey),
 	})
 	if err != nil {
 		panic(err)

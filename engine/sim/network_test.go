@@ -222,7 +222,7 @@ func (l *link) follow(ctx context.Context, networks []unit.Network, epoch uint64
 		for _, n := range networks {
 			if v := all[n]; v.Epoch == epoch {
 				if own, hasSlice := v.Peer(l.machine.id); hasSlice {
-					v.Proof = views.SliceKey(sliceKey).Proof(n, l.machine.id, own.Slice.String())
+					v.Proof = views.SubnetKey(sliceKey).Proof(n, l.machine.id, own.MachineSubnet.String())
 				}
 				if v.Revision = int64(got.Revision); !yield(v, nil) {
 					return nil
@@ -251,8 +251,8 @@ func viewsIn(records iter.Seq[registry.Record]) map[unit.Network]views.View {
 		v := all[n]
 		switch v.Name = n; {
 		case m != "":
-			slice, _ := registry.Decode[registry.Slice](rec)
-			v.Peers = append(v.Peers, views.Peer{Machine: m, Slice: netip.MustParsePrefix(slice.Prefix)})
+			slice, _ := registry.Decode[registry.MachineSubnet](rec)
+			v.Peers = append(v.Peers, views.Peer{Machine: m, MachineSubnet: netip.MustParsePrefix(slice.Prefix)})
 		case name != "":
 			address, _ := registry.Decode[registry.ServiceAddress](rec)
 			v.Services = append(v.Services, views.Service{Name: name, Address: netip.MustParseAddr(address.Address)})
@@ -379,7 +379,7 @@ func (w *world) noteAnswer(e registry.Event) {
 			w.lans.answered[m.id] = true
 			t, _ := registry.Decode[registry.Tunnel](w.latest[registry.TunnelKey(m.id)])
 			for _, held := range t.GetNetworks() {
-				w.lans.claimed[held.Slice] = true
+				w.lans.claimed[held.MachineSubnet] = true
 			}
 		}
 	}
@@ -392,8 +392,8 @@ func (w *world) checkAwaited(now views.View) {
 			continue
 		}
 		for _, p := range now.Peers {
-			if !w.lans.claimed[p.Slice.String()] {
-				w.broken("%s of %s is given while %s may hold it", p.Slice, now.Name, m.name)
+			if !w.lans.claimed[p.MachineSubnet.String()] {
+				w.broken("%s of %s is given while %s may hold it", p.MachineSubnet, now.Name, m.name)
 			}
 		}
 	}
@@ -429,7 +429,7 @@ func (w *world) checkRecords(all map[unit.Network]views.View) {
 	for _, v := range all {
 		pieces, addresses := slices.Clone(v.Pools), []netip.Prefix{}
 		for _, p := range v.Peers {
-			pieces = append(pieces, p.Slice)
+			pieces = append(pieces, p.MachineSubnet)
 		}
 		for _, s := range v.Services {
 			addresses = append(addresses, netip.PrefixFrom(s.Address, 32))
@@ -479,8 +479,8 @@ func (w *world) checkAdopted(now views.View) {
 			if s.Name != now.Name || w.Excuses(exception.LateMachine, w.lans.late[m.id]) {
 				continue
 			}
-			if p, _ := now.Peer(m.id); p.Slice != s.Own.Slice {
-				w.broken("%s holds %s of %s, and is given %s after the restore", m.name, s.Own.Slice, s.Name, p.Slice)
+			if p, _ := now.Peer(m.id); p.MachineSubnet != s.Own.MachineSubnet {
+				w.broken("%s holds %s of %s, and is given %s after the restore", m.name, s.Own.MachineSubnet, s.Name, p.MachineSubnet)
 			}
 			w.checkNames(s.View, now)
 			for _, service := range s.Services {
@@ -503,10 +503,10 @@ func (w *world) checkHeld() {
 			if s.Epoch != w.epoch() && w.Excuses(exception.UnknownMachine, w.lans.late[m.id] && w.lans.unknown[m.id]) {
 				continue
 			}
-			if slices.ContainsFunc(used, s.Own.Slice.Overlaps) {
-				w.broken("%s uses %s of %s, which is in use elsewhere", m.name, s.Own.Slice, s.Name)
+			if slices.ContainsFunc(used, s.Own.MachineSubnet.Overlaps) {
+				w.broken("%s uses %s of %s, which is in use elsewhere", m.name, s.Own.MachineSubnet, s.Name)
 			}
-			used = append(used, s.Own.Slice)
+			used = append(used, s.Own.MachineSubnet)
 		}
 	}
 }
@@ -525,7 +525,7 @@ func (w *world) checkJoined() {
 		for _, m := range w.machines {
 			p, _ := v.Peer(m.id)
 			joined := slices.ContainsFunc(m.networks(), func(s overlay.State) bool {
-				return s.Name == v.Name && s.Own.Slice == p.Slice && addressIn(s.View, name) == addressIn(v, name)
+				return s.Name == v.Name && s.Own.MachineSubnet == p.MachineSubnet && addressIn(s.View, name) == addressIn(v, name)
 			})
 			if r := m.systemd.runs[u]; r != nil && r.alive() && !joined {
 				w.broken("%s runs on %s, which doesn't have %s as the registry has it", u, m.name, v.Name)

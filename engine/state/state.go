@@ -24,8 +24,8 @@ type State struct {
 	// RestoredAt is when a backup's records had been written, or the registry was recovered;
 	// 0: it never was. Older records may not know what was done since.
 	RestoredAt registry.Revision
-	// SliceKey checks the slices that machines report after that.
-	SliceKey overlay.SliceKey
+	// SubnetKey checks the slices that machines report after that.
+	SubnetKey overlay.SubnetKey
 }
 
 // New returns the state of an empty registry.

@@ -79,10 +79,10 @@ func isDamagedRemoval(rec registry.Record) bool {
 	return err != nil
 }
 
-// KeepSliceProofs says whether all machines among some records can prove their slices of overlay
+// KeepSubnetProofs says whether all machines among some records can prove their slices of overlay
 // networks. Machines have kept such proofs since 0.4, which reports no number, but is the first to
 // report one-off units. No step can stand in for this, because the proofs are on the machines.
-func KeepSliceProofs(records []registry.Record) bool {
+func KeepSubnetProofs(records []registry.Record) bool {
 	for _, rec := range records {
 		if !strings.HasPrefix(rec.Key, registry.MachinesPrefix) {
 			continue

@@ -197,7 +197,7 @@ func TestKeepSliceProofs(t *testing.T) {
 		{"a worker that claims to be 0.3", &registry.Machine{Facts: texts{registry.FactWorker: "yes"}}, true},
 		{"a damaged record", &registry.Machine{Version: 2}, false},
 	} {
-		if got := KeepSliceProofs([]registry.Record{recordOf("machines/m1", row.machine)}); got != row.want {
+		if got := KeepSubnetProofs([]registry.Record{recordOf("machines/m1", row.machine)}); got != row.want {
 			t.Errorf("%s: got %v", row.name, got)
 		}
 	}

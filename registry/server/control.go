@@ -120,7 +120,7 @@ func (c *Control) prepare(now func() time.Time) error {
 	if c.Store == nil || c.Cache == nil {
 		return errors.New("serve the API as control machine: no registry given")
 	}
-	sliceKey, err := overlay.SliceKeyOf(c.Authority)
+	sliceKey, err := overlay.SubnetKeyOf(c.Authority)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (c *Control) prepare(now func() time.Time) error {
 	c.ingress = routes.NewDirectory(c.snapshotOf, c.Fresh, func(p *status.Snapshot, name string) ([]byte, error) {
 		return secrets.Current(p, c.Authority, name)
 	})
-	c.networks.SliceKey = sliceKey
+	c.networks.SubnetKey = sliceKey
 	c.tally = status.NewTally()
 	c.Cache.Subscribe(func(news registry.Changes) {
 		view := c.Cache.View()

@@ -116,7 +116,7 @@ func twoSets(t *testing.T) *rig {
 		n := unit.Network(set + ".network")
 		r.put(registry.UnitKey(n.Service()), &registry.Unit{Set: set, Target: registry.Target_LOADED})
 		r.put(registry.NetworkKey(n), &registry.Network{Problem: "its subnet overlaps zebra.network"})
-		r.put(registry.SliceKey(n, machineA), &registry.Slice{Prefix: "10.48.1.0/24"})
+		r.put(registry.SubnetKey(n, machineA), &registry.MachineSubnet{Prefix: "10.48.1.0/24"})
 		r.put(registry.ServiceAddressKey(n, "zebra-db"), &registry.ServiceAddress{Address: "10.48.0.2"})
 	}
 	r.put(registry.TunnelKey(machineA), &registry.Tunnel{Networks: []*registry.HeldNetwork{{Name: "zebra.network", Refusal: "zebra's route"}}})

@@ -158,7 +158,7 @@ func (p *Snapshot) locateBackend(name unit.Name, m registry.MachineID, a *regist
 	}
 	var address netip.Addr
 	if n := unit.Network(b.Network); n != "" {
-		slice, _ := netip.ParsePrefix(registry.Lookup[registry.Slice](p.View, registry.SliceKey(n, m)).GetPrefix()) // without one, no address is in it
+		slice, _ := netip.ParsePrefix(registry.Lookup[registry.MachineSubnet](p.View, registry.SubnetKey(n, m)).GetPrefix()) // without one, no address is in it
 		address, whyNot = addressIn(slice, n, o)
 	} else {
 		address, whyNot = p.encryptedAddressOf(m)

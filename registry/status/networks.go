@@ -68,18 +68,18 @@ func (p *Snapshot) NetworkProblems() []overlay.Problem {
 // isUngiven says whether a machine holds a slice that the leader has not accepted after a restore.
 func (p *Snapshot) isUngiven(m registry.MachineID, held *registry.HeldNetwork) bool {
 	n := unit.Network(held.GetName())
-	if held.GetSlice() == "" || p.record(registry.SliceKey(n, m)).Key != "" || p.record(registry.RemovedKey(m)).Key != "" {
+	if held.GetMachineSubnet() == "" || p.record(registry.SubnetKey(n, m)).Key != "" || p.record(registry.RemovedKey(m)).Key != "" {
 		return false
 	}
 	cluster := registry.Lookup[registry.Cluster](p.View, registry.ClusterKey)
-	return cluster.GetSliceProofs() && registry.Lookup[registry.Network](p.View, registry.NetworkKey(n)).GetEpoch() == cluster.GetEpoch()
+	return cluster.GetSubnetProofs() && registry.Lookup[registry.Network](p.View, registry.NetworkKey(n)).GetEpoch() == cluster.GetEpoch()
 }
 
 // isUnrecorded says whether a machine holds a network that has no record. After a restore, the
 // leader takes its word and gives those blocks to no other network.
 func (p *Snapshot) isUnrecorded(held *registry.HeldNetwork) bool {
 	n := unit.Network(held.GetName())
-	return held.GetSlice() != "" && n.IsValid() && p.record(registry.NetworkKey(n)).Key == ""
+	return held.GetMachineSubnet() != "" && n.IsValid() && p.record(registry.NetworkKey(n)).Key == ""
 }
 
 // answerNetworkProblems answers overlay.ProblemsCall for a saved cluster.

@@ -109,7 +109,7 @@ func (s *Server) isScraped(from netip.Addr, n *overlayNetwork, service views.Ser
 	if len(n.scrapers) == 0 || len(service.Composed) == 0 {
 		return false
 	}
-	caller, _ := s.attached.member(from, n.own.Slice)
+	caller, _ := s.attached.member(from, n.own.MachineSubnet)
 	caller, _ = caller.StandsInFor()
 	replicas := max(len(service.Composed), len(service.Ready)+len(service.Spare)) // a global service is one unit
 	return replicas > 1 && slices.Contains(n.scrapers, caller)
@@ -121,7 +121,7 @@ func (s *Server) ownAddress(from netip.Addr, n *overlayNetwork, service views.Se
 	if len(service.Composed)+len(service.Pods) == 0 {
 		return own, false
 	}
-	caller, own := s.attached.member(from, n.own.Slice)
+	caller, own := s.attached.member(from, n.own.MachineSubnet)
 	caller, _ = caller.StandsInFor()
 	hasName := slices.Contains(service.Composed, caller) || slices.Contains(service.Pods, caller)
 	return own, hasName && own.IsValid()

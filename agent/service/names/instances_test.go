@@ -14,7 +14,7 @@ import (
 func project(t *testing.T, caller unit.Name) *rig {
 	r, at := newRig(t), netip.MustParseAddr
 	web, db := []unit.Name{"shop-web@1.service", "shop-web@2.service"}, []unit.Name{"shop-db.service"}
-	front := overlay.State{Own: views.Peer{Slice: netip.MustParsePrefix(asContainer)}}
+	front := overlay.State{Own: views.Peer{MachineSubnet: netip.MustParsePrefix(asContainer)}}
 	front.Name, front.Hosts = "shop_front.network", map[string]netip.Addr{"0123456789ab": at("10.48.1.2")}
 	front.Services = []views.Service{
 		{Name: "web", Alias: true, Address: at("10.48.7.1"), Composed: web, Ready: []netip.Addr{at("10.48.1.2")}, Spare: []netip.Addr{at("10.48.2.2")}},
@@ -30,7 +30,7 @@ func project(t *testing.T, caller unit.Name) *rig {
 		{Name: "example.org", Alias: true, Address: at("10.48.7.6"), Composed: web, Ready: []netip.Addr{at("10.48.1.2")}},
 	}
 	front.Scrapers = []unit.Name{"metrics.service"}
-	back := overlay.State{Own: views.Peer{Slice: netip.MustParsePrefix("10.48.9.0/24")}}
+	back := overlay.State{Own: views.Peer{MachineSubnet: netip.MustParsePrefix("10.48.9.0/24")}}
 	back.Name, back.Services = "shop_Back.network", []views.Service{
 		{Name: "web", Alias: true, Address: at("10.48.15.1"), Composed: web, Ready: []netip.Addr{at("10.48.9.7")}},
 		{Name: "db", Alias: true, Address: at("10.48.15.2"), Composed: db},

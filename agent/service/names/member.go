@@ -31,7 +31,7 @@ func (s *Server) membership(from netip.Addr) (member membership) {
 	for _, name := range s.attached.networks(from) {
 		add(func(n *overlayNetwork) bool { return string(n.name) == name })
 	}
-	add(func(n *overlayNetwork) bool { return n.own.Slice.Contains(from) && from != n.own.Gateway() })
+	add(func(n *overlayNetwork) bool { return n.own.MachineSubnet.Contains(from) && from != n.own.Gateway() })
 	return member
 }
 

@@ -20,7 +20,7 @@ const asContainer, asGateway, elsewhere = "126.0.0.0/7", "127.0.0.0/24", "10.48.
 
 // putOverlay writes a network. Each name is NAME=ADDRESS, with a ~ before it for an alias.
 func (r *rig) putOverlay(name unit.Network, slice string, names ...string) {
-	s := overlay.State{Own: views.Peer{Slice: netip.MustParsePrefix(slice)}}
+	s := overlay.State{Own: views.Peer{MachineSubnet: netip.MustParsePrefix(slice)}}
 	s.Name, s.Blocks = name, []netip.Prefix{netip.MustParsePrefix("10.48.0.0/21")}
 	for _, text := range names {
 		text, alias := strings.CutPrefix(text, "~")

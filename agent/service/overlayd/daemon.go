@@ -37,7 +37,7 @@ type daemon struct {
 	paths     *paths
 	responder tunnelprobe.Responder
 	pass      uint64
-	since     slicesSince
+	since     subnetsSince
 
 	ready       stage[request]
 	definitions definitions
@@ -52,7 +52,7 @@ func Run(ctx context.Context, stderr io.Writer) (err error) {
 	}
 	k.paths = newPaths(log, k.plans.wake)
 	k.responder.InService = func(a netip.Addr) bool { return !k.balanced.Load() || k.balancer.InService(a) }
-	if k.since, err = inheritSlices(); err != nil {
+	if k.since, err = inheritSubnets(); err != nil {
 		return err
 	}
 	if guard, err := holdGuard(); errors.Is(err, unix.EINVAL) {

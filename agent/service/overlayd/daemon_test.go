@@ -17,7 +17,7 @@ func (m *machine) awaitDefinition(mtu, blocks int) {
 	m.t.Helper()
 	m.eventually("the definition", func() (string, bool) {
 		n, err := network.Definitions(m.path(string(network.Overlays))).Find("shop.network")
-		return m.sh(definition + " || true"), err == nil && !n.Pending && n.MTU == mtu && len(n.Blocks) == blocks && n.Subnet == prefix(m.Slice)
+		return m.sh(definition + " || true"), err == nil && !n.Pending && n.MTU == mtu && len(n.Blocks) == blocks && n.Subnet == prefix(m.MachineSubnet)
 	})
 }
 
@@ -81,7 +81,7 @@ func TestNoSliceHasRoutesWithoutRules(t *testing.T) {
 	m1.sh("touch /run/broken")
 	second := shop(m1, m2)
 	second.Name, second.Blocks, second.Pools = "back.network", []netip.Prefix{netip.MustParsePrefix("10.48.8.0/21")}, nil
-	second.Peers[0].Slice, second.Peers[1].Slice = netip.MustParsePrefix("10.48.9.0/24"), netip.MustParsePrefix("10.48.10.0/24")
+	second.Peers[0].MachineSubnet, second.Peers[1].MachineSubnet = netip.MustParsePrefix("10.48.9.0/24"), netip.MustParsePrefix("10.48.10.0/24")
 	must(t, m1.files().Put(local.State{View: second, Own: second.Peers[0]}))
 	m1.awaitPath("")
 	staysClosed("back.network", "10.48.10.0/24")

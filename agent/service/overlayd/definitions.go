@@ -38,20 +38,20 @@ func define(states []overlay.State) (all []network.Named) {
 		for _, b := range s.Blocks {
 			blocks = append(blocks, prefix(b))
 		}
-		n := network.Overlay(string(s.Name), prefix(s.Own.Slice), blocks, s.Internal, 0)
+		n := network.Overlay(string(s.Name), prefix(s.Own.MachineSubnet), blocks, s.Internal, 0)
 		n.Ingress = s.Own.Ingress
 		all = append(all, n)
 	}
 	return all
 }
 
-// slicesSince has, by a definition's ID, the pass since which it has been in every plan. A slice
+// subnetsSince has, by a definition's ID, the pass since which it has been in every plan. A machine subnet
 // that leaves and returns may lose its rules meanwhile, so it counts as new.
-type slicesSince map[string]uint64
+type subnetsSince map[string]uint64
 
-// inheritSlices returns the slices that an earlier process has connected. Their traffic goes on.
-func inheritSlices() (slicesSince, error) {
-	since := slicesSince{}
+// inheritSubnets returns the machine subnets that an earlier process has connected. Their traffic goes on.
+func inheritSubnets() (subnetsSince, error) {
+	since := subnetsSince{}
 	present, err := network.Overlays.List()
 	for _, n := range present {
 		if !n.Pending {
@@ -61,9 +61,9 @@ func inheritSlices() (slicesSince, error) {
 	return since, err
 }
 
-// next returns the slices after a pass that has these networks.
-func (before slicesSince) next(pass uint64, networks []network.Named) slicesSince {
-	since := slicesSince{}
+// next returns the machine subnets after a pass that has these networks.
+func (before subnetsSince) next(pass uint64, networks []network.Named) subnetsSince {
+	since := subnetsSince{}
 	for _, n := range networks {
 		since[n.ID] = pass
 		if first, known := before[n.ID]; known {

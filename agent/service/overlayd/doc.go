@@ -9,8 +9,8 @@
 //     links and routes, when the userspace tunnel has ended, and when probes find another MTU.
 //  3. nsrun gets the networks' definitions, and writes their rules.
 //
-// A new slice passes the last two stages twice: it gets peers and routes only when it has rules,
-// and its containers start after that. A slice that goes loses its rules last.
+// A new machine subnet passes the last two stages twice: it gets peers and routes only when it has rules,
+// and its containers start after that. A machine subnet that goes loses its rules last.
 //
 // The process also holds a small table that no firewall reload can remove; see holdGuard.
 // On an ingress machine, it tells the balancer which user the proxy has; see proxyUser.

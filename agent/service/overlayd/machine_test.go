@@ -151,7 +151,7 @@ func boot(t *testing.T, number int) *machine {
 	startReady(t, first)
 	name := fmt.Sprint("m", number)
 	m := &machine{t: t, number: number, pid: first.Process.Pid, Peer: overlay.Peer{
-		Machine: registry.MachineID(name), Hostname: name, Slice: netip.MustParsePrefix(fmt.Sprintf("10.48.%d.0/24", number)),
+		Machine: registry.MachineID(name), Hostname: name, MachineSubnet: netip.MustParsePrefix(fmt.Sprintf("10.48.%d.0/24", number)),
 		Endpoint: netip.MustParseAddrPort(fmt.Sprintf("192.0.2.%d:%d", number, overlay.Port)),
 	}}
 	t.Cleanup(func() {

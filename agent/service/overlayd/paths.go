@@ -63,7 +63,7 @@ func (p *paths) follow(ctx context.Context, plan tunnel.Plan, link tunnel.Link) 
 			continue
 		}
 		r := peer.Routes[0]
-		way := path{key, peer.Hostname, r.Source, r.Slice.Addr().Next(), peer.Endpoint.Addr(), link}
+		way := path{key, peer.Hostname, r.Source, r.MachineSubnet.Addr().Next(), peer.Endpoint.Addr(), link}
 		if p.watched[way] = before[way]; p.watched[way] == nil {
 			ctx, stop := context.WithCancel(ctx)
 			p.watched[way] = stop

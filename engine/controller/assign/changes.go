@@ -318,7 +318,7 @@ func (as *Assigner) unneeded(u *state.Unit, id registry.MachineID, d placement.D
 	case u.Record == nil || as.Records.Trouble[u.Name] != "":
 		return false
 	case as.Cluster.IsOverlay(u.Name):
-		return as.Machines.ByID[id].Known.State == placement.Ready && !as.Overlays.NeededOn(id, u.Name) && !as.Ingress.AwaitsSlice(id, u.Name)
+		return as.Machines.ByID[id].Known.State == placement.Ready && !as.Overlays.NeededOn(id, u.Name) && !as.Ingress.AwaitsSubnet(id, u.Name)
 	case !u.Wanted(as.Cluster):
 		return ordered
 	case as.Cluster.IsGlobal(u.Name):

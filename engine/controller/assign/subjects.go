@@ -57,7 +57,7 @@ type Subjects struct {
 	Ingress interface {
 		Joined(unit.Name) []registry.MachineID
 		IsGuest(*state.Unit, registry.MachineID) bool
-		AwaitsSlice(registry.MachineID, unit.Name) bool
+		AwaitsSubnet(registry.MachineID, unit.Name) bool
 	}
 	// Addresses holds a unit back while its floating address is in use.
 	Addresses interface {

@@ -180,8 +180,8 @@ func (in *Controller) MachinesOf(n unit.Network) (ids []registry.MachineID) {
 		if m.Known.ID == "" {
 			continue
 		}
-		crowded = crowded || !limits.Slices[id]
-		there := m.Known.State == placement.Ready || m.Known.State == placement.Held && limits.Slices[id]
+		crowded = crowded || !limits.MachineSubnets[id]
+		there := m.Known.State == placement.Ready || m.Known.State == placement.Held && limits.MachineSubnets[id]
 		if m.Known.Ingress && there && limits.Refused[id] == "" {
 			ids = append(ids, id)
 		}
@@ -207,7 +207,7 @@ func (in *Controller) holdsOldAddresses(n unit.Network) bool {
 
 // yielding returns the index of the guest that gives up its slice in a full network; -1: none can.
 func (in *Controller) yielding(n unit.Network, ids []registry.MachineID) int {
-	has := in.Cluster.Network(n).Slices
+	has := in.Cluster.Network(n).MachineSubnets
 	return slices.IndexFunc(ids, func(id registry.MachineID) bool {
 		return has[id] && in.Machines.ByID[id].Known.State == placement.Ready && !in.Cluster.HasMember(n.Service(), id)
 	})
@@ -216,14 +216,14 @@ func (in *Controller) yielding(n unit.Network, ids []registry.MachineID) int {
 // Joined returns the ingress machines that are to have a network's unit.
 func (in *Controller) Joined(name unit.Name) []registry.MachineID {
 	n, _ := name.Network()
-	has := in.Cluster.Network(n).Slices
+	has := in.Cluster.Network(n).MachineSubnets
 	return slices.DeleteFunc(in.MachinesOf(n), func(id registry.MachineID) bool { return !has[id] })
 }
 
-// AwaitsSlice says that a machine is to have a network's unit, but the registry lacks its slice.
-func (in *Controller) AwaitsSlice(id registry.MachineID, name unit.Name) bool {
+// AwaitsSubnet says that a machine is to have a network's unit, but the registry lacks its slice.
+func (in *Controller) AwaitsSubnet(id registry.MachineID, name unit.Name) bool {
 	n, _ := name.Network()
-	return !in.Cluster.Network(n).Slices[id] && slices.Contains(in.MachinesOf(n), id)
+	return !in.Cluster.Network(n).MachineSubnets[id] && slices.Contains(in.MachinesOf(n), id)
 }
 
 // IsGuest says whether u is a network's unit that a machine has only for the ingress.

@@ -23,7 +23,7 @@ import (
 //
 // After a restore, a network is stale until its record has the new epoch. Nothing is written until
 // the machines have reported; then a stale network adopts what they hold. Only then does a
-// machine's word get it a slice, and only with the backup or a proof behind it.
+// machine's word get it a machine subnet, and only with the backup or a proof behind it.
 // A network that no unit defines stays stale, so that machines keep
 // it as they have it until a unit does.
 //
@@ -39,7 +39,7 @@ type Controller struct {
 	from      netip.Prefix // the cluster's range
 	epoch     uint64
 	epochs    map[unit.Network]uint64                      // of the networks' records
-	slicesOf  map[registry.MachineID]map[unit.Network]bool // the networks in which a machine has a slice
+	subnetsOf map[registry.MachineID]map[unit.Network]bool // the networks in which a machine has a machine subnet
 	given     subnet.Space                                 // blocks that are recorded, or are being written
 	addresses *subnet.Space                                // of machines; nil until a network needs them
 	routes    subnet.Space                                 // of machines; kept together with addresses
@@ -68,7 +68,7 @@ type Restore interface {
 	MayHold(registry.MachineID, unit.Network) bool
 }
 
-// Ingress knows the machines that need a slice of a network without having a member.
+// Ingress knows the machines that need a machine subnet of a network without having a member.
 type Ingress interface {
 	MachinesOf(unit.Network) []registry.MachineID
 }
@@ -78,7 +78,7 @@ type Ingress interface {
 func New(s *state.State, from netip.Prefix, restore Restore, ingress Ingress) *Controller {
 	ns := &Controller{
 		State: s, restore: restore, ingress: ingress, tunnels: newTunnels(s.Records, s.Machines),
-		from: cmp.Or(from, subnet.DefaultRange()), epochs: map[unit.Network]uint64{}, slicesOf: map[registry.MachineID]map[unit.Network]bool{},
+		from: cmp.Or(from, subnet.DefaultRange()), epochs: map[unit.Network]uint64{}, subnetsOf: map[registry.MachineID]map[unit.Network]bool{},
 		settled: map[unit.Network]*settledNames{}, renamed: map[unit.Network]bool{}, dirty: map[unit.Network]bool{}, tight: map[unit.Network]bool{},
 		stale: map[unit.Network]bool{}, adopting: map[unit.Network]bool{}, keptFor: map[unit.Network]registry.MachineID{},
 		late: map[registry.MachineID]bool{}, unrecorded: map[unit.Network]bool{},
@@ -149,9 +149,9 @@ func (ns *Controller) apply(rest string, e registry.Event) {
 	case !ok:
 		return
 	case id != "" && e.Deleted:
-		state.DeleteInner(ns.slicesOf, id, n)
+		state.DeleteInner(ns.subnetsOf, id, n)
 	case id != "":
-		state.SetInner(ns.slicesOf, id, n, true)
+		state.SetInner(ns.subnetsOf, id, n, true)
 	case name != "":
 		ns.noteName(n, name)
 		return
@@ -200,7 +200,7 @@ func (ns *Controller) noteMachine(m *state.Machine, _ registry.Event, _ time.Tim
 }
 
 func (ns *Controller) markMachine(id registry.MachineID) {
-	for n := range ns.slicesOf[id] {
+	for n := range ns.subnetsOf[id] {
 		ns.mark(n)
 	}
 	for n := range ns.tunnels.get(id).networks {
@@ -308,7 +308,7 @@ func (ns *Controller) plan(cluster subnet.Cluster, n unit.Network) []state.Chang
 		want.Overlay = &overlay
 	}
 	if withMachines {
-		stored.readSlices(ns.Records)
+		stored.readSubnets(ns.Records)
 		want.Machines, want.Registered = ns.machinesOf(stored), ns.Cluster.Registered()
 	}
 	if whole {
@@ -373,7 +373,7 @@ func (ns *Controller) machinesOf(stored storedNetwork) map[registry.MachineID]su
 		assigned, guests = ns.Records.Unit(n.Service()).Assigned, ns.ingress.MachinesOf(n)
 	}
 	believed := ns.stale[n] && (stored.rec != nil || ns.adopting[n])
-	ids := slices.AppendSeq(slices.Collect(maps.Keys(stored.Slices)), maps.Keys(ns.tunnels.listing[n]))
+	ids := slices.AppendSeq(slices.Collect(maps.Keys(stored.MachineSubnets)), maps.Keys(ns.tunnels.listing[n]))
 	for id := range assigned.All() {
 		ids = append(ids, id)
 	}
@@ -382,16 +382,16 @@ func (ns *Controller) machinesOf(stored storedNetwork) map[registry.MachineID]su
 			continue
 		}
 		a, isAssigned := assigned.Get(id)
-		_, recorded := stored.Slices[id]
+		_, recorded := stored.MachineSubnets[id]
 		t, m := ns.tunnels.get(id), ns.Machines.ByID[id]
 		held := t.networks[n]
-		mayUse := held.claim.Slice.IsValid() || t.unreadable || m == nil || !m.Living
+		mayUse := held.claim.MachineSubnet.IsValid() || t.unreadable || m == nil || !m.Living
 		_, guest := slices.BinarySearch(guests, id)
 		late := ns.late[id] && t.epoch == ns.epoch && ns.restore.MayHold(id, n)
 		adopted := believed || late && ns.stale[n]
 		all[id] = subnet.Machine{
 			Wants: a.Live() && !a.ForIngress, Guest: guest, Keeps: recorded && isAssigned || (recorded || adopted) && mayUse, Late: late,
-			Refuses: held.refuses && !held.claim.Slice.IsValid(), Holds: held.claim,
+			Refuses: held.refuses && !held.claim.MachineSubnet.IsValid(), Holds: held.claim,
 		}
 	}
 	return all
@@ -410,7 +410,7 @@ func (ns *Controller) keepNames(stored storedNetwork, has subnet.Network, want s
 		return nil
 	}
 	for _, id := range slices.Concat(ns.awaited, state.SortedKeys(want.Machines)) {
-		if m := want.Machines[id]; (m.Keeps || m.Holds.Slice.IsValid() || slices.Contains(ns.awaited, id)) && ns.mayRunUnknown(id) {
+		if m := want.Machines[id]; (m.Keeps || m.Holds.MachineSubnet.IsValid() || slices.Contains(ns.awaited, id)) && ns.mayRunUnknown(id) {
 			ns.keptFor[want.Name] = id
 			maps.Copy(want.Names, kept)
 			return kept

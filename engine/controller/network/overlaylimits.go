@@ -34,10 +34,10 @@ func (ol *overlayLimits) applyNetwork(rest string, e registry.Event) {
 	}
 	n := ol.Cluster.Network(network)
 	if id != "" {
-		if n.Slices == nil {
-			n.Slices = map[registry.MachineID]bool{}
+		if n.MachineSubnets == nil {
+			n.MachineSubnets = map[registry.MachineID]bool{}
 		}
-		state.SetMember(n.Slices, id, !e.Deleted)
+		state.SetMember(n.MachineSubnets, id, !e.Deleted)
 		if n.Full != "" {
 			ol.changed[network] = true
 		}

@@ -19,11 +19,11 @@ type storedNetwork struct {
 	name      unit.Network
 	rec       *registry.Network // nil when there is none, or it isn't readable
 	modified  registry.Revision
-	revisions map[string]registry.Revision // of its slices and service addresses, by key
+	revisions map[string]registry.Revision // of its machine subnets and service addresses, by key
 	kept      map[string]bool              // the names with ServiceAddress.kept
 }
 
-// readNetworkRecord reads a network without its slices and service addresses.
+// readNetworkRecord reads a network without its machine subnets and service addresses.
 func readNetworkRecord(rd *state.Records, n unit.Network) storedNetwork {
 	s := storedNetwork{name: n, revisions: map[string]registry.Revision{}, kept: map[string]bool{}}
 	if rec, ok := rd.Get(registry.NetworkKey(n)); ok {
@@ -31,19 +31,19 @@ func readNetworkRecord(rd *state.Records, n unit.Network) storedNetwork {
 	}
 	s.Network = subnet.Network{
 		Blocks: subnet.ReadPrefixes(s.rec.GetBlocks()), PieceBits: int(s.rec.GetPieceBits()), Pools: subnet.ReadPrefixes(s.rec.GetPools()),
-		Slices: map[registry.MachineID]netip.Prefix{}, Addresses: map[string]netip.Addr{}, Full: s.rec.GetFull(),
+		MachineSubnets: map[registry.MachineID]netip.Prefix{}, Addresses: map[string]netip.Addr{}, Full: s.rec.GetFull(),
 		Shortage: s.rec.Lacks(),
 	}
 	s.Range, _ = netip.ParsePrefix(s.rec.GetRange())
 	return s
 }
 
-// readSlices adds all slices. One that can't be read is there, and zero.
-func (s storedNetwork) readSlices(rd *state.Records) {
-	prefix := registry.SlicesOf(s.name)
+// readSubnets adds all slices. One that can't be read is there, and zero.
+func (s storedNetwork) readSubnets(rd *state.Records) {
+	prefix := registry.SubnetsOf(s.name)
 	for rec := range rd.Range(registry.Prefix(prefix)) {
 		s.revisions[rec.Key] = rec.Modified
-		s.Slices[registry.MachineID(rec.Key[len(prefix):])], _ = netip.ParsePrefix(state.Read[registry.Slice](rd, rec).GetPrefix())
+		s.MachineSubnets[registry.MachineID(rec.Key[len(prefix):])], _ = netip.ParsePrefix(state.Read[registry.MachineSubnet](rd, rec).GetPrefix())
 	}
 }
 
@@ -77,7 +77,7 @@ type networkPlan struct {
 	tunnels *tunnels
 }
 
-// networkRecordsMax is how many slices and service addresses are written in one change. Each has up
+// networkRecordsMax is how many machine subnets and service addresses are written in one change. Each has up
 // to two guards.
 const networkRecordsMax = registry.OpsMin/2 - 2
 
@@ -85,7 +85,7 @@ const networkRecordsMax = registry.OpsMin/2 - 2
 // is written alone: before the others if it has their blocks and pools, and after them if it ends
 // an adoption or is deleted. Each write has the network planned again.
 func (p networkPlan) changes() (changes []state.Change) {
-	parts, rec := append(p.addressChanges(), p.sliceChanges()...), p.record()
+	parts, rec := append(p.addressChanges(), p.subnetChanges()...), p.record()
 	if len(parts) > networkRecordsMax {
 		if p.adopts && rec != nil {
 			rec.Epoch = p.stored.rec.GetEpoch()
@@ -147,12 +147,12 @@ func prefixTexts(prefixes []netip.Prefix) (texts []string) {
 	return texts
 }
 
-// sliceChanges takes a slice from a machine only if the machine has reported nothing since.
-func (p networkPlan) sliceChanges() (changes []state.Change) {
-	for _, id := range differing(p.stored.Slices, p.Slices) {
-		c, key := state.Change{}, registry.SliceKey(p.stored.name, id)
-		if slice, has := p.Slices[id]; has {
-			c.Put(key, &registry.Slice{Prefix: slice.String()}, p.stored.revisions[key])
+// subnetChanges takes a machine subnet from a machine only if the machine has reported nothing since.
+func (p networkPlan) subnetChanges() (changes []state.Change) {
+	for _, id := range differing(p.stored.MachineSubnets, p.MachineSubnets) {
+		c, key := state.Change{}, registry.SubnetKey(p.stored.name, id)
+		if slice, has := p.MachineSubnets[id]; has {
+			c.Put(key, &registry.MachineSubnet{Prefix: slice.String()}, p.stored.revisions[key])
 		} else {
 			c.Delete(key, p.stored.revisions[key])
 		}

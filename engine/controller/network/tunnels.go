@@ -78,7 +78,7 @@ func (ts *tunnels) removed(id registry.MachineID, epoch uint64) bool {
 func (ts *tunnels) claims(n unit.Network, epoch uint64) map[registry.MachineID]subnet.Claim {
 	claims := map[registry.MachineID]subnet.Claim{}
 	for id := range ts.listing[n] {
-		if t := ts.of[id]; t.epoch == epoch && t.networks[n].claim.Slice.IsValid() && !ts.removed(id, epoch) {
+		if t := ts.of[id]; t.epoch == epoch && t.networks[n].claim.MachineSubnet.IsValid() && !ts.removed(id, epoch) {
 			claims[id] = t.networks[n].claim
 		}
 	}

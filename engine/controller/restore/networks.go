@@ -13,15 +13,15 @@ import (
 // a slice for it, or it shows the proof of a later one. All are believed if the backup was made before
 // all machines kept proofs.
 func (re *Controller) MayHold(id registry.MachineID, n unit.Network) bool {
-	if _, recorded := re.Records.Get(registry.SliceKey(n, id)); recorded {
+	if _, recorded := re.Records.Get(registry.SubnetKey(n, id)); recorded {
 		return true
 	}
-	if rec, ok := re.Records.Get(registry.ClusterKey); !ok || !state.Read[registry.Cluster](re.Records, rec).GetSliceProofs() {
+	if rec, ok := re.Records.Get(registry.ClusterKey); !ok || !state.Read[registry.Cluster](re.Records, rec).GetSubnetProofs() {
 		return true
 	}
 	rec, ok := re.Records.Get(registry.TunnelKey(id))
 	return ok && slices.ContainsFunc(state.Read[registry.Tunnel](re.Records, rec).GetNetworks(), func(held *registry.HeldNetwork) bool {
-		return held.GetName() == string(n) && re.SliceKey.Proves(id, held)
+		return held.GetName() == string(n) && re.SubnetKey.Proves(id, held)
 	})
 }
 

@@ -100,7 +100,7 @@ func (m member) records() []registry.Op {
 		put(registry.NetworkKey(m.network()), &registry.Network{Epoch: 1, Blocks: []string{"10.0.0.0/8"}}),
 		put(registry.ServiceAddressKey(m.network(), "web"), &registry.ServiceAddress{Address: "10.255.0.2"}),
 		put(registry.TunnelKey(id), &registry.Tunnel{PublicKey: base64.StdEncoding.EncodeToString(key[:]), Port: overlay.Port}),
-		put(registry.SliceKey(m.network(), id), &registry.Slice{Prefix: m.address(0) + "/24"}),
+		put(registry.SubnetKey(m.network(), id), &registry.MachineSubnet{Prefix: m.address(0) + "/24"}),
 		{Key: registry.FileKey(file), Value: m.text()},
 		put(registry.UnitKey(m.unit()), &registry.Unit{File: string(file), Target: registry.Target_LAUNCHED}),
 		put(registry.AssignmentKey(id, m.unit()), &registry.Assignment{File: string(file), Target: registry.Target_LAUNCHED}),

@@ -26,7 +26,7 @@ const AskedMax = 32
 // Check is the answer of [CheckCall].
 type Check struct {
 	Network  unit.Network `json:"network"`
-	Machines int          `json:"machines"` // that have a slice
+	Machines int          `json:"machines"` // that have a machine subnet
 	Asked    int          `json:"asked"`    // how many of them
 	Pairs    []Pair       `json:"pairs"`
 }

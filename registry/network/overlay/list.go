@@ -36,7 +36,7 @@ type Network struct {
 	Notes    []string       `json:"notes,omitempty"` // what it waits for
 }
 
-// Machine is a machine with a slice of a network.
+// Machine is a machine with a machine subnet of a network.
 type Machine struct {
 	Peer
 	State string `json:"state"` // as [api.Machine.State]

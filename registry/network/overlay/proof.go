@@ -11,12 +11,12 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// SliceKey signs the slices that machines are given, so that a restored registry can tell a slice
+// SubnetKey signs the machine subnets that machines are given, so that a restored registry can tell a machine subnet
 // that is newer than its backup from one that a machine has made up. The empty key proves nothing.
-type SliceKey []byte
+type SubnetKey []byte
 
-// SliceKeyOf returns the key that all control machines share; it is empty without an authority.
-func SliceKeyOf(cluster *pki.Authority) (SliceKey, error) {
+// SubnetKeyOf returns the key that all control machines share; it is empty without an authority.
+func SubnetKeyOf(cluster *pki.Authority) (SubnetKey, error) {
 	if cluster == nil {
 		return nil, nil
 	}
@@ -24,7 +24,7 @@ func SliceKeyOf(cluster *pki.Authority) (SliceKey, error) {
 }
 
 // Proof returns [View.Proof] for a machine's slice.
-func (k SliceKey) Proof(n unit.Network, m registry.MachineID, slice string) string {
+func (k SubnetKey) Proof(n unit.Network, m registry.MachineID, slice string) string {
 	if len(k) == 0 {
 		return ""
 	}
@@ -33,8 +33,8 @@ func (k SliceKey) Proof(n unit.Network, m registry.MachineID, slice string) stri
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }
 
-// Proves says whether a machine was given the slice that it reports.
-func (k SliceKey) Proves(m registry.MachineID, held *registry.HeldNetwork) bool {
-	want := k.Proof(unit.Network(held.GetName()), m, held.GetSlice())
+// Proves says whether a machine was given the machine subnet that it reports.
+func (k SubnetKey) Proves(m registry.MachineID, held *registry.HeldNetwork) bool {
+	want := k.Proof(unit.Network(held.GetName()), m, held.GetMachineSubnet())
 	return want != "" && hmac.Equal([]byte(want), []byte(held.GetProof()))
 }

@@ -38,27 +38,27 @@ type View struct {
 	Hosts map[string]netip.Addr `json:"hosts,omitempty"`
 	// Scrapers are the members for which each compose service with replicas is [Service.Direct].
 	Scrapers []unit.Name `json:"scrapers,omitempty"`
-	// Proof shows a restored registry that the receiving machine was given its slice; see [SliceKey].
+	// Proof shows a restored registry that the receiving machine was given its machine subnet; see [SubnetKey].
 	Proof string `json:"proof,omitempty"`
 }
 
-// Peer is a machine with a slice of a network.
+// Peer is a machine with a machine subnet of a network.
 type Peer struct {
-	Machine  registry.MachineID `json:"machine"`
-	Hostname string             `json:"hostname"`
-	Slice    netip.Prefix       `json:"slice"`
-	Key      string             `json:"key,omitempty"`     // public, in base64; empty: it has reported none
-	Endpoint netip.AddrPort     `json:"endpoint,omitzero"` // zero without a Key
-	Lost     bool               `json:"lost,omitempty"`    // it is dead, so nobody waits for it
-	Ingress  bool               `json:"ingress,omitempty"` // its proxy may connect to View.Routed
-	Guest    bool               `json:"guest,omitempty"`   // it has no member and is there for the ingress, so it reaches nothing else
+	Machine       registry.MachineID `json:"machine"`
+	Hostname      string             `json:"hostname"`
+	MachineSubnet netip.Prefix       `json:"slice"`
+	Key           string             `json:"key,omitempty"`     // public, in base64; empty: it has reported none
+	Endpoint      netip.AddrPort     `json:"endpoint,omitzero"` // zero without a Key
+	Lost          bool               `json:"lost,omitempty"`    // it is dead, so nobody waits for it
+	Ingress       bool               `json:"ingress,omitempty"` // its proxy may connect to View.Routed
+	Guest         bool               `json:"guest,omitempty"`   // it has no member and is there for the ingress, so it reaches nothing else
 	// AliveSince is the revision at which it got its present lease. 0: it has none.
 	// It is also 0 while the machine can't close the connections of a killed unit.
 	AliveSince registry.Revision `json:"aliveSince,omitempty"`
 }
 
 // Gateway is the machine's own address in its slice.
-func (p Peer) Gateway() netip.Addr { return p.Slice.Addr().Next() }
+func (p Peer) Gateway() netip.Addr { return p.MachineSubnet.Addr().Next() }
 
 // Service is a name on a network.
 type Service struct {
@@ -122,7 +122,7 @@ type FollowRequest struct {
 }
 
 // FollowCall sends the view of each network, and sends it again after each change. A machine gets
-// only the networks in which it has a slice, and gets them once it has one. Nothing is sent for a
+// only the networks in which it has a machine subnet, and gets them once it has one. Nothing is sent for a
 // network that the registry lacks, or whose addresses are not settled after a restore. An empty
 // line is sent at each [api.WatchBeat] without news.
 var FollowCall = api.Call[FollowRequest, View]{Method: "POST", Path: "/networks/follow", Allow: api.ForMachines, Media: api.MediaLines,

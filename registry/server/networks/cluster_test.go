@@ -105,13 +105,13 @@ func keyOf(m registry.MachineID) string {
 	return base64.StdEncoding.EncodeToString(key[:])
 }
 
-// machine returns the records of a living machine with a slice of a network.
+// machine returns the records of a living machine with a machine subnet of a network.
 func machine(m registry.MachineID, n unit.Network, slice string) []registry.Op {
 	return []registry.Op{
 		put(registry.MachineKey(m), &registry.Machine{Hostname: string(m), Address: "192.0.2.1"}),
 		put(registry.AliveKey(m), &registry.Alive{Incarnation: "boot"}),
 		put(registry.TunnelKey(m), &registry.Tunnel{PublicKey: keyOf(m), Port: overlay.Port}),
-		put(registry.SliceKey(n, m), &registry.Slice{Prefix: slice}),
+		put(registry.SubnetKey(n, m), &registry.MachineSubnet{Prefix: slice}),
 	}
 }
 

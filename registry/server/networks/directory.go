@@ -18,7 +18,7 @@ import (
 // Directory keeps the views of the networks that machines follow. A change costs work only for
 // the networks that it affects, and only the changed machine's records are read again.
 type Directory struct {
-	SliceKey overlay.SliceKey // set before Run; empty: views have no proofs
+	SubnetKey overlay.SubnetKey // set before Run; empty: views have no proofs
 
 	see     func(registry.View) *status.Snapshot
 	confirm func(context.Context) error
@@ -232,7 +232,7 @@ func (d *Directory) remake(n *network) {
 	p := d.current()
 	if n.parts == nil {
 		n.parts = map[registry.MachineID]*part{}
-		for m := range registry.Under[registry.MachineID](p.View, registry.SlicesOf(n.name)) {
+		for m := range registry.Under[registry.MachineID](p.View, registry.SubnetsOf(n.name)) {
 			n.changed[m] = true
 		}
 	}

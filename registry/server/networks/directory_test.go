@@ -231,7 +231,7 @@ func TestViewNeedsASliceAndTheEpoch(t *testing.T) {
 			{"with a slice", machine("d", shop, "10.48.4.0/24"), 1},
 			{"after a restore", []registry.Op{put(registry.ClusterKey, &registry.Cluster{Epoch: 2}), webA.reported(unhealthy)}, 0},
 			{"once it is settled", []registry.Op{put(registry.NetworkKey(shop), &registry.Network{Epoch: 2})}, 1},
-			{"after its slice was freed", []registry.Op{drop(registry.SliceKey(shop, "d"))}, 0},
+			{"after its slice was freed", []registry.Op{drop(registry.SubnetKey(shop, "d"))}, 0},
 		} {
 			if step.write != nil {
 				c.write(step.write...)

@@ -21,7 +21,7 @@ func isIngress(p *status.Snapshot, m registry.MachineID) bool {
 	return rec.Selects(m, machine, metadata)
 }
 
-// ingressRole returns overlay.Peer's Ingress and Guest. A guest gets its slice before the network's
+// ingressRole returns overlay.Peer's Ingress and Guest. A guest gets its machine subnet before the network's
 // unit. After a restore, a machine without that unit may run members that the registry doesn't know.
 func ingressRole(p *status.Snapshot, s site) (ingress, guest bool) {
 	ingress = isIngress(p, s.machine)

@@ -71,12 +71,12 @@ func TestViewsFollowTheIngress(t *testing.T) {
 func TestEachMachineGetsOnlyItsOwnProof(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := shopCluster(t)
-		c.SliceKey = overlay.SliceKey("key")
+		c.SubnetKey = overlay.SubnetKey("key")
 		for _, m := range []registry.MachineID{"a", "b"} {
 			v := c.received(c.join(m, shop))[0]
 			for _, peer := range v.Peers {
-				held := &registry.HeldNetwork{Name: string(shop), Slice: peer.Slice.String(), Proof: v.Proof}
-				if proves := c.SliceKey.Proves(peer.Machine, held); proves != (peer.Machine == m) {
+				held := &registry.HeldNetwork{Name: string(shop), MachineSubnet: peer.MachineSubnet.String(), Proof: v.Proof}
+				if proves := c.SubnetKey.Proves(peer.Machine, held); proves != (peer.Machine == m) {
 					t.Errorf("the view of %s proves the slice of %s: %v", m, peer.Machine, proves)
 				}
 			}

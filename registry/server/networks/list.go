@@ -67,7 +67,7 @@ func checkOverlay(p *status.Snapshot, n unit.Network) error {
 
 // peersOf returns the machines of a network, by id.
 func (d *Directory) peersOf(p *status.Snapshot, n unit.Network) (peers []overlay.Peer) {
-	for m := range registry.Under[registry.MachineID](p.View, registry.SlicesOf(n)) {
+	for m := range registry.Under[registry.MachineID](p.View, registry.SubnetsOf(n)) {
 		if peer, _, ok := peerOf(p, site{n, m}, d.keyOwner(m)); ok {
 			peers = append(peers, peer)
 		}
@@ -123,7 +123,7 @@ func membersOf(p *status.Snapshot, n unit.Network, peers []overlay.Peer, submitt
 		units := append(p.On(peer.Machine), p.Reported(peer.Machine)...)
 		slices.Sort(units)
 		for _, name := range slices.Compact(units) {
-			if in, ok := p.Instance(n, peer.Slice, name, peer.Machine); ok && (submitted[name] || in.Address.IsValid()) {
+			if in, ok := p.Instance(n, peer.MachineSubnet, name, peer.Machine); ok && (submitted[name] || in.Address.IsValid()) {
 				on := api.MachineName{Machine: peer.Machine, Hostname: peer.Hostname}
 				members, instances = append(members, overlay.Member{Unit: name, On: on, Address: in.Address}), append(instances, in)
 				placed[name] = true
@@ -155,7 +155,7 @@ func (h handlers) allProblems(p *status.Snapshot, _ *http.Request) (*overlay.Pro
 func (d *Directory) problems(p *status.Snapshot) []overlay.Problem {
 	all := p.NetworkProblems()
 	for _, n := range p.Networks() {
-		for m := range registry.Under[registry.MachineID](p.View, registry.SlicesOf(n)) {
+		for m := range registry.Under[registry.MachineID](p.View, registry.SubnetsOf(n)) {
 			if _, keyless, _ := peerOf(p, site{n, m}, d.keyOwner(m)); keyless != "" {
 				all = append(all, status.NetworkProblem(n, "keyless "+string(m), "machine "+p.Called(m)+" is left out: "+keyless))
 			}

@@ -19,18 +19,18 @@ type part struct {
 	peer      overlay.Peer
 	instances []status.Instance
 	liveness  status.Liveness
-	proof     string // of its slice
+	proof     string // of its machine subnet
 }
 
 // peerOf describes a machine of a network, and says why it has no key; false: it has no slice.
 // owner is the machine that its key belongs to.
 func peerOf(p *status.Snapshot, s site, owner registry.MachineID) (peer overlay.Peer, keyless string, ok bool) {
-	slice, err := netip.ParsePrefix(registry.Lookup[registry.Slice](p.View, registry.SliceKey(s.network, s.machine)).GetPrefix())
+	slice, err := netip.ParsePrefix(registry.Lookup[registry.MachineSubnet](p.View, registry.SubnetKey(s.network, s.machine)).GetPrefix())
 	if _, removed := p.View.Get(registry.RemovedKey(s.machine)); err != nil || removed {
 		return overlay.Peer{}, "", false
 	}
 	info := p.Machine(s.machine)
-	peer = overlay.Peer{Machine: s.machine, Hostname: info.Record.GetHostname(), Slice: slice, Lost: p.IsLost(s.machine)}
+	peer = overlay.Peer{Machine: s.machine, Hostname: info.Record.GetHostname(), MachineSubnet: slice, Lost: p.IsLost(s.machine)}
 	peer.Ingress, peer.Guest = ingressRole(p, s)
 	if alive, ok := p.View.Get(registry.AliveKey(s.machine)); ok {
 		peer.AliveSince = alive.Modified
@@ -57,9 +57,9 @@ func (d *Directory) partOf(p *status.Snapshot, s site) *part {
 	if !ok {
 		return nil
 	}
-	out := &part{peer: peer, liveness: p.Liveness(s.machine), proof: d.SliceKey.Proof(s.network, s.machine, peer.Slice.String())}
+	out := &part{peer: peer, liveness: p.Liveness(s.machine), proof: d.SubnetKey.Proof(s.network, s.machine, peer.MachineSubnet.String())}
 	for name := range d.addresses.units[s] {
-		in, ok := p.Instance(s.network, peer.Slice, name, s.machine)
+		in, ok := p.Instance(s.network, peer.MachineSubnet, name, s.machine)
 		if ok && in.Address.IsValid() {
 			out.instances = append(out.instances, in)
 		}

@@ -37,7 +37,7 @@ func (c Cluster) Restored(now time.Time) (ops []registry.Op, cluster *registry.C
 	}
 	cluster.Epoch = registry.NextEpoch(cluster.Epoch, now)
 	cluster.BackupRevision = int64(c.Revision)
-	cluster.SliceProofs = migrate.KeepSliceProofs(c.Records)
+	cluster.SubnetProofs = migrate.KeepSubnetProofs(c.Records)
 	return append(ops, registry.Op{Key: registry.ClusterKey, Value: registry.Encode(cluster)}), cluster, nil
 }
 

@@ -106,7 +106,7 @@ func (h *Hook) streamOnce(ctx context.Context, networks []unit.Network) error {
 	return nil
 }
 
-// apply writes a view to its file, or leaves that to keepRecord if its slice is new here.
+// apply writes a view to its file, or leaves that to keepRecord if its machine subnet is new here.
 // After an error, another control machine is asked.
 func (h *Hook) apply(v views.View) error {
 	if epoch := h.env.Epoch(); v.Epoch != epoch {
@@ -126,7 +126,7 @@ func (h *Hook) apply(v views.View) error {
 			return err
 		}
 	}
-	if holds && own.Slice == held.Own.Slice {
+	if holds && own.MachineSubnet == held.Own.MachineSubnet {
 		h.reread = h.reread || own.Key != h.key.Public // the record is lost, or the view is yet to show it
 		return h.hold(s)
 	}
@@ -145,7 +145,7 @@ func (h *Hook) apply(v views.View) error {
 	return nil
 }
 
-// hold writes the file of a network whose slice is recorded.
+// hold writes the file of a network whose machine subnet is recorded.
 func (h *Hook) hold(s overlay.State) error {
 	was, holds := h.held[s.Name]
 	if !holds {
@@ -162,8 +162,8 @@ func (h *Hook) hold(s overlay.State) error {
 	h.held[s.Name] = s
 	delete(h.pending, s.Name)
 	delete(h.delayed, s.Name)
-	if was.Own.Slice != s.Own.Slice {
-		h.env.Log.Info("overlay network joined", "network", s.Name, "slice", s.Own.Slice)
+	if was.Own.MachineSubnet != s.Own.MachineSubnet {
+		h.env.Log.Info("overlay network joined", "network", s.Name, "slice", s.Own.MachineSubnet)
 		hook.Signal(h.scan)
 	}
 	return nil

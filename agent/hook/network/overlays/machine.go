@@ -70,7 +70,7 @@ func containersIn(dir *network.Dir) (all []Container, err error) {
 				c.Addresses[unit.Network(e.Name)] = addressOf(e.Address)
 			}
 		}
-		if r.Pending { // it keeps its slice in use, but takes no calls yet
+		if r.Pending { // it keeps its machine subnet in use, but takes no calls yet
 			c.Unit = ""
 		}
 		if len(c.Addresses) > 0 && alive(r.PID, r.Start) {

@@ -17,7 +17,7 @@ import (
 const (
 	// rescanAfter is the pause between two looks at containers that have to end or move.
 	rescanAfter = 250 * time.Millisecond
-	// restartAgain is when a container that is still on an old slice is restarted once more.
+	// restartAgain is when a container that is still on an old machine subnet is restarted once more.
 	restartAgain = 10 * time.Second
 )
 
@@ -34,17 +34,17 @@ type Container struct {
 // route is the container through which calls reach a unit.
 type route struct {
 	container Container
-	addresses map[string]string // those in the machine's present slices, by network
+	addresses map[string]string // those in the machine's present machine subnets, by network
 }
 
-// routesOf finds each unit's newest container with an address in a slice that is held. An address
-// of an earlier slice may be another machine's by now.
+// routesOf finds each unit's newest container with an address in a machine subnet that is held. An address
+// of an earlier machine subnet may be another machine's by now.
 func routesOf(containers []Container, held map[unit.Network]overlay.State) map[unit.Name]route {
 	routes := map[unit.Name]route{}
 	for _, c := range containers {
 		addresses := map[string]string{}
 		for n, a := range c.Addresses {
-			if held[n].Own.Slice.Contains(a) {
+			if held[n].Own.MachineSubnet.Contains(a) {
 				addresses[string(n)] = a.String()
 			}
 		}
@@ -147,10 +147,10 @@ func (h *Hook) keepMembers(ctx context.Context) {
 		}
 		maps.DeleteFunc(restarted, func(_ unit.Name, at time.Time) bool { return time.Since(at) >= restartAgain })
 		for u, s := range strays {
-			// Until nsrun has the new slice, a restart would end on the old one.
-			if restarted[u].IsZero() && h.Defined(s.Name) == s.Own.Slice {
+			// Until nsrun has the new machine subnet, a restart would end on the old one.
+			if restarted[u].IsZero() && h.Defined(s.Name) == s.Own.MachineSubnet {
 				restarted[u] = time.Now()
-				h.env.Units.Restart(ctx, u, fmt.Sprintf("this machine's addresses on %s have changed to %s", s.Name, s.Own.Slice))
+				h.env.Units.Restart(ctx, u, fmt.Sprintf("this machine's addresses on %s have changed to %s", s.Name, s.Own.MachineSubnet))
 			}
 		}
 		var again <-chan time.Time
@@ -166,12 +166,12 @@ func (h *Hook) keepMembers(ctx context.Context) {
 	}
 }
 
-// strays are the units that run on an earlier slice of a network, each with that network.
+// strays are the units that run on an earlier machine subnet of a network, each with that network.
 func (h *Hook) strays() map[unit.Name]overlay.State {
 	strays := map[unit.Name]overlay.State{}
 	for _, c := range h.found {
 		for n, a := range c.Addresses {
-			if s, holds := h.held[n]; holds && c.Unit != "" && !s.Own.Slice.Contains(a) {
+			if s, holds := h.held[n]; holds && c.Unit != "" && !s.Own.MachineSubnet.Contains(a) {
 				strays[c.Unit] = s
 			}
 		}

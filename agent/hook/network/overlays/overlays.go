@@ -33,7 +33,7 @@ type Config struct {
 	Alive func(Container) bool
 	// Watch calls changed when Containers may have changed, until ctx ends.
 	Watch func(ctx context.Context, changed func())
-	// Defined returns the slice of a network that nsrun gives new containers; zero: none.
+	// Defined returns the machine subnet of a network that nsrun gives new containers; zero: none.
 	Defined func(unit.Network) netip.Prefix
 	// AwaitWithdrawn waits until an address is out of service, and names the machines where it isn't.
 	AwaitWithdrawn func(context.Context, overlay.State, netip.Addr) (late []string)
@@ -55,7 +55,7 @@ type Hook struct {
 	units    map[unit.Network]bool          // the networks whose units are here
 	members  map[unit.Name][]unit.Network   // the units here that name .network files
 	held     map[unit.Network]overlay.State // as in the files
-	pending  map[unit.Network]overlay.State // newer than held; its slice is to be recorded first
+	pending  map[unit.Network]overlay.State // newer than held; its machine subnet is to be recorded first
 	delayed  map[unit.Network]time.Time     // since when a pending network waits for its own removal
 	refusals map[unit.Network]string        // with the fix
 	found    []Container                    // by the last scan
@@ -184,7 +184,7 @@ func (h *Hook) isolate() {
 // once. It has no epoch: any view of the cluster that the machine joins next is newer.
 func alone(s overlay.State) overlay.State {
 	own := func(all []netip.Addr) []netip.Addr {
-		return slices.DeleteFunc(slices.Clone(all), func(a netip.Addr) bool { return !s.Own.Slice.Contains(a) })
+		return slices.DeleteFunc(slices.Clone(all), func(a netip.Addr) bool { return !s.Own.MachineSubnet.Contains(a) })
 	}
 	s.Epoch, s.Revision, s.Peers = 0, 0, []views.Peer{s.Own}
 	s.Running, s.Services = own(s.Running), slices.Clone(s.Services)

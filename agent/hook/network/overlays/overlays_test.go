@@ -231,7 +231,7 @@ func (m *machine) recorded() string {
 	}
 	text := fmt.Sprintf("epoch %d:", t.Epoch)
 	for _, n := range t.Networks {
-		if text += " " + n.Name + " " + n.Slice + n.Refusal; len(n.Addresses) > 0 {
+		if text += " " + n.Name + " " + n.MachineSubnet + n.Refusal; len(n.Addresses) > 0 {
 			text += fmt.Sprint(" ", n.Addresses)
 		}
 	}
@@ -243,7 +243,7 @@ func (m *machine) filed() string {
 	if err != nil {
 		return "nothing"
 	}
-	return fmt.Sprintf("%d/%d %s", s.Epoch, s.Revision, s.Own.Slice)
+	return fmt.Sprintf("%d/%d %s", s.Epoch, s.Revision, s.Own.MachineSubnet)
 }
 
 func (m *machine) addressOfWeb() string {
@@ -255,7 +255,7 @@ func view(epoch uint64, revision int64, slice string) views.View {
 	ready := []netip.Addr{netip.MustParseAddr("10.48.1.2"), netip.MustParseAddr("10.48.7.2")}
 	return views.View{
 		Name: shop, Epoch: epoch, Revision: revision, Blocks: []netip.Prefix{netip.MustParsePrefix("10.48.0.0/21")},
-		Peers:    []views.Peer{{Machine: me, Slice: netip.MustParsePrefix(slice)}, {Machine: "other", Slice: netip.MustParsePrefix("10.48.7.0/24")}},
+		Peers:    []views.Peer{{Machine: me, MachineSubnet: netip.MustParsePrefix(slice)}, {Machine: "other", MachineSubnet: netip.MustParsePrefix("10.48.7.0/24")}},
 		Services: []views.Service{{Name: "web", Address: netip.MustParseAddr("10.48.0.1"), Ready: ready}},
 	}
 }
@@ -523,7 +523,7 @@ func TestANewBlockThatOverlapsARouteIsLeftOut(t *testing.T) {
 		lan, inLAN := netip.MustParsePrefix("10.48.17.0/24"), netip.MustParseAddr("10.48.17.2")
 		grown := view(1, 11, slice1)
 		grown.Blocks = append(grown.Blocks, netip.MustParsePrefix("10.48.16.0/20"), netip.MustParsePrefix("10.48.32.0/19"))
-		grown.Peers = append(grown.Peers, views.Peer{Machine: "third", Slice: lan})
+		grown.Peers = append(grown.Peers, views.Peer{Machine: "third", MachineSubnet: lan})
 		grown.Pools, grown.Running = []netip.Prefix{netip.MustParsePrefix("10.48.16.0/24")}, []netip.Addr{inLAN}
 		grown.Services = []views.Service{{Name: "db", Address: netip.MustParseAddr("10.48.16.1"), Ready: []netip.Addr{inLAN}}}
 		filed := func(routes ...Route) string {

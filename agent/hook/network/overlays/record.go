@@ -25,7 +25,7 @@ import (
 )
 
 // ReportFirst records what the machine holds before it counts as alive: after a restore, the leader
-// would otherwise give its slices to others. It also removes the record of an earlier boot.
+// would otherwise give its machine subnets to others. It also removes the record of an earlier boot.
 func (h *Hook) ReportFirst(ctx context.Context) {
 	pauses := backoff.Backoff{First: retryFirst, Max: retryMax, NoJitter: true}
 	for {
@@ -102,7 +102,7 @@ func (h *Hook) writeRecord(ctx context.Context) error {
 	defer h.mu.Unlock()
 	for n, s := range h.pending {
 		switch {
-		case s.Own.Slice != recorded[n].Own.Slice || s.Epoch != epoch:
+		case s.Own.MachineSubnet != recorded[n].Own.MachineSubnet || s.Epoch != epoch:
 		case h.awaitsRemoval(n):
 			err = errors.Join(err, fmt.Errorf("join network %s again: its removal has not ended; see systemctl status clusterd-overlay.service", n))
 		default:
@@ -181,8 +181,8 @@ func (h *Hook) wantedRecord(epoch uint64) (states map[unit.Network]overlay.State
 func tunnel(key views.Key, epoch uint64, held map[unit.Network]overlay.State, refusals map[unit.Network]string) *registry.Tunnel {
 	t := &registry.Tunnel{PublicKey: key.Public, KeyProof: key.Proof, Port: views.Port, Epoch: epoch}
 	for n, s := range held {
-		record := &registry.HeldNetwork{Name: string(n), Blocks: texts(s.Blocks), Slice: s.Own.Slice.String(), Pools: texts(s.Pools)}
-		// They are still the network's, and the slice may be in one.
+		record := &registry.HeldNetwork{Name: string(n), Blocks: texts(s.Blocks), MachineSubnet: s.Own.MachineSubnet.String(), Pools: texts(s.Pools)}
+		// They are still the network's, and the machine subnet may be in one.
 		record.Blocks = append(record.Blocks, slices.Sorted(slices.Values(texts(slices.Collect(maps.Keys(s.LeftOut)))))...)
 		if s.Epoch < epoch { // callers may have resolved names that the restored registry doesn't know
 			record.Addresses, record.Proof = map[string]string{}, s.Proof

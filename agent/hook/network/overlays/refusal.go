@@ -72,7 +72,7 @@ func (h *Hook) leaveOut(s *overlay.State, held overlay.State) error {
 // without returns a view that has no address of a block.
 func without(v views.View, block netip.Prefix) views.View {
 	v.Blocks, v.Pools = slices.DeleteFunc(slices.Clone(v.Blocks), block.Overlaps), slices.DeleteFunc(slices.Clone(v.Pools), block.Overlaps)
-	v.Peers = slices.DeleteFunc(slices.Clone(v.Peers), func(p views.Peer) bool { return block.Overlaps(p.Slice) })
+	v.Peers = slices.DeleteFunc(slices.Clone(v.Peers), func(p views.Peer) bool { return block.Overlaps(p.MachineSubnet) })
 	v.Running, v.Services = slices.DeleteFunc(slices.Clone(v.Running), block.Contains), slices.Clone(v.Services)
 	v.Routed = slices.DeleteFunc(slices.Clone(v.Routed), func(a netip.AddrPort) bool { return block.Contains(a.Addr()) })
 	v.Hosts = maps.Clone(v.Hosts)
@@ -116,7 +116,7 @@ func (h *Hook) inheritRefusals(t *registry.Tunnel) {
 	}
 }
 
-// recheckRefusals ends the refusals whose cause is gone. A refused network has no slice here,
+// recheckRefusals ends the refusals whose cause is gone. A refused network has no machine subnet here,
 // and so no view: its blocks are read from the registry.
 func (h *Hook) recheckRefusals(ctx context.Context) {
 	h.setReread(true) // no view would show that the record is lost, either

@@ -57,7 +57,7 @@ func (r *Responder) Apply(states []overlay.State, link int) (err error) {
 		c := &callers{own: s.Own.Gateway(), peers: map[netip.Addr]bool{}, link: link}
 		for _, p := range s.Peers {
 			c.peers[p.Gateway()] = true
-			c.slices = append(c.slices, p.Slice)
+			c.slices = append(c.slices, p.MachineSubnet)
 		}
 		if known := before[c.own]; known != nil {
 			known.callers.Store(c)

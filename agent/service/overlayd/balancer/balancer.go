@@ -32,7 +32,7 @@ type Balancer struct {
 	// ended. That tells a lost instance from one that isn't reported yet. The table has a copy
 	// for the next process. It is nil before the first Apply.
 	known addresses
-	// returned has the slices of the machines that have come back since the last sweep.
+	// returned has the machine subnets of the machines that have come back since the last sweep.
 	returned []netip.Prefix
 }
 

@@ -297,7 +297,7 @@ func TestChangesEndAtTheSameTableAsALoad(t *testing.T) {
 			states = nil
 			for n := range byte(3) {
 				s := shop(nil, nil)
-				s.Own.Slice = netip.PrefixFrom(netip.AddrFrom4([4]byte{10, n, byte(random.IntN(2)), 0}), 24)
+				s.Own.MachineSubnet = netip.PrefixFrom(netip.AddrFrom4([4]byte{10, n, byte(random.IntN(2)), 0}), 24)
 				for name := range byte(random.IntN(5)) {
 					s.Services = append(s.Services, views.Service{Address: netip.AddrFrom4([4]byte{10, n, 7, name}), Ready: everybody[random.IntN(5):]})
 				}

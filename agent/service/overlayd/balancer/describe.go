@@ -16,7 +16,7 @@ type description struct {
 	bridges []bridge
 	names   []name // those with ready instances
 	running []netip.Addr
-	alive   []netip.Prefix                     // the slices of the machines that aren't lost
+	alive   []netip.Prefix                     // the machine subnets of the machines that aren't lost
 	leases  map[netip.Prefix]registry.Revision // the AliveSince of these machines
 	ingress ingress
 }
@@ -69,22 +69,22 @@ func linkOf(slice netip.Prefix) string {
 func describe(states []overlay.State) description {
 	d := description{leases: map[netip.Prefix]registry.Revision{}}
 	for _, s := range states {
-		if !s.Own.Slice.Addr().Is4() {
+		if !s.Own.MachineSubnet.Addr().Is4() {
 			continue
 		}
-		d.bridges = append(d.bridges, bridge{s.Own.Slice, onlyIPv4(s.Blocks, netip.Prefix.Addr), onlyIPv4(s.Pools, netip.Prefix.Addr)})
+		d.bridges = append(d.bridges, bridge{s.Own.MachineSubnet, onlyIPv4(s.Blocks, netip.Prefix.Addr), onlyIPv4(s.Pools, netip.Prefix.Addr)})
 		d.names = slices.Grow(d.names, len(s.Services))
 		for _, n := range s.Services {
 			if ready := onlyIPv4(n.Ready, itself); n.Address.Is4() && len(ready) > 0 {
-				d.names = append(d.names, name{service{s.Own.Slice, n.Address}, ready})
+				d.names = append(d.names, name{service{s.Own.MachineSubnet, n.Address}, ready})
 			}
 		}
 		d.ingress.add(s)
 		d.running = append(d.running, onlyIPv4(s.Running, itself)...)
 		for _, p := range s.Peers {
-			if !p.Lost || p.Slice == s.Own.Slice {
-				d.alive = append(d.alive, p.Slice)
-				d.leases[p.Slice] = p.AliveSince
+			if !p.Lost || p.MachineSubnet == s.Own.MachineSubnet {
+				d.alive = append(d.alive, p.MachineSubnet)
+				d.leases[p.MachineSubnet] = p.AliveSince
 			}
 		}
 	}
@@ -107,7 +107,7 @@ func contains(all []netip.Prefix, a netip.Addr) bool {
 // change is the difference between two descriptions.
 type change struct {
 	bridges                 bool           // the rules of the base chains differ
-	opened, closed          []netip.Prefix // slices
+	opened, closed          []netip.Prefix // machine subnets
 	added, changed, removed []name
 	started                 addresses
 	sweep                   bool // tracked flows may lead to the wrong place now
@@ -115,7 +115,7 @@ type change struct {
 
 func diff(old, next description) change {
 	c := change{bridges: !slices.EqualFunc(old.bridges, next.bridges, bridge.equal)}
-	c.opened, c.closed = slicesOnlyIn(next, old), slicesOnlyIn(old, next)
+	c.opened, c.closed = subnetsOnlyIn(next, old), subnetsOnlyIn(old, next)
 	oldNames, nextNames := trimEqual(old.names, next.names, func(a, b name) bool { return a.service == b.service && slices.Equal(a.ready, b.ready) })
 	before, after := byService(oldNames), byService(nextNames)
 	for _, n := range nextNames {
@@ -152,7 +152,7 @@ func trimEqual[T name | netip.Addr | netip.Prefix](a, b []T, equal func(T, T) bo
 	return a, b
 }
 
-func slicesOnlyIn(d, other description) (only []netip.Prefix) {
+func subnetsOnlyIn(d, other description) (only []netip.Prefix) {
 	for _, b := range d.bridges {
 		if !slices.ContainsFunc(other.bridges, func(o bridge) bool { return o.slice == b.slice }) {
 			only = append(only, b.slice)

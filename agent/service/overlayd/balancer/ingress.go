@@ -26,13 +26,13 @@ type ingress struct {
 	used   bool   // one of the networks has an ingress machine or a guest; otherwise the table has nothing of this
 	user   uint32 // of this machine's proxy; 0: there is none
 	routed []netip.AddrPort
-	guests []netip.Addr // the first addresses of their slices
+	guests []netip.Addr // the first addresses of their machine subnets
 }
 
 func (in *ingress) add(s overlay.State) {
 	for _, p := range s.Peers {
-		if in.used = in.used || p.Ingress || p.Guest; p.Guest && p.Slice.Addr().Is4() {
-			in.guests = append(in.guests, p.Slice.Addr())
+		if in.used = in.used || p.Ingress || p.Guest; p.Guest && p.MachineSubnet.Addr().Is4() {
+			in.guests = append(in.guests, p.MachineSubnet.Addr())
 		}
 	}
 	for _, to := range s.Routed {
@@ -120,7 +120,7 @@ func limitingGuests(bridges []bridge) chain {
 	accept := &expr.Verdict{Kind: expr.VerdictAccept}
 	rules := []rule{append(inState(expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED), accept), append(toRouted(), accept)}
 	for _, b := range bridges {
-		slice := net.CIDRMask(b.slice.Bits(), 32) // all slices of a network have one size
+		slice := net.CIDRMask(b.slice.Bits(), 32) // all machine subnets of a network have one size
 		host := binary.BigEndian.AppendUint32(nil, ^binary.BigEndian.Uint32(slice))
 		fromGuest := slices.Concat(onLink(expr.MetaKeyIIFNAME, network.Tunnel), onLink(expr.MetaKeyOIFNAME, linkOf(b.slice)),
 			rule{ipField(reg, source), masked(slice), &expr.Lookup{SourceRegister: reg, SetName: guestSet}})

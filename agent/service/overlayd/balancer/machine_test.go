@@ -27,7 +27,7 @@ import (
 	views "github.com/clusterd/clusterd/registry/network/overlay"
 )
 
-// The test's machine has the slice 10.48.0.0/24. One namespace behind a cable that is named like
+// The test's machine has the machine subnet 10.48.0.0/24. One namespace behind a cable that is named like
 // the tunnel stands for the containers of another machine.
 var (
 	client, neighbour = netip.MustParseAddr("10.48.0.2"), netip.MustParseAddr("10.48.0.3")
@@ -41,10 +41,10 @@ type list = []netip.Addr
 
 // shop is a network with the one name web.
 func shop(ready, running list) overlay.State {
-	own := views.Peer{Machine: "m1", Slice: netip.MustParsePrefix("10.48.0.0/24")}
+	own := views.Peer{Machine: "m1", MachineSubnet: netip.MustParsePrefix("10.48.0.0/24")}
 	return overlay.State{Own: own, View: views.View{
 		Name: "shop.network", Blocks: []netip.Prefix{netip.MustParsePrefix("10.48.0.0/21")}, Pools: []netip.Prefix{netip.MustParsePrefix("10.48.7.0/24")},
-		Peers:    []views.Peer{own, {Machine: "m2", Slice: netip.MustParsePrefix("10.48.1.0/24")}},
+		Peers:    []views.Peer{own, {Machine: "m2", MachineSubnet: netip.MustParsePrefix("10.48.1.0/24")}},
 		Services: []views.Service{{Name: "web", Address: web, Ready: ready}}, Running: running,
 	}}
 }
@@ -111,7 +111,7 @@ type machine struct {
 
 func newMachine(t *testing.T) *machine {
 	m := &machine{t: t, spaces: map[netip.Addr]netns.NsHandle{}}
-	link := linkOf(shop(nil, nil).Own.Slice)
+	link := linkOf(shop(nil, nil).Own.MachineSubnet)
 	sysctl(t, "ipv4/ip_forward", "1")
 	_ = os.WriteFile("/proc/sys/net/bridge/bridge-nf-call-iptables", []byte("0"), 0) // as on a machine without that module
 	run(t, fmt.Sprintf("link set lo up\nlink add %[1]s address 02:00:00:00:00:01 up type bridge\naddress add 10.48.0.1/24 dev %[1]s\n", link), "ip", "-batch", "-")

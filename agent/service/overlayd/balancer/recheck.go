@@ -19,7 +19,7 @@ const (
 	recheckLast  = 32 * time.Second
 )
 
-// returned lists the slices of the machines that have a new lease, or are no longer lost. At the
+// returned lists the machine subnets of the machines that have a new lease, or are no longer lost. At the
 // start of the process these are all, since it doesn't know what it has missed.
 func returned(old, next description) (all []netip.Prefix) {
 	for _, slice := range next.alive {

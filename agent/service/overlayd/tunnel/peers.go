@@ -56,11 +56,11 @@ func allowedChanges(present []net.IPNet, wanted []Route) (list []net.IPNet, repl
 	}
 	var all []net.IPNet
 	for _, r := range wanted {
-		all = append(all, *netOf(r.Slice))
-		if !has[r.Slice] {
-			list = append(list, *netOf(r.Slice))
+		all = append(all, *netOf(r.MachineSubnet))
+		if !has[r.MachineSubnet] {
+			list = append(list, *netOf(r.MachineSubnet))
 		}
-		delete(has, r.Slice)
+		delete(has, r.MachineSubnet)
 	}
 	if len(has) > 0 {
 		return all, true

@@ -31,14 +31,14 @@ type Peer struct {
 
 // Route leads to a peer's slice.
 type Route struct {
-	Slice  netip.Prefix
-	Source netip.Addr // this machine's gateway address in that network
+	MachineSubnet netip.Prefix
+	Source        netip.Addr // this machine's gateway address in that network
 }
 
 // NewPlan plans the tunnel. It leaves out the networks and peers that the error names.
 //
 // While a machine's new key has reached only some of the views, both keys are peers, each with
-// the slices of its views.
+// the machine subnets of its views.
 //
 // outside are addresses that the machine needs apart from the tunnel. If the cluster's range has
 // one of them, or a machine's address, only the blocks are unreachable.
@@ -69,7 +69,7 @@ func NewPlan(states []overlay.State, outside ...netip.Addr) (Plan, error) {
 				continue
 			}
 			key, err := wgtypes.ParseKey(p.Key)
-			if err != nil || p.Key == s.Own.Key || !p.Endpoint.IsValid() || !inBlocks(p.Slice, s.Blocks) || p.Slice.Overlaps(s.Own.Slice) {
+			if err != nil || p.Key == s.Own.Key || !p.Endpoint.IsValid() || !inBlocks(p.MachineSubnet, s.Blocks) || p.MachineSubnet.Overlaps(s.Own.MachineSubnet) {
 				problems = append(problems, fmt.Errorf("connect to %s in %s: its key, address or slice is invalid; see journalctl -u clusterd on %[1]s", p.Hostname, s.Name))
 				continue
 			}
@@ -78,7 +78,7 @@ func NewPlan(states []overlay.State, outside ...netip.Addr) (Plan, error) {
 				peer.Hostname, peer.Lost, newest[key] = p.Hostname, p.Lost, s
 				peer.Endpoint = unmapped(p.Endpoint)
 			}
-			peer.Routes = append(peer.Routes, Route{p.Slice, s.Own.Gateway()})
+			peer.Routes = append(peer.Routes, Route{p.MachineSubnet, s.Own.Gateway()})
 			plan.Peers[key] = peer
 		}
 	}
@@ -105,8 +105,8 @@ func (p Plan) Carries(n unit.Network) bool {
 
 // check says why a network can't be carried beside others.
 func check(s overlay.State, others []overlay.State) error {
-	if !inBlocks(s.Own.Slice, s.Blocks) {
-		return fmt.Errorf("this machine's slice %s is not in its blocks", s.Own.Slice)
+	if !inBlocks(s.Own.MachineSubnet, s.Blocks) {
+		return fmt.Errorf("this machine's slice %s is not in its blocks", s.Own.MachineSubnet)
 	}
 	for _, block := range s.Blocks {
 		if !isSubnet(block) {

@@ -19,7 +19,7 @@ import (
 
 // Package daemon tests the tunnel with real devices.
 
-// state is network 10.block.0.0/21 on machine 1. Machine n has the key n and the slice n.
+// state is network 10.block.0.0/21 on machine 1. Machine n has the key n and the machine subnet n.
 func state(block int, machines ...byte) local.State {
 	s := local.State{View: overlay.View{
 		Name: unit.Network(fmt.Sprint(block, ".network")), Range: netip.MustParsePrefix("10.48.0.0/12"),
@@ -28,7 +28,7 @@ func state(block int, machines ...byte) local.State {
 	for _, n := range append([]byte{1}, machines...) {
 		s.Peers = append(s.Peers, overlay.Peer{
 			Machine: registry.MachineID(fmt.Sprint(n)), Hostname: fmt.Sprint("m", n), Key: wgtypes.Key{n}.String(),
-			Slice: netip.MustParsePrefix(fmt.Sprintf("10.%d.%d.0/24", block, n)), Endpoint: netip.MustParseAddrPort(fmt.Sprintf("192.0.2.%d:7425", n)),
+			MachineSubnet: netip.MustParsePrefix(fmt.Sprintf("10.%d.%d.0/24", block, n)), Endpoint: netip.MustParseAddrPort(fmt.Sprintf("192.0.2.%d:7425", n)),
 		})
 	}
 	s.Own = s.Peers[0]
@@ -48,9 +48,9 @@ func TestPlan(t *testing.T) {
 		}, "[2001:db8::2]:7425 [{10.48.2.0/24 10.48.1.1} {10.49.2.0/24 10.49.1.1}]", ""},
 		{"a machine without a key is skipped", func(s *local.State) { s.Peers[1].Key = "" }, m2, ""},
 		{"a damaged key", func(s *local.State) { s.Peers[1].Key = "x" }, m2, "connect to m2 in 49.network"},
-		{"a slice outside of the network", func(s *local.State) { s.Peers[1].Slice = netip.MustParsePrefix("10.0.0.0/8") }, m2, "connect to m2"},
-		{"our own slice", func(s *local.State) { s.Peers[1].Slice = s.Own.Slice }, m2, "connect to m2"},
-		{"no slice of our own", func(s *local.State) { s.Own.Slice = netip.Prefix{} }, m2, "set up network 49.network"},
+		{"a slice outside of the network", func(s *local.State) { s.Peers[1].MachineSubnet = netip.MustParsePrefix("10.0.0.0/8") }, m2, "connect to m2"},
+		{"our own slice", func(s *local.State) { s.Peers[1].MachineSubnet = s.Own.MachineSubnet }, m2, "connect to m2"},
+		{"no slice of our own", func(s *local.State) { s.Own.MachineSubnet = netip.Prefix{} }, m2, "set up network 49.network"},
 		{"a block of another network", func(s *local.State) { s.Blocks = append(s.Blocks, state(48).Blocks...) }, m2, "overlaps network 48.network"},
 	} {
 		second := state(49, 2)

@@ -76,7 +76,7 @@ func (t *Tunnel) Apply(p Plan, probed map[wgtypes.Key]int) (Link, error) {
 	routes := map[netip.Prefix]route{}
 	for key, peer := range p.Peers {
 		for _, r := range peer.Routes {
-			routes[r.Slice] = route{r.Source, routeMTU(ways[peer.Endpoint.Addr()], probed[key], mtu)}
+			routes[r.MachineSubnet] = route{r.Source, routeMTU(ways[peer.Endpoint.Addr()], probed[key], mtu)}
 		}
 	}
 	partly := errors.Join(t.setAddresses(link, p), t.setRoutes(link, routes))

@@ -267,7 +267,7 @@ func (c *controller) newEngine(copied *registry.Cache) (*engine.Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	sliceKey, err := overlay.SliceKeyOf(authority)
+	sliceKey, err := overlay.SubnetKeyOf(authority)
 	if err != nil {
 		return nil, err
 	}
@@ -278,7 +278,7 @@ func (c *controller) newEngine(copied *registry.Cache) (*engine.Engine, error) {
 			Lease: c.EngineLease, KeepAlive: keepAliveOf(c.EngineLease), Silence: c.silence(),
 			Grace: c.Grace, AwayLimit: c.AwayLimit, Brake: c.BrakeFraction, Reboot: c.RebootLimit,
 		},
-		Metrics: c.metrics, OverlayRange: c.OverlayRange, SliceKey: sliceKey,
+		Metrics: c.metrics, OverlayRange: c.OverlayRange, SubnetKey: sliceKey,
 		WhileLeading: func(ctx context.Context, precondition registry.Precondition) {
 			runTerm(ctx, c.leaderWork(copied), precondition, c.log)
 		},

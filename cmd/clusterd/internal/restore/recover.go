@@ -137,7 +137,7 @@ func raiseEpoch(ctx context.Context, store registry.Store, own registry.MachineI
 	}
 	cluster.Epoch = registry.NextEpoch(cluster.Epoch, time.Now())
 	cluster.BackupRevision = 0
-	cluster.SliceProofs = migrate.KeepSliceProofs(machines.Records)
+	cluster.SubnetProofs = migrate.KeepSubnetProofs(machines.Records)
 	ops = append(ops, registry.Op{Key: registry.ClusterKey, Value: registry.Encode(cluster)})
 	return cluster.Epoch, commitAll(ctx, store, ops)
 }

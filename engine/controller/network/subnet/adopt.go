@@ -12,19 +12,19 @@ import (
 
 // Claim is what a machine says that it holds of a network. The zero value holds nothing.
 type Claim struct {
-	Blocks    []netip.Prefix
-	Slice     netip.Prefix
-	Pools     []netip.Prefix
-	Addresses map[string]netip.Addr
+	Blocks        []netip.Prefix
+	MachineSubnet netip.Prefix
+	Pools         []netip.Prefix
+	Addresses     map[string]netip.Addr
 }
 
 // claimBlocksMax allows for a /8 in blocks of the largest size, and many smaller ones.
 const claimBlocksMax = 512
 
-// ReadClaim reads a machine's record, without the parts that are malformed. Without a slice in one
+// ReadClaim reads a machine's record, without the parts that are malformed. Without a machine subnet in one
 // of its blocks, the machine holds nothing.
 func ReadClaim(held *registry.HeldNetwork) Claim {
-	slice, err := netip.ParsePrefix(held.GetSlice())
+	slice, err := netip.ParsePrefix(held.GetMachineSubnet())
 	if err != nil || len(held.Blocks) > claimBlocksMax {
 		return Claim{}
 	}
@@ -59,12 +59,12 @@ func ReadPrefixes(texts []string) (all []netip.Prefix) {
 // matches says whether a claim is about these blocks, and not about earlier or later ones of a
 // network with the same name.
 func (h Claim) matches(n Network) bool {
-	return h.Slice.Bits() == n.PieceBits && slices.ContainsFunc(h.Blocks, func(b netip.Prefix) bool { return slices.Contains(n.Blocks, b) })
+	return h.MachineSubnet.Bits() == n.PieceBits && slices.ContainsFunc(h.Blocks, func(b netip.Prefix) bool { return slices.Contains(n.Blocks, b) })
 }
 
 // Adopt corrects a network from a backup by what machines hold. Where they differ, the machines
-// win. Of two machines that differ, the one that agrees with the backup keeps its slice, and a
-// service address goes by the majority. While machines are awaited, the backup's slices are dropped,
+// win. Of two machines that differ, the one that agrees with the backup keeps its machine subnet, and a
+// service address goes by the majority. While machines are awaited, the backup's machine subnets are dropped,
 // and so are its blocks and pools if machines hold the network: they may have had other owners since.
 //
 // stale says whether another network is still as in the backup. If such a network has a block that
@@ -73,7 +73,7 @@ func (c Cluster) Adopt(name unit.Network, has Network, claims map[registry.Machi
 	has, claims = c.choose(has, claims)
 	ids, backup := sortedKeys(claims), has
 	if c.Awaited != "" {
-		if has.Slices = nil; len(claims) > 0 {
+		if has.MachineSubnets = nil; len(claims) > 0 {
 			has.Blocks, has.Pools = nil, nil
 		}
 	}
@@ -117,8 +117,8 @@ func (c Cluster) choose(has Network, all map[registry.MachineID]Claim) (Network,
 		return has, some
 	}
 	for _, id := range sortedKeys(all) {
-		if h := all[id]; h.Slice.IsValid() {
-			has = Network{PieceBits: h.Slice.Bits()}
+		if h := all[id]; h.MachineSubnet.IsValid() {
+			has = Network{PieceBits: h.MachineSubnet.Bits()}
 			if has.PieceBits == rangePieceBits {
 				has.Range = c.rangeOf(h.Blocks[0])
 			}
@@ -128,15 +128,15 @@ func (c Cluster) choose(has Network, all map[registry.MachineID]Claim) (Network,
 	return has, nil
 }
 
-// adoptPieces adds the pools and slices that machines hold, first those that the backup confirms.
+// adoptPieces adds the pools and machine subnets that machines hold, first those that the backup confirms.
 func (d *draft) adoptPieces(has Network, claims map[registry.MachineID]Claim) {
 	ids, pools := sortedKeys(claims), map[netip.Prefix]bool{}
 	for _, id := range ids {
 		for _, p := range claims[id].Pools {
 			pools[p] = true
 		}
-		if claims[id].Slice == has.Slices[id] {
-			d.addSlice(id, claims[id].Slice)
+		if claims[id].MachineSubnet == has.MachineSubnets[id] {
+			d.addSubnet(id, claims[id].MachineSubnet)
 		}
 	}
 	for _, p := range has.Pools {
@@ -145,7 +145,7 @@ func (d *draft) adoptPieces(has Network, claims map[registry.MachineID]Claim) {
 		}
 	}
 	for _, id := range ids {
-		d.addSlice(id, claims[id].Slice)
+		d.addSubnet(id, claims[id].MachineSubnet)
 	}
 	for _, id := range ids {
 		for _, p := range claims[id].Pools {
@@ -172,10 +172,10 @@ func (d *draft) adoptAddresses(claims map[registry.MachineID]Claim) {
 	}
 }
 
-// adoptBlock adds the block with the slice of a machine that returns after a restore, if the
+// adoptBlock adds the block with the machine subnet of a machine that returns after a restore, if the
 // network could have been given that block, and it is still free.
 func (c Cluster) adoptBlock(d *draft, name unit.Network, h Claim) {
-	i := slices.IndexFunc(h.Blocks, func(b netip.Prefix) bool { return contains(b, h.Slice) })
+	i := slices.IndexFunc(h.Blocks, func(b netip.Prefix) bool { return contains(b, h.MachineSubnet) })
 	if !c.Restored || i < 0 || !h.matches(d.Network) || !contains(d.Range, h.Blocks[i]) || h.Blocks[i].Bits() < blockBitsMin {
 		return
 	}

@@ -1,7 +1,7 @@
 // Package subnet gives out the addresses of overlay networks.
 //
 // A [Network] has blocks, which are cut into pieces of equal size. A piece is one machine's
-// slice, or a pool of service addresses. [Cluster.Plan] returns what a network should have, given
+// machine subnet, or a pool of service addresses. [Cluster.Plan] returns what a network should have, given
 // what it has and who needs it. After a restore, [Cluster.Adopt] first corrects it by what
 // machines hold. Both do no I/O, and take time in proportion to the one network.
 //

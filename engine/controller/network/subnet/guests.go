@@ -2,22 +2,22 @@ package subnet
 
 import "net/netip"
 
-// giveSpare gives guests the slices that members and names have left. The last one is kept for a
+// giveSpare gives guests the machine subnets that members and names have left. The last one is kept for a
 // member, unless no other machine could need it. Guests don't make a network grow once half of the
 // range is given away, because blocks are never returned.
 func (c Cluster) giveSpare(d *draft, want Demand) {
 	for _, id := range sortedKeys(want.Machines) {
-		if _, has := d.Slices[id]; has || !want.Machines[id].Guest {
+		if _, has := d.MachineSubnets[id]; has || !want.Machines[id].Guest {
 			continue
 		}
 		if len(d.pieces) >= d.pieceCount() && c.rangeIsScarce(d, want) || !c.makeRoom(d, want.Name) {
 			return
 		}
 		last := d.pieceCount()-len(d.pieces) == 1 && !c.nextBlock(d, want.Name).IsValid()
-		if last && len(d.Slices)+1 < want.Registered {
+		if last && len(d.MachineSubnets)+1 < want.Registered {
 			return
 		}
-		d.addSlice(id, d.freePiece(string(id)))
+		d.addSubnet(id, d.freePiece(string(id)))
 	}
 }
 

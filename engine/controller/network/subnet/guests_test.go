@@ -17,12 +17,12 @@ func TestGuestsLeaveHalfOfTheRange(t *testing.T) {
 		want.Machines[registry.MachineID(fmt.Sprint("m", i))] = Machine{Guest: true}
 	}
 	n := c.Plan(Network{}, want)
-	if len(n.Slices) != 23 || n.Full != "" {
-		t.Fatalf("guests have %d slices, want 23; full: %q", len(n.Slices), n.Full)
+	if len(n.MachineSubnets) != 23 || n.Full != "" {
+		t.Fatalf("guests have %d slices, want 23; full: %q", len(n.MachineSubnets), n.Full)
 	}
 	c.Given.Set("shop.network", n.Blocks...)
 	want.Machines["member"] = Machine{Wants: true}
-	if n = c.Plan(n, want); !n.Slices["member"].IsValid() {
+	if n = c.Plan(n, want); !n.MachineSubnets["member"].IsValid() {
 		t.Errorf("a member has no slice: %s", n.Full)
 	}
 }

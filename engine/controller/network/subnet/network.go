@@ -63,12 +63,12 @@ func pieceBitsOf(block netip.Prefix) int { return max(rangePieceBits, block.Bits
 
 // Network is the addresses that a network has.
 type Network struct {
-	Blocks    []netip.Prefix
-	PieceBits int
-	Pools     []netip.Prefix
-	Range     netip.Prefix // which further blocks come from; zero with Subnet=
-	Slices    map[registry.MachineID]netip.Prefix
-	Addresses map[string]netip.Addr // service addresses, by name
+	Blocks         []netip.Prefix
+	PieceBits      int
+	Pools          []netip.Prefix
+	Range          netip.Prefix // which further blocks come from; zero with Subnet=
+	MachineSubnets map[registry.MachineID]netip.Prefix
+	Addresses      map[string]netip.Addr // service addresses, by name
 
 	Problem, Full, Note string            // as in [registry.Network]
 	Shortage            registry.Shortage // the cause of Full
@@ -86,7 +86,7 @@ type draft struct {
 
 func newDraft(pieceBits int, from netip.Prefix) *draft {
 	return &draft{
-		Network: Network{PieceBits: pieceBits, Range: from, Slices: map[registry.MachineID]netip.Prefix{}, Addresses: map[string]netip.Addr{}},
+		Network: Network{PieceBits: pieceBits, Range: from, MachineSubnets: map[registry.MachineID]netip.Prefix{}, Addresses: map[string]netip.Addr{}},
 		pieces:  map[netip.Prefix]bool{}, pools: map[netip.Prefix]bool{}, taken: map[netip.Addr]bool{},
 	}
 }
@@ -118,10 +118,10 @@ func (d *draft) addPool(p netip.Prefix) {
 	}
 }
 
-// addSlice leaves a machine that has a slice as it is.
-func (d *draft) addSlice(m registry.MachineID, p netip.Prefix) {
-	if _, has := d.Slices[m]; !has && d.takePiece(p) {
-		d.Slices[m] = p
+// addSubnet leaves a machine that has a machine subnet as it is.
+func (d *draft) addSubnet(m registry.MachineID, p netip.Prefix) {
+	if _, has := d.MachineSubnets[m]; !has && d.takePiece(p) {
+		d.MachineSubnets[m] = p
 	}
 }
 
@@ -135,13 +135,13 @@ func (d *draft) addAddress(name string, a netip.Addr) bool {
 	return true
 }
 
-// addAll adds the pools, slices and service addresses of n that still fit.
+// addAll adds the pools, machine subnets and service addresses of n that still fit.
 func (d *draft) addAll(n Network) {
 	for _, p := range n.Pools {
 		d.addPool(p)
 	}
-	for _, m := range sortedKeys(n.Slices) {
-		d.addSlice(m, n.Slices[m])
+	for _, m := range sortedKeys(n.MachineSubnets) {
+		d.addSubnet(m, n.MachineSubnets[m])
 	}
 	for _, name := range sortedKeys(n.Addresses) {
 		d.addAddress(name, n.Addresses[name])

@@ -46,15 +46,15 @@ type Demand struct {
 
 // Machine is a machine's part in a network. The zero value has none, and loses its slice.
 type Machine struct {
-	Wants   bool  // it is to get a slice
-	Guest   bool  // it is to get a slice if one is spare; see giveSpare
-	Keeps   bool  // if it has a slice, it may be using it
-	Late    bool  // a restore has waited for it, so it gets the slice that it holds
+	Wants   bool  // it is to get a machine subnet
+	Guest   bool  // it is to get a machine subnet if one is spare; see giveSpare
+	Keeps   bool  // if it has a machine subnet, it may be using it
+	Late    bool  // a restore has waited for it, so it gets the machine subnet that it holds
 	Refuses bool  // it says that it can't use the blocks
 	Holds   Claim // what it says that it uses
 }
 
-// Plan returns what a network should have. A slice or service address that it frees is not given
+// Plan returns what a network should have. A machine subnet or service address that it frees is not given
 // again in the same plan. A network without blocks and without a problem needs no records.
 func (c Cluster) Plan(has Network, want Demand) Network {
 	d := newDraft(has.PieceBits, has.Range)
@@ -65,7 +65,7 @@ func (c Cluster) Plan(has Network, want Demand) Network {
 	d.addAll(has)
 	freed := d.free(want)
 	if want.Overlay == nil {
-		if len(d.Slices) == 0 {
+		if len(d.MachineSubnets) == 0 {
 			return Network{}
 		}
 		d.Note = fmt.Sprintf("no unit defines it as an overlay network; its addresses stay reserved while %s them", c.holders(d))
@@ -84,7 +84,7 @@ func (c Cluster) Plan(has Network, want Demand) Network {
 		}
 		d, freed = next, 0
 	}
-	c.giveSlices(d, want)
+	c.giveSubnets(d, want)
 	unserved := c.giveAddresses(d, want)
 	c.giveSpare(d, want)
 	if c.Awaited != "" {
@@ -101,18 +101,18 @@ func (c Cluster) Plan(has Network, want Demand) Network {
 
 // free takes away what nobody needs, and returns how much that was.
 func (d *draft) free(want Demand) int {
-	before := len(d.Slices) + len(d.Addresses)
-	maps.DeleteFunc(d.Slices, func(id registry.MachineID, _ netip.Prefix) bool {
+	before := len(d.MachineSubnets) + len(d.Addresses)
+	maps.DeleteFunc(d.MachineSubnets, func(id registry.MachineID, _ netip.Prefix) bool {
 		return !want.Machines[id].Wants && !want.Machines[id].Keeps && !want.Machines[id].Guest
 	})
 	if want.Overlay != nil {
 		maps.DeleteFunc(d.Addresses, func(name string, _ netip.Addr) bool { return !want.Names[name] })
 	}
-	return before - len(d.Slices) - len(d.Addresses)
+	return before - len(d.MachineSubnets) - len(d.Addresses)
 }
 
 func (d *draft) inUse(want Demand) bool {
-	for id := range d.Slices {
+	for id := range d.MachineSubnets {
 		if !want.Machines[id].Refuses {
 			return true
 		}
@@ -122,11 +122,11 @@ func (d *draft) inUse(want Demand) bool {
 
 // holders is the subject and verb of a sentence about the machines with slices.
 func (c Cluster) holders(d *draft) string {
-	first := c.Hostname(slices.Min(slices.Collect(maps.Keys(d.Slices))))
-	if len(d.Slices) == 1 {
+	first := c.Hostname(slices.Min(slices.Collect(maps.Keys(d.MachineSubnets))))
+	if len(d.MachineSubnets) == 1 {
 		return first + " holds"
 	}
-	return fmt.Sprintf("%s and %d more hold", first, len(d.Slices)-1)
+	return fmt.Sprintf("%s and %d more hold", first, len(d.MachineSubnets)-1)
 }
 
 // outdated says why a network needs other blocks; empty: it doesn't. If its blocks suit a changed
@@ -228,29 +228,29 @@ func (c Cluster) makeRoom(d *draft, name unit.Network) bool {
 	return c.Awaited == "" && (len(d.pieces) < d.pieceCount() || d.addBlock(c.nextBlock(d, name)))
 }
 
-// giveSlices gives a machine the slice that it holds, if that is free, and otherwise a new one.
+// giveSubnets gives a machine the machine subnet that it holds, if that is free, and otherwise a new one.
 // A machine that has no part in the network gets nothing, but nobody else gets what it holds.
-func (c Cluster) giveSlices(d *draft, want Demand) {
+func (c Cluster) giveSubnets(d *draft, want Demand) {
 	ids := sortedKeys(want.Machines)
 	for _, id := range ids {
 		m := want.Machines[id]
-		_, has := d.Slices[id]
+		_, has := d.MachineSubnets[id]
 		if (m.Wants || m.Guest || m.Late) && !has {
 			c.adoptBlock(d, want.Name, m.Holds)
 		}
-		if (m.Wants || m.Guest || m.Late || has) && d.takePiece(m.Holds.Slice) {
-			d.Slices[id] = m.Holds.Slice
+		if (m.Wants || m.Guest || m.Late || has) && d.takePiece(m.Holds.MachineSubnet) {
+			d.MachineSubnets[id] = m.Holds.MachineSubnet
 		}
 	}
 	for _, id := range ids {
-		d.takePiece(want.Machines[id].Holds.Slice)
+		d.takePiece(want.Machines[id].Holds.MachineSubnet)
 	}
 	for _, id := range ids {
-		if _, has := d.Slices[id]; !has && want.Machines[id].Wants {
+		if _, has := d.MachineSubnets[id]; !has && want.Machines[id].Wants {
 			if !c.makeRoom(d, want.Name) {
 				return
 			}
-			d.addSlice(id, d.freePiece(string(id)))
+			d.addSubnet(id, d.freePiece(string(id)))
 		}
 	}
 }
@@ -272,7 +272,7 @@ func (c Cluster) giveAddresses(d *draft, want Demand) (unserved []string) {
 	return unserved
 }
 
-// full says why no further machine gets a slice; empty: one would.
+// full says why no further machine gets a machine subnet; empty: one would.
 func (c Cluster) full(d *draft, name unit.Network, unserved []string) (string, registry.Shortage) {
 	if len(d.pieces) < d.pieceCount() || c.nextBlock(d, name).IsValid() {
 		return "", registry.Shortage_SHORTAGE_UNSPECIFIED
@@ -292,7 +292,7 @@ func (c Cluster) full(d *draft, name unit.Network, unserved []string) (string, r
 // Tight says that the network's next plan may depend on the blocks of other networks, or on
 // machines' addresses.
 func (n Network) Tight() bool {
-	return n.Problem != "" || n.Full != "" || n.Note != "" || n.Range.IsValid() && len(n.Slices)+len(n.Pools) >= (&draft{Network: n}).pieceCount()
+	return n.Problem != "" || n.Full != "" || n.Note != "" || n.Range.IsValid() && len(n.MachineSubnets)+len(n.Pools) >= (&draft{Network: n}).pieceCount()
 }
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

@@ -39,15 +39,15 @@ func TestBlocksAvoidRoutes(t *testing.T) {
 		c := besideRoutes(routes)
 		want := shopOn(20, Machine{Wants: true}) // the network grows
 		n := c.Plan(Network{}, want)
-		if len(n.Slices) != 20 || piecesIn(netip.MustParsePrefix(within), n.Blocks) != 24 {
-			t.Errorf("beside %q: %d slices in %v, want 20 in %s", routes, len(n.Slices), n.Blocks, within)
+		if len(n.MachineSubnets) != 20 || piecesIn(netip.MustParsePrefix(within), n.Blocks) != 24 {
+			t.Errorf("beside %q: %d slices in %v, want 20 in %s", routes, len(n.MachineSubnets), n.Blocks, within)
 		}
 		for _, later := range []Cluster{c, besideRoutes("")} {
 			if again := later.Plan(n, want); fmt.Sprint(again) != fmt.Sprint(n) {
 				t.Errorf("beside %q: %v became %v", routes, n, again)
 			}
 		}
-		claims := map[registry.MachineID]Claim{"m0": {Blocks: n.Blocks, Slice: n.Slices["m0"], Pools: n.Pools}}
+		claims := map[registry.MachineID]Claim{"m0": {Blocks: n.Blocks, MachineSubnet: n.MachineSubnets["m0"], Pools: n.Pools}}
 		if restored, _ := c.Adopt(want.Name, Network{}, claims, nil); restored.Range != n.Range {
 			t.Errorf("beside %q: the range %s is %s after a restore", routes, n.Range, restored.Range)
 		}

@@ -23,7 +23,7 @@ func newCluster(from string) Cluster {
 	}
 }
 
-// demandOf asks for slices for m1, m2, … and addresses for n1, n2, ….
+// demandOf asks for machine subnets for m1, m2, … and addresses for n1, n2, ….
 func demandOf(subnet string, machines, names int) Demand {
 	want := Demand{Name: "shop.network", Overlay: &unit.Overlay{Subnet: subnet}, Machines: map[registry.MachineID]Machine{}, Names: map[string]bool{}}
 	for i := range machines {
@@ -45,7 +45,7 @@ func outline(n Network) string {
 	if len(bits) == 0 {
 		return text
 	}
-	return strings.TrimSpace(fmt.Sprintf("%v in /%d: %d slices, %d names in %d pools %s", bits, n.PieceBits, len(n.Slices), len(n.Addresses), len(n.Pools), text))
+	return strings.TrimSpace(fmt.Sprintf("%v in /%d: %d slices, %d names in %d pools %s", bits, n.PieceBits, len(n.MachineSubnets), len(n.Addresses), len(n.Pools), text))
 }
 
 func TestNewNetwork(t *testing.T) {
@@ -139,7 +139,7 @@ func TestParseRange(t *testing.T) {
 // held reads "BLOCKS… | SLICE | POOLS… | NAME=ADDRESS…".
 func held(text string) Claim {
 	fields := strings.Split(text+"||", "|")
-	h := &registry.HeldNetwork{Blocks: strings.Fields(fields[0]), Slice: strings.TrimSpace(fields[1]), Pools: strings.Fields(fields[2]), Addresses: map[string]string{}}
+	h := &registry.HeldNetwork{Blocks: strings.Fields(fields[0]), MachineSubnet: strings.TrimSpace(fields[1]), Pools: strings.Fields(fields[2]), Addresses: map[string]string{}}
 	for pair := range strings.FieldsSeq(fields[3]) {
 		name, address, _ := strings.Cut(pair, "=")
 		h.Addresses[name] = address
@@ -151,8 +151,8 @@ func TestAdopt(t *testing.T) {
 	const block, pool = "10.48.0.0/21|", "|10.48.0.0/24|"
 	backup := Network{
 		Blocks: prefixes("10.48.0.0/21"), PieceBits: 24, Pools: prefixes("10.48.0.0/24"), Range: DefaultRange(),
-		Slices:    map[registry.MachineID]netip.Prefix{"m2": netip.MustParsePrefix("10.48.2.0/24")},
-		Addresses: map[string]netip.Addr{"web": netip.MustParseAddr("10.48.0.1")},
+		MachineSubnets: map[registry.MachineID]netip.Prefix{"m2": netip.MustParsePrefix("10.48.2.0/24")},
+		Addresses:      map[string]netip.Addr{"web": netip.MustParseAddr("10.48.0.1")},
 	}
 	const unchanged = "[10.48.0.0/21] [10.48.0.0/24] map[m2:10.48.2.0/24] map[web:10.48.0.1]"
 	for _, tt := range []struct {
@@ -184,7 +184,7 @@ func TestAdopt(t *testing.T) {
 			c.Held.Set("other.network", prefixes(tt.heldFor)...)
 			got := "waits"
 			if n, ok := c.Adopt("shop.network", backup, claims, func(unit.Network) bool { return true }); ok {
-				got = fmt.Sprint(n.Blocks, n.Pools, n.Slices, n.Addresses)
+				got = fmt.Sprint(n.Blocks, n.Pools, n.MachineSubnets, n.Addresses)
 			}
 			if got != tt.want {
 				t.Errorf("got  %s\nwant %s", got, tt.want)
@@ -226,10 +226,10 @@ func randomDemand(r *rand.Rand, name unit.Network, has Network) Demand {
 		want.Overlay.Subnet = "10.48.24.0/24"
 	}
 	for _, id := range sortedKeys(want.Machines) {
-		m := Machine{Wants: r.IntN(4) > 0, Keeps: r.IntN(2) == 0, Holds: Claim{Blocks: has.Blocks, Slice: has.Slices[id]}}
-		if !m.Holds.Slice.IsValid() && r.IntN(4) == 0 {
+		m := Machine{Wants: r.IntN(4) > 0, Keeps: r.IntN(2) == 0, Holds: Claim{Blocks: has.Blocks, MachineSubnet: has.MachineSubnets[id]}}
+		if !m.Holds.MachineSubnet.IsValid() && r.IntN(4) == 0 {
 			slice := netip.MustParsePrefix(fmt.Sprintf("10.48.%d.0/24", r.IntN(40)))
-			m.Holds = Claim{Blocks: append(slices.Clone(has.Blocks), widen(slice, 22)), Slice: slice}
+			m.Holds = Claim{Blocks: append(slices.Clone(has.Blocks), widen(slice, 22)), MachineSubnet: slice}
 		}
 		want.Machines[id] = m
 	}
@@ -256,7 +256,7 @@ func unsound(before, now Network, want Demand, all map[unit.Network]Network) str
 		}
 		addresses = append(addresses, netip.PrefixFrom(a, 32))
 	}
-	if !fit(blocks, blocks) || !fit(slices.AppendSeq(slices.Clone(now.Pools), maps.Values(now.Slices)), now.Blocks) || !fit(addresses, now.Pools) {
+	if !fit(blocks, blocks) || !fit(slices.AppendSeq(slices.Clone(now.Pools), maps.Values(now.MachineSubnets)), now.Blocks) || !fit(addresses, now.Pools) {
 		return "an address is given twice, or lies outside"
 	}
 	excused := now.Problem+now.Full != "" || want.Overlay == nil
@@ -266,9 +266,9 @@ func unsound(before, now Network, want Demand, all map[unit.Network]Network) str
 		}
 	}
 	for id, m := range want.Machines {
-		p, had := before.Slices[id]
-		_, has := now.Slices[id]
-		if kept := had && (m.Wants || m.Keeps); kept && p != now.Slices[id] || !kept && has != m.Wants && (has || !excused) {
+		p, had := before.MachineSubnets[id]
+		_, has := now.MachineSubnets[id]
+		if kept := had && (m.Wants || m.Keeps); kept && p != now.MachineSubnets[id] || !kept && has != m.Wants && (has || !excused) {
 			return string(id) + " has the wrong slice"
 		}
 	}

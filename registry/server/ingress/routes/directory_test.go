@@ -109,7 +109,7 @@ func TestUntriedVersionGetsNoVisitors(t *testing.T) {
 }
 
 func TestReportsAreNotTrusted(t *testing.T) {
-	slices := ops{put(registry.SliceKey("n.network", "a"), &registry.Slice{Prefix: "10.48.1.0/24"}), put(registry.SliceKey("n.network", "b"), &registry.Slice{Prefix: "10.48.2.0/24"})}
+	slices := ops{put(registry.SubnetKey("n.network", "a"), &registry.MachineSubnet{Prefix: "10.48.1.0/24"}), put(registry.SubnetKey("n.network", "b"), &registry.MachineSubnet{Prefix: "10.48.2.0/24"})}
 	member := func(address string) ops {
 		joined := web2.with("Route=shop.test\nNetwork=n.network")
 		return append(append(joined.running(), joined.reported(func(o *registry.Observed) {

@@ -117,7 +117,7 @@ func printParts[T any](w io.Writer, flags output.TableFlags, networks []overlay.
 func machineColumns() []output.Column[overlay.Machine] {
 	return []output.Column[overlay.Machine]{
 		{Name: "machine", Cell: func(m overlay.Machine) string { return api.NameOfMachine(m.Machine, m.Hostname) }},
-		{Name: "slice", Cell: func(m overlay.Machine) string { return m.Slice.String() }},
+		{Name: "slice", Cell: func(m overlay.Machine) string { return m.MachineSubnet.String() }},
 		{Name: "endpoint", Cell: func(m overlay.Machine) string { return ifValid(m.Endpoint) }},
 		{Name: "state", Cell: func(m overlay.Machine) string { return m.State }},
 	}
