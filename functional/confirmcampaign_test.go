@@ -264,12 +264,12 @@ func (p confirmCampaign) openStores(c *cluster) (stores []*watchedStore) {
 // regularsOf returns a visitor for each store, who orders at every machine through all rounds. It
 // has failed if its last order at one of the machines has.
 func regularsOf(stores []*watchedStore) (visitors []*sampledVisitor) {
-	const patience = 5 * time.Second
+	const timeout = 5 * time.Second
 	for _, s := range stores {
 		var crowds []*customers.Crowd
 		for _, m := range s.running() {
 			site := s.through(m)
-			site.Timeout = patience
+			site.Timeout = timeout
 			crowd := site.Start(s.Context(), customers.Load{Customers: 1, Pause: sampleEvery})
 			s.Cleanup(func() { crowd.Abort() })
 			crowds = append(crowds, crowd)

@@ -96,7 +96,7 @@ func (c adviceCase) live(t *testing.T, trial seeds.Trial) seeds.Outcome {
 const (
 	// typingTime passes before each line. It is odd, so that no line coincides with a daemon's timer.
 	typingTime = 2*time.Second + 1237*time.Microsecond
-	patience   = 10 * time.Minute
+	timeout    = 10 * time.Minute
 	// effectTime is short, so that no problem ends by a timeout of its own.
 	effectTime = 30 * time.Second
 )
@@ -118,7 +118,7 @@ func (o *operator) do(verb, rest string) {
 		o.compareDryRun(rest)
 	case "problem":
 		o.problem = rest
-		o.Log(o.awaitStatus("the problem", patience, func(status string) bool {
+		o.Log(o.awaitStatus("the problem", timeout, func(status string) bool {
 			_, found := nextstep.Of(status, o.problem)
 			return found
 		}))
@@ -208,7 +208,7 @@ func (l *lockedText) Write(p []byte) (int, error) {
 }
 
 func (o *operator) clusterctl(args ...string) (said string, code int) {
-	ctx, cancel := context.WithTimeout(o.Context(), patience)
+	ctx, cancel := context.WithTimeout(o.Context(), timeout)
 	defer cancel()
 	var out lockedText
 	p := cli.NewWithClient(o.admin, args, &out)

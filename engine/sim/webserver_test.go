@@ -101,7 +101,7 @@ func (s *systemd) checkExtra(ctx context.Context, u unit.Name) (extra.Result, er
 	s.mu.Unlock()
 	backoff.Sleep(ctx, time.Until(result.End))
 	why := health.State{Log: []health.Result{result}}.Why()
-	return extra.Result{Failure: why, Patience: dockerDefaults.Patience(0)}, nil
+	return extra.Result{Failure: why, GracePeriod: dockerDefaults.GracePeriod(0)}, nil
 }
 
 // webPorts reports that web servers listen.

@@ -133,7 +133,7 @@ func (s *Server) serveRoute(i int, r *handler.Request) error {
 		return misdirected(api.ExitNoAnswer, "the registry does not answer this control machine")
 	case c != nil:
 		s.noteFirstUse(r.Context(), c, who)
-		r.Request = withPatience(&call.Spec, r.Request)
+		r.Request = withClientTimeout(&call.Spec, r.Request)
 		r.BindToRole(c.role)
 		return s.audited(s.routeFor(c, i, who), r)
 	case s.Credentials != nil && s.Credentials.Identity().Role == pki.Control && !s.ordinary.Load():

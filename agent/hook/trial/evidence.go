@@ -23,8 +23,8 @@ const (
 	firstCheckMax = 5 * time.Second
 	// failuresMin keeps a single timeout from using up a short patience.
 	failuresMin = 3
-	// patienceUsual is for a unit without a health check. It is that of docker's default settings.
-	patienceUsual = 90 * time.Second
+	// usualGracePeriod is for a unit without a health check. It is that of docker's default settings.
+	usualGracePeriod = 90 * time.Second
 	// endingMax is how long before the end of a watch the browsers may leave the old version.
 	endingMax = time.Second
 )
@@ -43,7 +43,7 @@ func resultOf(v routes.Verdict) result {
 	switch v.Outcome {
 	case routes.Fails:
 		r.Failure = v.Why
-		r.Patience = v.Patience
+		r.GracePeriod = v.GracePeriod
 	case routes.Unknown:
 		r.unknown = v.Why
 	}
@@ -96,8 +96,8 @@ func (e evidence) after(r result, began, now time.Time) evidence {
 		e.failed = false
 		return e
 	}
-	deadline := began.Add(cmp.Or(r.Patience, patienceUsual))
-	isClearer := r.Patience < previous.Patience && deadline.Before(e.deadline)
+	deadline := began.Add(cmp.Or(r.GracePeriod, usualGracePeriod))
+	isClearer := r.GracePeriod < previous.GracePeriod && deadline.Before(e.deadline)
 	if e.failures == 0 || isClearer {
 		e.deadline = deadline
 	}

@@ -66,7 +66,7 @@ func TestStatesFollowTheChecks(t *testing.T) {
 					return extra.Result{}, nil
 				}
 				backoff.Sleep(ctx, test.takes)
-				return extra.Result{Failure: test.failure, Patience: 6 * s}, test.err
+				return extra.Result{Failure: test.failure, GracePeriod: 6 * s}, test.err
 			}
 			r.hook = New(hook.Env{Units: r}, Checks{Health: check})
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

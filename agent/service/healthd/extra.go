@@ -34,7 +34,7 @@ func (k *Checker) checkExtra(unit string) extra.Result {
 	}
 	for _, w := range k.ofUnit(unit) {
 		c := w.container
-		r.Patience = c.Health.Patience(time.Since(c.Created))
+		r.GracePeriod = c.Health.GracePeriod(time.Since(c.Created))
 		r.Retries = c.Health.Retries
 		w.running.Lock()
 		r.Failure = health.State{Log: []health.Result{healthcheck.Try(k.Dir, c)}}.Why()

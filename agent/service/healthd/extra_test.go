@@ -45,7 +45,7 @@ func TestExtraChecksHaveNoEffect(t *testing.T) {
 
 	b.nsrun0("exec", "web", "touch", "/tmp/bad")
 	for range 3 {
-		if r := k.checkExtra(c.Unit); !strings.Contains(r.Failure, "/tmp/bad") || r.Patience != 2*time.Hour {
+		if r := k.checkExtra(c.Unit); !strings.Contains(r.Failure, "/tmp/bad") || r.GracePeriod != 2*time.Hour {
 			t.Errorf("a failing check: %+v", r)
 		}
 	}

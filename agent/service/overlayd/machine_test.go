@@ -34,7 +34,7 @@ import (
 const (
 	roleVariable  = "KEEPER_TEST_ROLE"
 	transferBytes = 4 << 20
-	patience      = time.Minute
+	timeout       = time.Minute
 )
 
 var programs string // a directory
@@ -80,11 +80,11 @@ func play(role string, args []string) error {
 		fmt.Println("ready")
 		<-ctx.Done()
 	case "fetch":
-		conn, err := net.DialTimeout("tcp", args[0], patience)
+		conn, err := net.DialTimeout("tcp", args[0], timeout)
 		if err != nil {
 			return err
 		}
-		conn.SetDeadline(time.Now().Add(patience))
+		conn.SetDeadline(time.Now().Add(timeout))
 		_, err = io.CopyN(io.Discard, conn, transferBytes)
 		return err
 	case "init":
@@ -233,7 +233,7 @@ func (m *machine) start() {
 
 func (m *machine) awaitExit() {
 	m.t.Helper()
-	defer time.AfterFunc(patience, func() { syscall.Kill(m.pid, syscall.SIGKILL) }).Stop()
+	defer time.AfterFunc(timeout, func() { syscall.Kill(m.pid, syscall.SIGKILL) }).Stop()
 	must(m.t, m.daemon.Wait())
 }
 
@@ -268,7 +268,7 @@ func (m *machine) eventually(what string, look func() (seen string, ok bool)) {
 	m.t.Helper()
 	poll := time.NewTicker(30 * time.Millisecond)
 	defer poll.Stop()
-	for end := time.Now().Add(patience); ; <-poll.C {
+	for end := time.Now().Add(timeout); ; <-poll.C {
 		if seen, ok := look(); ok {
 			return
 		} else if time.Now().After(end) {

@@ -84,7 +84,7 @@ func (r *rig) counting(requests *atomic.Int64) ingress.Instance {
 	})
 }
 
-func readsAheadToTheEnd(p *Proxy) { p.limits.readAhead = patience }
+func readsAheadToTheEnd(p *Proxy) { p.limits.readAhead = timeout }
 
 func inBothProtocols(t *testing.T, name string, test func(*rig, *http.Client), adjust ...func(*Proxy)) {
 	for _, version := range []string{"1.1", "2"} {

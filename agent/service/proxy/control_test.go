@@ -110,7 +110,7 @@ func TestIdleConnectionsToAWithdrawnInstanceAreClosed(t *testing.T) {
 }
 
 func TestShedLosesNoRequest(t *testing.T) {
-	r := newRig(t, func(p *Proxy) { p.limits.shed = patience })
+	r := newRig(t, func(p *Proxy) { p.limits.shed = timeout })
 	shop, arrived, release := r.holding("shop")
 	r.route(routes{"shop.test": {r.streaming()}, "app.test": {shop}})
 	shed := func(address string) error {

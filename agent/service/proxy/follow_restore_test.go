@@ -44,13 +44,13 @@ func TestRestoredTableWaitsForTheReport(t *testing.T) {
 			receipts <- receipt
 		case <-changed:
 			t.Fatalf("the table was taken before receipt %d", receipt)
-		case <-time.After(patience):
+		case <-time.After(timeout):
 			t.Fatal("no report")
 		}
 	}
 	select {
 	case <-changed:
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		t.Fatal("the table is not taken after the report")
 	}
 }

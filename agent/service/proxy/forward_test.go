@@ -181,7 +181,7 @@ func TestPostSurvivesTheCloseOfAnIdleConnection(t *testing.T) {
 		fmt.Fprintf(conn, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
 		return conn
 	}
-	l.(*net.TCPListener).SetDeadline(time.Now().Add(patience))
+	l.(*net.TCPListener).SetDeadline(time.Now().Add(timeout))
 	first := r.start("POST", "/", "first")
 	idle := serve()
 	r.want(receive(r, first), "200 first")

@@ -77,7 +77,7 @@ func TestProbePassesSoundRoutes(t *testing.T) {
 		"half.test":      {r.answering("500 Broken"), r.named("sound")},
 		"*.tenants.test": {r.answering("500 No Such Tenant")},
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	for target := range r.p.routing.Load().targets {
 		if failure := r.p.probeRoute(ctx, &target.allRequests); failure.Cause != "" {

@@ -29,8 +29,8 @@ import (
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// patience is how long a test waits for something that must happen.
-const patience = 40 * time.Second
+// timeout is how long a test waits for something that must happen.
+const timeout = 40 * time.Second
 
 // rig is a proxy on loopback, with a relay that sends the test's tables.
 type rig struct {
@@ -170,7 +170,7 @@ func (r *rig) client(http2 bool) *http.Client {
 		},
 	}
 	r.Cleanup(transport.CloseIdleConnections)
-	return &http.Client{Transport: transport, Timeout: patience, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	return &http.Client{Transport: transport, Timeout: timeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
 type routes map[string][]ingress.Instance
@@ -214,7 +214,7 @@ func (r *rig) shop(instances ...ingress.Instance) {
 
 func (r *rig) until(what string, holds func() bool) {
 	r.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(timeout)
 	for tick := time.Tick(2 * time.Millisecond); !holds(); <-tick {
 		if time.Now().After(deadline) {
 			r.Fatalf("waited in vain until %s; the access log:\n%s", what, &r.access)
@@ -311,7 +311,7 @@ func receive[T any](r *rig, from <-chan T) (value T) {
 	r.Helper()
 	select {
 	case value = <-from:
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		r.Fatalf("nothing came; the access log:\n%s", &r.access)
 	}
 	return value
@@ -338,7 +338,7 @@ func (r *rig) dial(address, text string) net.Conn {
 	if address == r.secure {
 		conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true})
 	}
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(timeout))
 	_, err = io.WriteString(conn, text)
 	r.check(err)
 	return conn

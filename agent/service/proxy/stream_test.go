@@ -142,7 +142,7 @@ func TestGRPC(t *testing.T) {
 	r.check(err)
 	defer conn.Close()
 	client := testpb.NewTestServiceClient(conn)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 
 	for range 3 {

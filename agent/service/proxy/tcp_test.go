@@ -62,7 +62,7 @@ func (r tcpRig) program(name string) program {
 	p := program{instanceAt(name, l.Addr()), make(chan *net.TCPConn, 16)}
 	go func() {
 		for conn, err := l.AcceptTCP(); err == nil; conn, err = l.AcceptTCP() {
-			conn.SetDeadline(time.Now().Add(patience))
+			conn.SetDeadline(time.Now().Add(timeout))
 			context.AfterFunc(r.Context(), func() { conn.Close() })
 			p.accepted <- conn
 		}
@@ -115,7 +115,7 @@ func (r tcpRig) refusal(text string) string {
 	conn, err := net.Dial("tcp", r.entry)
 	if err == nil {
 		defer conn.Close()
-		conn.SetDeadline(time.Now().Add(patience))
+		conn.SetDeadline(time.Now().Add(timeout))
 		_, err = io.WriteString(conn, text)
 	}
 	if errors.Is(err, syscall.ECONNRESET) {
@@ -129,7 +129,7 @@ func (r tcpRig) refusal(text string) string {
 func (r tcpRig) getsNothing(conn net.Conn) {
 	r.Helper()
 	conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
-	defer conn.SetReadDeadline(time.Now().Add(patience))
+	defer conn.SetReadDeadline(time.Now().Add(timeout))
 	if n, err := conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		r.Fatalf("got %d bytes and %v without a confirmation", n, err)
 	}
@@ -424,7 +424,7 @@ func TestTCP_WithoutAStandbyNoConnectionReachesTheProgram(t *testing.T) {
 func TestTCP_ALateSuccessDoesNotHideAWaitingCallerFromADrain(t *testing.T) {
 	r := newTCPRig(t, func(p *Proxy) {
 		p.limits.starved = 100 * time.Millisecond
-		p.limits.grace = patience
+		p.limits.grace = timeout
 	})
 	old := r.program("old")
 	r.routeTo(ingress.Route{}, old.Instance)
@@ -443,7 +443,7 @@ func TestTCP_ALateSuccessDoesNotHideAWaitingCallerFromADrain(t *testing.T) {
 func TestTCP_ABusyConnectionDoesNotKeepOthersOutOfARenamedUnit(t *testing.T) {
 	r := newTCPRig(t, func(p *Proxy) {
 		p.limits.starved = 100 * time.Millisecond
-		p.limits.grace = patience
+		p.limits.grace = timeout
 	})
 	old := r.program("old")
 	r.routeTo(ingress.Route{}, old.Instance)

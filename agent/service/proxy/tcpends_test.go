@@ -15,7 +15,7 @@ import (
 
 // fill writes until the path takes no more.
 func fill(conn net.Conn) {
-	defer conn.SetWriteDeadline(time.Now().Add(patience))
+	defer conn.SetWriteDeadline(time.Now().Add(timeout))
 	for err := error(nil); err == nil; {
 		conn.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
 		_, err = conn.Write(make([]byte, 64<<10))
@@ -62,7 +62,7 @@ func TestTCP_AnAnswerArrivesAlthoughASlowCallerSendsOn(t *testing.T) {
 			r.routeTo(entry, a.Instance)
 			caller, served := r.connect(a)
 			served.Write(make([]byte, size))
-			served.SetLinger(int(patience.Seconds())) // so Close returns when the proxy has all
+			served.SetLinger(int(timeout.Seconds())) // so Close returns when the proxy has all
 			served.Close()
 			fill(caller)
 			if n, err := io.CopyN(io.Discard, caller, size); err != nil {

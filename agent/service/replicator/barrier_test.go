@@ -97,7 +97,7 @@ func TestBarrierNeedsThePrimariesDisk(t *testing.T) {
 			return nil
 		})
 		r.migrate("schema 2")
-		r.pass(2 * protocol.BarrierPatience)
+		r.pass(2 * protocol.BarrierTimeout)
 		if r.barrierPassed() || !strings.Contains(r.a.report("data").Problem, "input/output") {
 			r.Fatalf("got %v", r.a.report("data"))
 		}

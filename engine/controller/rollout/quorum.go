@@ -18,15 +18,15 @@ import (
 // these rollouts: an instance whose restart would stop a member needs the store's consent for its turn,
 // and a version that fails on one member ends the rollouts of the others.
 
-// settlingPatience is how long, beyond its settle time, a member may keep others waiting unreported.
-const settlingPatience = 2 * time.Minute
+// settlingTimeout is how long, beyond its settle time, a member may keep others waiting unreported.
+const settlingTimeout = 2 * time.Minute
 
 // stall is why a unit's turn does not come.
 type stall struct {
-	why      string
-	since    time.Time
-	patience time.Duration // for how long such a wait is normal
-	isShown  bool          // that time is over
+	why         string
+	since       time.Time
+	gracePeriod time.Duration // for how long such a wait is normal
+	isShown     bool          // that time is over
 }
 
 // awaitsQuorum says whether an instance must leave out its turn for now. It adds the reason to stalls.
@@ -46,11 +46,11 @@ func (ro *Controller) awaitsQuorum(g *group, c unitInstance, stalls map[unit.Nam
 	if wait == nil {
 		return false
 	}
-	patience := g.Settle + settlingPatience
+	gracePeriod := g.Settle + settlingTimeout
 	if wait.Lasting {
-		patience = rolling.FailingTimeout // a failed member is down for a moment before its rollback begins
+		gracePeriod = rolling.FailingTimeout // a failed member is down for a moment before its rollback begins
 	}
-	stalls[c.unit] = stall{why: wait.Text, patience: patience}
+	stalls[c.unit] = stall{why: wait.Text, gracePeriod: gracePeriod}
 	return true
 }
 
@@ -115,7 +115,7 @@ func (r *familyState) noteStalls(stalls map[unit.Name]stall, now time.Time) (cha
 		if was.why == s.why {
 			s.since = was.since
 		}
-		s.isShown = now.Sub(s.since) >= s.patience
+		s.isShown = now.Sub(s.since) >= s.gracePeriod
 		stalls[name] = s
 		if s.isShown && !was.isShown {
 			changed = append(changed, name)

@@ -1174,7 +1174,7 @@ var mutants = []mutant{
 	{
 		what: "a standby that takes data is given up after 8 s",
 		file: "agent/service/replicator/protocol/confirmations.go",
-		old:  "waited < slowPatience",
+		old:  "waited < slowTimeout",
 		new:  "waited < 8*time.Second",
 		seed: 1, tale: twoCopies,
 	},

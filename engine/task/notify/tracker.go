@@ -66,9 +66,9 @@ func (t tracker) after(problems []attention.Problem, now time.Time) tracker {
 	next := tracker{now: now, sureSince: cmp.Or(t.sureSince, now), findings: map[identity]finding{}, undecided: map[uint64]bool{}, busySince: map[uint64]time.Time{}}
 	for _, p := range problems {
 		id := identityOf(p)
-		if p.Patience > 0 {
+		if p.GracePeriod > 0 {
 			next.busySince[id.subject] = cmp.Or(t.busySince[id.subject], now)
-			p.Undecided = now.Sub(next.busySince[id.subject]) < p.Patience
+			p.Undecided = now.Sub(next.busySince[id.subject]) < p.GracePeriod
 		}
 		if p.Undecided || p.Acknowledged != nil { // neither news, nor over
 			next.undecided[id.subject] = true

@@ -41,9 +41,9 @@ const (
 
 // Verdict is the result of one check.
 type Verdict struct {
-	Outcome  Outcome
-	Why      string        // unless it Passes
-	Patience time.Duration // if it Fails: for how long that may go on
+	Outcome     Outcome
+	Why         string        // unless it Passes
+	GracePeriod time.Duration // if it Fails: for how long that may go on
 	// IsHeldBack says that the run should get no visitors yet, since the old version may be the better one.
 	IsHeldBack bool
 	// GoesOn asks for further checks, however long ago the run has passed.
@@ -52,7 +52,7 @@ type Verdict struct {
 
 func (v Verdict) or(other Verdict) Verdict {
 	isHeldBack := v.IsHeldBack || other.IsHeldBack
-	isSooner := other.Outcome == v.Outcome && other.Patience < v.Patience
+	isSooner := other.Outcome == v.Outcome && other.GracePeriod < v.GracePeriod
 	if other.Outcome > v.Outcome || isSooner {
 		v = other
 	}
@@ -118,7 +118,7 @@ func (j *Judge) Next(r Report, now time.Time) (v Verdict) {
 	case r.IsUnneeded:
 		return Verdict{}
 	case r.IsUnreachable && !r.IsUpdate:
-		return Verdict{Outcome: Fails, Why: r.Missing, Patience: unreachableMax}
+		return Verdict{Outcome: Fails, Why: r.Missing, GracePeriod: unreachableMax}
 	case r.IsUnreachable: // its machine is the cause, so the previous version would be no better
 		return j.await(r.Missing, unreachableMax, true, now)
 	case r.Missing != "":
@@ -172,7 +172,7 @@ func (j *Judge) judgeProbes(r Report, route Route, now time.Time) Verdict {
 	case result == limited && route.Before.Limited > 0:
 		return j.await(what, startMax, true, now)
 	case result == limited: // the probes of the old version may have used up a minute's requests
-		return Verdict{Outcome: Fails, Why: what, Patience: startMax, IsHeldBack: true}
+		return Verdict{Outcome: Fails, Why: what, GracePeriod: startMax, IsHeldBack: true}
 	case result == uncompared && !route.New.mayBeStarting():
 		return Verdict{Outcome: Unknown, Why: what}
 	case result == uncompared:
@@ -182,13 +182,13 @@ func (j *Judge) judgeProbes(r Report, route Route, now time.Time) Verdict {
 	case result == shared:
 		return j.await(what, errorMax, true, now)
 	}
-	v := Verdict{Outcome: Fails, Why: what, Patience: j.patience(r, route.New), IsHeldBack: true}
+	v := Verdict{Outcome: Fails, Why: what, GracePeriod: j.gracePeriod(r, route.New), IsHeldBack: true}
 	if r.changesOthers() && !oldWorks {
 		v.Why = r.blame(what)
-		v.Patience = max(v.Patience, startMax)
+		v.GracePeriod = max(v.GracePeriod, startMax)
 	}
 	if r.Upstream.Down != "" { // only the new version may need it
-		v.Patience = max(v.Patience, startMax)
+		v.GracePeriod = max(v.GracePeriod, startMax)
 	}
 	if result == regressed && route.New.Failed == 0 {
 		v.Why += " (if that is intended, apply with --allow-status-change)"
@@ -206,8 +206,8 @@ func (r Report) blame(what string) string {
 	return fmt.Sprintf("%s; the release has changed %s", what, cmp.Or(r.Upstream.Changed, "other services"))
 }
 
-// patience is how long the probes of a route may fail in this way.
-func (j *Judge) patience(r Report, got Responses) time.Duration {
+// gracePeriod is how long the probes of a route may fail in this way.
+func (j *Judge) gracePeriod(r Report, got Responses) time.Duration {
 	failsOnlySome := got.OK > 0
 	isUp := j.hasWorked || failsOnlySome
 	switch {
@@ -258,21 +258,21 @@ func (j *Judge) judgeVisits(r Report, probes Verdict, now time.Time) Verdict {
 			j.recount()
 			j.recounted = now
 		}
-		return Verdict{Outcome: Fails, Why: worst.what, Patience: r.startMax()}
+		return Verdict{Outcome: Fails, Why: worst.what, GracePeriod: r.startMax()}
 	case worst.result == suspected && lasted < relapseMax:
 		// A failed check sends the client to the old version, which shows whether its requests are the cause.
-		return Verdict{Outcome: Fails, Why: worst.what, Patience: startMax}
+		return Verdict{Outcome: Fails, Why: worst.what, GracePeriod: startMax}
 	case worst.result == suspected:
 		return Verdict{Outcome: Unknown, Why: worst.what + "; all failures are of one client"}
 	case worst.oldWorks || !r.changesOthers():
-		return Verdict{Outcome: Fails, Why: worst.what, Patience: relapseMax}
+		return Verdict{Outcome: Fails, Why: worst.what, GracePeriod: relapseMax}
 	case !j.recounted.IsZero():
-		return Verdict{Outcome: Fails, Why: r.blame(worst.what), Patience: relapseMax}
+		return Verdict{Outcome: Fails, Why: r.blame(worst.what), GracePeriod: relapseMax}
 	case lasted >= errorMax: // the restart of the other service may have caused them all
 		j.recount()
 		j.recounted = now
 	}
-	return Verdict{Outcome: Fails, Why: r.blame(worst.what), Patience: startMax}
+	return Verdict{Outcome: Fails, Why: r.blame(worst.what), GracePeriod: startMax}
 }
 
 func (j *Judge) recount() {

@@ -21,7 +21,7 @@ func got(pairs ...int) (r Responses) {
 
 func describe(v Verdict) string {
 	if v.Outcome == Fails {
-		return fmt.Sprint("fails after ", v.Patience)
+		return fmt.Sprint("fails after ", v.GracePeriod)
 	}
 	return [...]string{Passes: "passes", Unknown: "not known", Waits: "waits"}[v.Outcome]
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
-// Patience is how long a phase waits before the rotation is undone, where that is possible. A rotation
+// GracePeriod is how long a phase waits before the rotation is undone, where that is possible. A rotation
 // that ended days later would lock people out when nobody expects it.
-const Patience = time.Hour
+const GracePeriod = time.Hour
 
 // Step is one transaction of a rotation. The zero value does nothing.
 type Step struct {
@@ -145,7 +145,7 @@ func whyGiveUp(p *status.Snapshot, r *registry.Rotation, awaited []Awaited) stri
 	}
 	// In the second phase an undo would wait for the same machines, but not for the person.
 	canUndo := isFirst || awaited[0].IsPerson
-	if !canUndo || p.Now.Sub(time.UnixMilli(r.PhaseUnixMs)) < Patience {
+	if !canUndo || p.Now.Sub(time.UnixMilli(r.PhaseUnixMs)) < GracePeriod {
 		return ""
 	}
 	return fmt.Sprintf("it waited an hour for %s", Describe(awaited))

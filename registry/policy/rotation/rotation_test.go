@@ -176,9 +176,9 @@ func TestRotationWaitsForAHolder(t *testing.T) {
 		t.Fatal("the rotation goes on without the holder")
 	}
 	w.hasProblems("at first", "under-way keys")
-	w.now = w.now.Add(Patience / 2)
+	w.now = w.now.Add(GracePeriod / 2)
 	w.hasProblems("after half an hour", "stalled keys")
-	w.now = w.now.Add(Patience)
+	w.now = w.now.Add(GracePeriod)
 	if !w.run(30) {
 		t.Fatal("the rotation is not undone")
 	}

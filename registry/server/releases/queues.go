@@ -21,7 +21,7 @@ const (
 	// coalesce bounds the work in a cluster that changes all the time.
 	coalesce = 100 * time.Millisecond
 	// A release is refused once the registry or a machine has not answered for patience.
-	patience   = time.Minute
+	timeout    = time.Minute
 	retryPause = time.Second
 	// causeBytesMax keeps the set's record small.
 	causeBytesMax = 2 << 10
@@ -74,7 +74,7 @@ func (q Queues) drive(ctx context.Context, set string, due *registry.Release) {
 		}
 		if !q.isResponsible(p) {
 			since = time.Now()
-		} else if err := q.begin(ctx, set, due, time.Since(since) < patience); err != nil && ctx.Err() == nil {
+		} else if err := q.begin(ctx, set, due, time.Since(since) < timeout); err != nil && ctx.Err() == nil {
 			q.Log.Warn("waiting release not begun yet", "set", set, "release", due.Number, "error", err)
 		}
 		if !backoff.Sleep(ctx, retryPause) {

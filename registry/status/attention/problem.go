@@ -42,8 +42,8 @@ type Problem struct {
 	Doubtful bool `json:"doubtful,omitempty"`
 	// Stopped says that it is Undecided because an operator has stopped a site. It is only shown.
 	Stopped bool `json:"stopped,omitempty"`
-	// Patience is how long it may stay Undecided before it is worth a message; zero: for ever.
-	Patience time.Duration `json:"-"`
+	// GracePeriod is how long it may stay Undecided before it is worth a message; zero: for ever.
+	GracePeriod time.Duration `json:"-"`
 	// Urgent says that its message waits for no further findings.
 	Urgent bool `json:"-"`
 	// Cause is the Subject of the problem that explains it, if there is such a problem.

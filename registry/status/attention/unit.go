@@ -187,7 +187,7 @@ func inProgress(t Problem, reason registry.Reason, on string) Problem {
 	t.What = "is still starting on " + on + ": " + reason.Text
 	t.Next = "wait for it; see clusterctl status " + t.About
 	t.Kind = kindStarting
-	t.Patience = progressMax
+	t.GracePeriod = progressMax
 	return t
 }
 

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// memberPatience is how long etcd's "not yet" counts as normal: after a change it
+	// memberTimeout is how long etcd's "not yet" counts as normal: after a change it
 	// wants 5 s of quiet, and a learner has to catch up.
-	memberPatience   = 30 * time.Second
+	memberTimeout    = 30 * time.Second
 	memberRetry      = 500 * time.Millisecond
 	memberRetryLater = 5 * time.Second
 )
@@ -245,7 +245,7 @@ func (r *refusals) note(what string, err error) time.Duration {
 	}
 	usual := errors.Is(err, rpctypes.ErrUnhealthy) || errors.Is(err, rpctypes.ErrMemberLearnerNotReady) ||
 		errors.Is(err, rpctypes.ErrMemberNotEnoughStarted) || errors.Is(err, context.Canceled)
-	if usual && time.Since(r.since) < memberPatience {
+	if usual && time.Since(r.since) < memberTimeout {
 		return memberRetry
 	}
 	if !r.warned {

@@ -50,7 +50,7 @@ func TestRestoreGoesOnWithoutTheLockOfAStandby(t *testing.T) {
 	if o := b.answers(lock, Result{Err: refusal}); o.Phase != Prepare || o.Waits == "" {
 		t.Fatalf("it does not try again while the units run: %v", o)
 	}
-	b.answers(lock, Result{Err: refusal, Failing: Patience})
+	b.answers(lock, Result{Err: refusal, Failing: Timeout})
 	if o := b.waitsIn(Act, 0); !o.Parts[0].Done || !strings.Contains(strings.Join(o.Notes, ""), refusal.Error()) {
 		t.Fatalf("it does not go on with a note: %v", o)
 	}

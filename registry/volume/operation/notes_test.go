@@ -19,7 +19,7 @@ func (b bench) wantNote(text string) {
 
 func (b bench) giveUpLockOfB() {
 	b.commit(Begin(b.now(), ofRows(Restore)))
-	b.answers(Task{Verb: LockVolumes, Machine: "b"}, Result{Err: errors.New("no"), Failing: Patience})
+	b.answers(Task{Verb: LockVolumes, Machine: "b"}, Result{Err: errors.New("no"), Failing: Timeout})
 }
 
 func TestLockStaysGivenUp(t *testing.T) {

@@ -51,8 +51,8 @@ type Result struct {
 	Released []byte
 }
 
-// Patience is how long a task is repeated whose machine counts as alive, but does not answer.
-const Patience = 20 * time.Second
+// Timeout is how long a task is repeated whose machine counts as alive, but does not answer.
+const Timeout = 20 * time.Second
 
 // Record returns the transaction that stores a task's result.
 func Record(p *status.Snapshot, o *registry.Operation, t Task, r Result) Step {
@@ -103,7 +103,7 @@ func (k *planner) recordFailure(t Task, r Result) {
 	unanswered := exit == api.ExitNoAnswer
 	dispensable := t.Verb == LockVolumes && k.onlyStandsBy(t.Machine)
 	switch {
-	case dispensable && r.Failing >= Patience:
+	case dispensable && r.Failing >= Timeout:
 		k.giveUpLock(t.Machine)
 		k.note(k.unlockedNote(t.Machine) + r.Err.Error())
 		k.Waits = ""
@@ -113,7 +113,7 @@ func (k *planner) recordFailure(t Task, r Result) {
 	case t.Verb == RevertVolumes && !unanswered:
 		k.Waits = r.Err.Error()
 		k.returnToFormerPrimary(k.Parts[t.Part])
-	case k.Phase >= Undo, dispensable, unanswered && r.Failing < Patience:
+	case k.Phase >= Undo, dispensable, unanswered && r.Failing < Timeout:
 		k.Waits = r.Err.Error()
 	default:
 		k.fail(exit, "%v", r.Err)

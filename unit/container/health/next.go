@@ -190,8 +190,8 @@ func truncate(text string, most int) string {
 	return strings.ToValidUTF8(text[:most], "")
 }
 
-// Patience is how long the checks of a container of that age may fail before it counts as unhealthy.
-func (c Check) Patience(age time.Duration) time.Duration {
+// GracePeriod is how long the checks of a container of that age may fail before it counts as unhealthy.
+func (c Check) GracePeriod(age time.Duration) time.Duration {
 	const most = 24 * time.Hour // which also prevents an overflow
 	interval := cmp.Or(max(c.Interval, 0), intervalUsual)
 	retrying := min(float64(interval)*float64(cmp.Or(c.Retries, retriesUsual)), float64(most))

@@ -84,11 +84,11 @@ func socketPorts(u hook.Unit) (ports []uint16) {
 
 // found is the result of one look at a run.
 type found struct {
-	backend    *registry.Backend
-	container  string
-	patience   time.Duration // from the start, for a problem that may end by itself
-	onMachine  bool          // the program listens in the machine's own network, behind its firewall
-	mayMigrate bool          // the program has data, lives, and does not listen yet
+	backend     *registry.Backend
+	container   string
+	gracePeriod time.Duration // from the start, for a problem that may end by itself
+	onMachine   bool          // the program listens in the machine's own network, behind its firewall
+	mayMigrate  bool          // the program has data, lives, and does not listen yet
 
 	ways map[uint16]way // by port=; zero stands for the routes without one
 }
@@ -102,27 +102,27 @@ type way struct {
 }
 
 // problem is the result for a run that can't serve.
-func (f *file) problem(in Container, patience time.Duration, format string, args ...any) found {
+func (f *file) problem(in Container, gracePeriod time.Duration, format string, args ...any) found {
 	text := fmt.Sprintf(format, args...)
 	if composed.Read(f.name, f.text).Exists() {
 		text = terms.Reword(text)
 	}
-	return found{backend: &registry.Backend{Problem: text}, container: in.Name, patience: patience}
+	return found{backend: &registry.Backend{Problem: text}, container: in.Name, gracePeriod: gracePeriod}
 }
 
 // notListening is the problem of a living program, which may only be slow. Some listen at loopback
 // alone while they prepare their data.
-func (f *file) notListening(in Container, patience time.Duration, format string, args ...any) found {
+func (f *file) notListening(in Container, gracePeriod time.Duration, format string, args ...any) found {
 	hasData := f.hasData || in.HasImageData
 	if hasData {
-		patience = hook.MigrationMax
+		gracePeriod = hook.MigrationMax
 	}
 	setting := "a HealthCheck= with a longer start-period="
 	if composed.Read(f.name, f.text).Exists() {
 		setting = "a healthcheck with a longer start_period"
 	}
-	result := f.problem(in, patience, format, args...)
-	result.backend.Problem += fmt.Sprintf("; if it needs more than %.0f s to start, give it %s", patience.Seconds(), setting)
+	result := f.problem(in, gracePeriod, format, args...)
+	result.backend.Problem += fmt.Sprintf("; if it needs more than %.0f s to start, give it %s", gracePeriod.Seconds(), setting)
 	result.mayMigrate = hasData
 	return result
 }

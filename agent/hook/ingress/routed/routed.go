@@ -246,9 +246,9 @@ func (h *Hook) forgetRun(u unit.Name) {
 // settle takes what a look has found, and says whether that changes the report.
 func (r *run) settle(f found) (changed bool) {
 	age := time.Since(cmp.Or(r.active, r.seen))
-	if r.next = (time.Time{}); f.patience > 0 {
+	if r.next = (time.Time{}); f.gracePeriod > 0 {
 		r.next = time.Now().Add(min(max(age/10, lookFirst), lookMax))
-		if age < f.patience {
+		if age < f.gracePeriod {
 			f.backend.Problem = ""
 			f.backend.InGrace = f.mayMigrate
 		}

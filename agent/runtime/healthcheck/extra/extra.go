@@ -15,14 +15,14 @@ import (
 // Result is how an extra check went. It has no effect on the container or on its health.
 type Result struct {
 	Failure string // empty: the check has passed
-	// Patience and Retries are how long, and how often, the unit's settings let checks fail from now on.
-	Patience time.Duration
-	Retries  int
+	// GracePeriod and Retries are how long, and how often, the unit's settings let checks fail from now on.
+	GracePeriod time.Duration
+	Retries     int
 }
 
 func (r *Result) format(c *kvfile.Codec) {
 	kvfile.Text(c, "failure", &r.Failure)
-	kvfile.Int(c, "patience", &r.Patience)
+	kvfile.Int(c, "patience", &r.GracePeriod)
 	kvfile.Int(c, "retries", &r.Retries)
 }
 

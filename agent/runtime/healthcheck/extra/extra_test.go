@@ -19,7 +19,7 @@ func serve(t *testing.T, socket string, hanging chan<- bool) (stop func()) {
 			hanging <- true
 			<-t.Context().Done()
 		}
-		return Result{Failure: unit, Patience: time.Hour, Retries: 7}
+		return Result{Failure: unit, GracePeriod: time.Hour, Retries: 7}
 	}
 	go func() { ended <- Serve(ctx, socket, check) }()
 	stop = func() {
@@ -41,7 +41,7 @@ func TestResultArrives(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
 	serve(t, socket, nil)() // it leaves its socket behind
 	defer serve(t, socket, nil)()
-	want := Result{Failure: "exit 1: a=\"b\"\n\xff\x00", Patience: time.Hour, Retries: 7}
+	want := Result{Failure: "exit 1: a=\"b\"\n\xff\x00", GracePeriod: time.Hour, Retries: 7}
 	if got, err := Ask(t.Context(), socket, want.Failure); got != want || err != nil {
 		t.Errorf("%+v, %v; want %+v", got, err, want)
 	}

@@ -232,5 +232,5 @@ func (c *checked) try() extra.Result {
 		age = math.MaxInt64
 	}
 	why := health.State{Log: []health.Result{c.run()}}.Why()
-	return extra.Result{Failure: why, Patience: c.rule.Patience(age), Retries: c.rule.Retries}
+	return extra.Result{Failure: why, GracePeriod: c.rule.GracePeriod(age), Retries: c.rule.Retries}
 }

@@ -118,7 +118,7 @@ func TestSegmentOutsideTheWindowEndsNoConnection(t *testing.T) {
 		expect(t, "a later call", m.call("tcp", client, web), instance) // a reset would come before it
 		_, err := io.WriteString(callee, "still there")
 		must(t, err)
-		expect(t, "the connection", read(caller, patience), "still there")
+		expect(t, "the connection", read(caller, timeout), "still there")
 	}
 }
 
@@ -180,7 +180,7 @@ func TestIdleConnectionsOfLostInstanceAreReset(t *testing.T) {
 	m.start()
 	m.apply(shop(nil, list{client}))
 	for _, conn := range idle {
-		expect(t, conn.LocalAddr().String()+" to "+conn.RemoteAddr().String(), read(conn, patience), wasReset)
+		expect(t, conn.LocalAddr().String()+" to "+conn.RemoteAddr().String(), read(conn, timeout), wasReset)
 	}
 	for _, conn := range young {
 		expect(t, "a container that isn't reported yet", ask(conn), conn.RemoteAddr().(*net.TCPAddr).IP.String())
@@ -198,7 +198,7 @@ func TestBothEndsOnOneBridgeAreReset(t *testing.T) {
 	_, callee := m.accept(client, web, neighbour)
 	run(t, "", "ip", "link", "set", "cable0", "down")
 	m.apply(shop(list{neighbour}, list{neighbour}))
-	expect(t, "the instance of a lost caller", read(callee, patience), wasReset)
+	expect(t, "the instance of a lost caller", read(callee, timeout), wasReset)
 }
 
 func TestConnectionsOutlastTheMachinesTimeouts(t *testing.T) {
@@ -213,7 +213,7 @@ func TestConnectionsOutlastTheMachinesTimeouts(t *testing.T) {
 	idle, idleCallee := m.accept(client, web, one)
 	half, halfCallee := m.accept(client, web, one)
 	must(t, half.(*net.TCPConn).CloseWrite())
-	expect(t, "the half-closed end", read(halfCallee, patience), "EOF")
+	expect(t, "the half-closed end", read(halfCallee, timeout), "EOF")
 	m.stop()
 	m.start()
 	m.apply(shop(list{one}, everybody))
@@ -221,7 +221,7 @@ func TestConnectionsOutlastTheMachinesTimeouts(t *testing.T) {
 		expect(t, "the idle time", read(idle, 1300*time.Millisecond), " i/o timeout")
 		for caller, callee := range map[net.Conn]net.Conn{idle: idleCallee, half: halfCallee} {
 			io.WriteString(callee, "answer")
-			expect(t, "after the machine's timeout", read(caller, patience), "answer")
+			expect(t, "after the machine's timeout", read(caller, timeout), "answer")
 		}
 	}
 }
@@ -388,7 +388,7 @@ func TestAReturnEndsOnlyHalfOpenConnections(t *testing.T) {
 		}
 		m.apply(leased(shop(list{one}, everybody), leases[0], leases[1]))
 		for _, conn := range []net.Conn{byName, direct, called} {
-			expect(t, "the connection with "+conn.RemoteAddr().String(), read(conn, patience), wasReset)
+			expect(t, "the connection with "+conn.RemoteAddr().String(), read(conn, timeout), wasReset)
 		}
 		expect(t, "a connection that both ends have", ask(intact), one)
 	}
@@ -408,7 +408,7 @@ func TestDataOfAnEndedInstanceArrives(t *testing.T) {
 		must(t, callee.Close())
 		m.apply(leased(shop(nil, list{client}), 1, 1))
 		eventually(t, "the flows are swept", func() bool { return askWithin(udp, time.Second) == refused })
-		must(t, caller.SetReadDeadline(time.Now().Add(patience)))
+		must(t, caller.SetReadDeadline(time.Now().Add(timeout)))
 		if got, err := io.Copy(io.Discard, caller); err != nil || got != int64(written) {
 			t.Errorf("from %s: got %d of %d bytes: %v", instance, got, written, err)
 		}

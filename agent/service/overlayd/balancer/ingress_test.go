@@ -24,7 +24,7 @@ func dialAs(t *testing.T, user int, to netip.Addr, port uint16) (net.Conn, error
 	defer runtime.UnlockOSThread()
 	must(t, unix.Setfsuid(user))
 	defer unix.Setfsuid(os.Geteuid())
-	conn, err := (&net.Dialer{Timeout: patience, KeepAlive: -1}).Dial("tcp", netip.AddrPortFrom(to, port).String())
+	conn, err := (&net.Dialer{Timeout: timeout, KeepAlive: -1}).Dial("tcp", netip.AddrPortFrom(to, port).String())
 	if err == nil {
 		t.Cleanup(func() { conn.Close() })
 	}
@@ -74,7 +74,7 @@ func TestOnlyTheProxyReachesOnlyRoutedPorts(t *testing.T) {
 	m.cutOff(two)
 	s.Running, s.Routed = list{client, one}, nil
 	m.apply(s)
-	expect(t, "the connection to a lost instance", read(lost, patience), wasReset)
+	expect(t, "the connection to a lost instance", read(lost, timeout), wasReset)
 }
 
 func TestGuestReachesOnlyRoutedPorts(t *testing.T) {
@@ -101,5 +101,5 @@ func TestGuestReachesOnlyRoutedPorts(t *testing.T) {
 	s.Peers[1].Guest = false
 	m.apply(s)
 	expect(t, "once it has a member", m.call("tcp", one, neighbour), neighbour)
-	expect(t, "by UDP, too", datagram(client, patience), client)
+	expect(t, "by UDP, too", datagram(client, timeout), client)
 }

@@ -35,7 +35,7 @@ var (
 	web, unused       = netip.MustParseAddr("10.48.7.1"), netip.MustParseAddr("10.48.7.9")
 )
 
-const patience = 30 * time.Second
+const timeout = 30 * time.Second
 
 type list = []netip.Addr
 
@@ -95,7 +95,7 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(patience); !holds(); <-tick.C {
+	for deadline := time.Now().Add(timeout); !holds(); <-tick.C {
 		if time.Now().After(deadline) {
 			t.Fatalf("waited in vain until %s", what)
 		}
@@ -243,7 +243,7 @@ func (m *machine) serve(a netip.Addr) {
 
 // dial sends no keepalives, so that an idle connection is silent.
 func (m *machine) dial(protocol string, from, to netip.Addr, port uint16) (conn net.Conn, err error) {
-	d := net.Dialer{Timeout: patience, KeepAlive: -1, LocalAddr: &net.TCPAddr{IP: from.AsSlice()}}
+	d := net.Dialer{Timeout: timeout, KeepAlive: -1, LocalAddr: &net.TCPAddr{IP: from.AsSlice()}}
 	if protocol == "udp" {
 		d.LocalAddr = &net.UDPAddr{IP: from.AsSlice()}
 	}
@@ -294,7 +294,7 @@ func (m *machine) call(protocol string, from, to netip.Addr) string {
 	return ask(conn)
 }
 
-func ask(conn net.Conn) string { return askWithin(conn, patience) }
+func ask(conn net.Conn) string { return askWithin(conn, timeout) }
 
 func askWithin(conn net.Conn, most time.Duration) string {
 	if _, err := io.WriteString(conn, "\n"); err != nil {

@@ -20,7 +20,7 @@ func (m *machine) acceptFrom(port int, at netip.Addr) (caller, callee net.Conn) 
 	m.inside(at, func() { listener, err = net.Listen("tcp", netip.AddrPortFrom(at, 81).String()) })
 	must(m.t, err)
 	defer listener.Close()
-	d := net.Dialer{Timeout: patience, KeepAlive: -1, LocalAddr: &net.TCPAddr{Port: port}}
+	d := net.Dialer{Timeout: timeout, KeepAlive: -1, LocalAddr: &net.TCPAddr{Port: port}}
 	eventually(m.t, "the port is free", func() bool {
 		m.inside(client, func() { caller, err = d.Dial("tcp", netip.AddrPortFrom(web, 81).String()) })
 		return err == nil
@@ -40,7 +40,7 @@ func TestForgettingAFlowSparesTheNextFromItsPort(t *testing.T) {
 	m.stop() // the test does the sweeper's work
 	closed := func(caller, callee net.Conn) {
 		must(t, callee.Close())
-		expect(t, "the end of the answer", read(caller, patience), "EOF")
+		expect(t, "the end of the answer", read(caller, timeout), "EOF")
 		must(t, caller.Close())
 	}
 	aborted := func(caller, _ net.Conn) {
@@ -72,7 +72,7 @@ func TestForgettingAFlowSparesTheNextFromItsPort(t *testing.T) {
 			}))
 			_, err := io.WriteString(callee, "answer")
 			must(t, err)
-			expect(t, test.name, read(caller, patience), "answer")
+			expect(t, test.name, read(caller, timeout), "answer")
 		}
 	}
 }

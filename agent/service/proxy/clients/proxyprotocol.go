@@ -83,11 +83,11 @@ func (c *Conn) SourcePort() uint16 {
 
 // AwaitSource looks for a trusted proxy's header before the first Read, for a protocol in which the
 // client may not speak first. Silence means that no header comes.
-func (c *Conn) AwaitSource(patience time.Duration) error {
+func (c *Conn) AwaitSource(timeout time.Duration) error {
 	if !c.fromProxy {
 		return nil
 	}
-	_ = c.SetReadDeadline(time.Now().Add(patience)) // the read finds a connection that is gone
+	_ = c.SetReadDeadline(time.Now().Add(timeout)) // the read finds a connection that is gone
 	defer c.SetReadDeadline(time.Time{})
 	c.preamble = readPreamble(func(p []byte) (int, error) {
 		n, err := c.readSocket(p)

@@ -12,7 +12,7 @@ const ReadAheadMax = 32 << 10
 // Hold returns a program's answer once wait has succeeded. If the answer had not ended by then,
 // the end of its body waits again: programs can commit after their headers. An answer of unknown
 // length gets patience to end. After an error, res is closed.
-func Hold(res *http.Response, patience time.Duration, wait func() error) (*http.Response, error) {
+func Hold(res *http.Response, timeout time.Duration, wait func() error) (*http.Response, error) {
 	if res.StatusCode == http.StatusSwitchingProtocols { // its body is the connection
 		if err := wait(); err != nil {
 			res.Body.Close()
@@ -25,7 +25,7 @@ func Hold(res *http.Response, patience time.Duration, wait func() error) (*http.
 	held.Trailer = res.Trailer.Clone()
 	b := &body{from: res, held: held, wait: wait}
 	held.Body = b
-	b.readAhead(patience)
+	b.readAhead(timeout)
 	err := b.err
 	if b.isConfirmed = err == io.EOF; err == nil || b.isConfirmed {
 		err = wait()
@@ -55,14 +55,14 @@ type readResult struct {
 }
 
 // readAhead reads until the answer ends, the buffer is full, or patience is over.
-func (b *body) readAhead(patience time.Duration) {
+func (b *body) readAhead(timeout time.Duration) {
 	size := b.from.ContentLength
 	var over <-chan time.Time
 	switch {
 	case size > ReadAheadMax:
 		return
 	case size < 0:
-		size, over = ReadAheadMax, time.After(patience)
+		size, over = ReadAheadMax, time.After(timeout)
 	}
 	b.ahead = make([]byte, 0, size+1) // one more, so that a read can find the end
 	for b.err == nil && len(b.ahead) < cap(b.ahead) {

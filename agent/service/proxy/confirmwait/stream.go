@@ -139,7 +139,7 @@ func notify(signal chan struct{}) {
 }
 
 // await returns when the next batch is as wanted, patience is over, or the stream is closed.
-func (s *Stream) await(isWanted func(batch) bool, patience <-chan time.Time) {
+func (s *Stream) await(isWanted func(batch) bool, timeout <-chan time.Time) {
 	for {
 		s.mu.Lock()
 		has := isWanted(s.next)
@@ -149,7 +149,7 @@ func (s *Stream) await(isWanted func(batch) bool, patience <-chan time.Time) {
 		}
 		select {
 		case <-s.arrived:
-		case <-patience:
+		case <-timeout:
 			return
 		case <-s.closed:
 			return

@@ -10,7 +10,7 @@ import (
 
 // HoldStream is [Hold] for an answer whose every part waits, as the messages of a WebSocket or of gRPC do.
 // An answer that ends within patience needs only one confirmation.
-func HoldStream(res *http.Response, patience time.Duration, wait func() error, budget Budget) (*http.Response, error) {
+func HoldStream(res *http.Response, timeout time.Duration, wait func() error, budget Budget) (*http.Response, error) {
 	// A read sets the trailers of res, in the stream's goroutine. So the caller gets a copy.
 	held := new(*res)
 	held.Trailer = res.Trailer.Clone()
@@ -20,7 +20,7 @@ func HoldStream(res *http.Response, patience time.Duration, wait func() error, b
 	if program, isConnection := res.Body.(io.Writer); isConnection && res.StatusCode == http.StatusSwitchingProtocols {
 		held.Body = upgraded{body, program}
 	} else {
-		s.await(func(b batch) bool { return b.end != nil }, time.After(patience))
+		s.await(func(b batch) bool { return b.end != nil }, time.After(timeout))
 	}
 	if err := s.confirm(); err != nil {
 		s.Close()

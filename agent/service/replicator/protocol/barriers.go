@@ -7,9 +7,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// BarrierPatience is how long a barrier waits for a standby that is silent, whose rounds fail, or that is
+// BarrierTimeout is how long a barrier waits for a standby that is silent, whose rounds fail, or that is
 // still getting its first copy.
-const BarrierPatience = 30 * time.Second
+const BarrierTimeout = 30 * time.Second
 
 // barrier is a request in the order to make all writes until then durable. The zero value is none.
 type barrier struct {
@@ -61,7 +61,7 @@ func (b *Barriers) IsPending() bool { return b.pending.number != 0 }
 // Pass ends the pending barrier, unless a standby holds it up. A standby that takes increments is
 // awaited however far behind it is, because a large migration is just when it lags.
 func (b *Barriers) Pass(order *registry.Dataset, standbys map[string]Progress, now time.Time) {
-	isPatient := now.Sub(b.pending.began) < BarrierPatience
+	isPatient := now.Sub(b.pending.began) < BarrierTimeout
 	holdsUp := func(id string) bool {
 		s := standbys[id]
 		takesIncrements := !s.Fails && !s.IsFailing() && s.Has != registry.SnapshotID{}

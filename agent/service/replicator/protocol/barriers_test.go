@@ -11,7 +11,7 @@ import (
 func TestBarrier(t *testing.T) {
 	behind := snapshot(3, 9)
 	failing := Progress{Has: behind, Fails: true}
-	silent := Progress{Has: behind, SilentFor: silentPatience, BusyFor: silentPatience} // its round has yet to fail
+	silent := Progress{Has: behind, SilentFor: silentTimeout, BusyFor: silentTimeout} // its round has yet to fail
 	for name, tt := range map[string]struct {
 		b              Progress
 		waited         time.Duration

@@ -8,13 +8,13 @@ import (
 )
 
 const (
-	// silentPatience is how long requests wait for a standby that fails, or doesn't answer.
-	silentPatience = 3 * time.Second
-	// slowPatience is how long an answer waits for a standby that takes data, or for the primary's own
+	// silentTimeout is how long requests wait for a standby that fails, or doesn't answer.
+	silentTimeout = 3 * time.Second
+	// slowTimeout is how long an answer waits for a standby that takes data, or for the primary's own
 	// errors to end. The rest of the ingress's 30 s is for the registry to record the shorter list.
-	slowPatience = 27 * time.Second
+	slowTimeout = 27 * time.Second
 	// keepsUp is the longest round after which requests begin to wait for a standby again.
-	keepsUp = slowPatience / 2
+	keepsUp = slowTimeout / 2
 )
 
 // Confirmations is a primary's record of the ingress's requests to make all writes until then durable.
@@ -171,7 +171,7 @@ func (c *Confirmations) Overdue(r Request, waited time.Duration, standbys map[st
 		return nil
 	}
 	return slices.DeleteFunc(c.lacking(r), func(id string) bool {
-		return !standbys[id].IsFailing() && waited < slowPatience
+		return !standbys[id].IsFailing() && waited < slowTimeout
 	})
 }
 

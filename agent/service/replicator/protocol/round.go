@@ -75,4 +75,4 @@ type Progress struct {
 }
 
 // IsFailing says that waiting for the standby is unlikely to help. A slow standby is not failing.
-func (p Progress) IsFailing() bool { return max(p.FailsFor, p.SilentFor) >= silentPatience }
+func (p Progress) IsFailing() bool { return max(p.FailsFor, p.SilentFor) >= silentTimeout }

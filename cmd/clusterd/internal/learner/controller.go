@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	checkEach = 10 * time.Second
-	stampEach = time.Minute      // while the registry doesn't change
-	patience  = 30 * time.Second // with a learner that doesn't start or is behind, before that is a fault
+	checkEach   = 10 * time.Second
+	stampEach   = time.Minute      // while the registry doesn't change
+	gracePeriod = 30 * time.Second // with a learner that doesn't start or is behind, before that is a fault
 	// failurePause follows a learner's failure, which may end clusterd each time.
 	failurePause = time.Minute
 )
@@ -124,7 +124,7 @@ func (k *Controller) Reconcile(ctx context.Context, store registry.Store, view r
 	if k.troubled.IsZero() {
 		k.troubled = asked
 	}
-	if time.Since(k.troubled) < patience {
+	if time.Since(k.troubled) < gracePeriod {
 		return time.Second
 	}
 	k.report(Report{Fault: membership.FaultOf(err.Error(), asked).Reason})

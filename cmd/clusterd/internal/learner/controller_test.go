@@ -108,7 +108,7 @@ func (m *second) after(d time.Duration, want string, report Report) {
 func TestANewCopyWaitsAndReportsOnlyLastingTrouble(t *testing.T) {
 	onSecond(t, func(_ *testing.T, m *second) {
 		m.after(m.Settle, "", Report{})
-		m.after(patience, "begun, starting", Report{})
+		m.after(gracePeriod, "begun, starting", Report{})
 		m.after(time.Second, "begun, starting", Report{Fault: "no keys"})
 		m.choose("m3", 8)
 		m.after(time.Second, "", Report{})

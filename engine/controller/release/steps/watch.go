@@ -65,10 +65,10 @@ func (r *Release) latestStart(now time.Time) (last time.Time) {
 // go on, and the end of the release waits until the next run has settled.
 func (p *pass) watchSettled(s *Step, m *Member) progress {
 	isBroken := m.Broken && m.State >= Failing
-	patience := max(m.Settle, rolling.FailingTimeout)
+	timeout := max(m.Settle, rolling.FailingTimeout)
 	// A quick restart shows only in the count.
-	keepsCrashing := m.State == Failed && min(m.Restarted.Sub(m.Since), m.Restarted.Sub(p.lastStart)) > patience
-	staysBroken := isBroken && p.over(m.Since, patience) && p.over(p.lastStart, recoveryMax)
+	keepsCrashing := m.State == Failed && min(m.Restarted.Sub(m.Since), m.Restarted.Sub(p.lastStart)) > timeout
+	staysBroken := isBroken && p.over(m.Since, timeout) && p.over(p.lastStart, recoveryMax)
 	switch {
 	case m.Watch == 0:
 	case staysBroken, keepsCrashing:

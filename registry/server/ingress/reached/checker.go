@@ -21,8 +21,8 @@ const (
 	callMax    = 5 * time.Second
 	retryFirst = 100 * time.Millisecond
 	retryMax   = 30 * time.Second
-	// patience is how long a failure is not recorded: a machine may register before it listens.
-	patience = 10 * time.Second
+	// timeout is how long a failure is not recorded: a machine may register before it listens.
+	timeout = 10 * time.Second
 )
 
 // Checker keeps the records of reached addresses. All fields are required.
@@ -158,7 +158,7 @@ func (c Checker) check(ctx context.Context, one claim) {
 			if c.commit(ctx, precondition, one.confirm(view)) {
 				backoff.Sleep(ctx, callMax)
 			}
-		} else if ops := one.refute(view, err); len(ops) > 0 && time.Since(begun) >= patience {
+		} else if ops := one.refute(view, err); len(ops) > 0 && time.Since(begun) >= timeout {
 			c.Log.Warn("machine not found at its address", "machine", one.machine, "endpoint", one.endpoint, "error", err)
 			c.commit(ctx, precondition, ops)
 		}

@@ -172,7 +172,7 @@ func (c Controller) work(ctx context.Context, id string, t operation.Task) {
 		if ctx.Err() != nil {
 			return
 		}
-		if failedAt.IsZero() || c.Now().Sub(p.Now) > 10*operation.Patience { // a long attempt has made progress
+		if failedAt.IsZero() || c.Now().Sub(p.Now) > 10*operation.Timeout { // a long attempt has made progress
 			failedAt = c.Now()
 		}
 		r.Failing = c.Now().Sub(failedAt)

@@ -109,7 +109,7 @@ func (c Change) awaitPurge(ctx context.Context) (hasEnded bool, _ error) {
 		fmt.Fprintf(c.Stdout, "Triggered the purge of set %s\n", c.Set)
 		return false, nil
 	}
-	const patience = time.Minute // with a cluster that does not answer
+	const timeout = time.Minute // with a cluster that does not answer
 	begun := time.Now()
 	answered := begun
 	noted := ""
@@ -119,7 +119,7 @@ func (c Change) awaitPurge(ctx context.Context) (hasEnded bool, _ error) {
 			err = api.NoAnswer("the registry doesn't answer")
 		}
 		switch {
-		case err != nil && api.ExitCode(err) == api.ExitNoAnswer && time.Since(answered) < patience:
+		case err != nil && api.ExitCode(err) == api.ExitNoAnswer && time.Since(answered) < timeout:
 		case err != nil:
 			return false, fmt.Errorf("destroy: %w; the cluster goes on with the purge", err)
 		case set.Purge == nil:

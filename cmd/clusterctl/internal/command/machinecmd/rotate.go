@@ -182,7 +182,7 @@ type progressPrinter struct {
 }
 
 func (p *progressPrinter) print(now rekey.Progress) {
-	const patience = 20 * time.Second
+	const timeout = 20 * time.Second
 	if now.Phase != p.last.Phase {
 		p.Note("%s", now.Phase)
 		p.reported = ""
@@ -191,7 +191,7 @@ func (p *progressPrinter) print(now rekey.Progress) {
 		p.last = now
 		p.since = time.Now()
 	}
-	if now.Awaited != "" && now.Awaited != p.reported && time.Since(p.since) > patience {
+	if now.Awaited != "" && now.Awaited != p.reported && time.Since(p.since) > timeout {
 		p.reported = now.Awaited
 		p.Note("waiting for %s", now.Awaited)
 	}

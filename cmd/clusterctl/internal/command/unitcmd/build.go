@@ -21,8 +21,8 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// copiesPatience is how long a deployment waits for the further copies of all its images.
-const copiesPatience = 30 * time.Second
+// copiesTimeout is how long a deployment waits for the further copies of all its images.
+const copiesTimeout = 30 * time.Second
 
 // building is the part of an apply that builds the images of .build files.
 type building struct {
@@ -202,9 +202,9 @@ func (a *application) sendWhileCopying(ctx context.Context, wait *await.Flags) e
 	if len(a.pushed) == 0 {
 		return a.send(ctx, wait)
 	}
-	patience := min(copiesPatience, cmp.Or(wait.Timeout, copiesPatience))
+	timeout := min(copiesTimeout, cmp.Or(wait.Timeout, copiesTimeout))
 	if _, migrates := precheck.Migration(a.plan); migrates {
-		a.awaitCopies(ctx, patience)
+		a.awaitCopies(ctx, timeout)
 	}
 	if err := a.send(ctx, wait); err != nil {
 		if cli.ExitCode(err) == api.ExitTimeout { // the release goes on
@@ -212,13 +212,13 @@ func (a *application) sendWhileCopying(ctx context.Context, wait *await.Flags) e
 		}
 		return err
 	}
-	a.awaitCopies(ctx, patience)
+	a.awaitCopies(ctx, timeout)
 	return ctx.Err()
 }
 
 // awaitCopies warns of each pushed image that still lacks copies after some time.
-func (a *application) awaitCopies(ctx context.Context, patience time.Duration) {
-	end := time.Now().Add(patience)
+func (a *application) awaitCopies(ctx context.Context, timeout time.Duration) {
+	end := time.Now().Add(timeout)
 	for _, image := range a.pushed {
 		err := imagecmd.AwaitCopies(ctx, a.p, a.client, image, max(0, time.Until(end).Round(time.Second)))
 		if err != nil && ctx.Err() == nil { // also with --quiet

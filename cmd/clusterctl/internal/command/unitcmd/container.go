@@ -116,8 +116,8 @@ const runCheckTimeout = 3 * time.Second
 
 // dryRunContainer makes the cluster's checks of what run would send. The unit is also printed
 // to be saved as a file, so neither a refusal nor a cluster that can't be asked is an error.
-func dryRunContainer(ctx context.Context, p *cli.Program, request api.Apply, patience time.Duration) error {
-	limited, cancel := context.WithTimeout(ctx, patience)
+func dryRunContainer(ctx context.Context, p *cli.Program, request api.Apply, timeout time.Duration) error {
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	client, err := p.Client()
 	connected := err == nil

@@ -76,7 +76,7 @@ func (o *OneOff) Provide(ctx context.Context, copied compose.OneOff, pull bool) 
 	if err := a.build(ctx); err != nil {
 		return api.Apply{}, err
 	}
-	a.awaitCopies(ctx, copiesPatience) // the command may be a migration
+	a.awaitCopies(ctx, copiesTimeout) // the command may be a migration
 	if err := a.recordPulls(ctx, set.Name); err != nil {
 		return api.Apply{}, err
 	}

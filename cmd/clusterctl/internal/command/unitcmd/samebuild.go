@@ -59,7 +59,7 @@ func (a *application) whyReplan(ctx context.Context) (string, error) {
 	if slices.ContainsFunc(a.plan, remains) { // the cluster leaves out the other steps
 		return "", nil
 	}
-	a.awaitCopies(ctx, copiesPatience) // now, so that the command ends like any other without a change
+	a.awaitCopies(ctx, copiesTimeout) // now, so that the command ends like any other without a change
 	return "no image has changed", nil
 }
 

@@ -18,8 +18,8 @@ import (
 const (
 	// keepUnused is how long the cluster keeps a program that no version of a unit has.
 	keepUnused = time.Hour
-	// copiesPatience is how long a command waits for the further copies of all its programs.
-	copiesPatience = 30 * time.Second
+	// copiesTimeout is how long a command waits for the further copies of all its programs.
+	copiesTimeout = 30 * time.Second
 )
 
 // Upload is the programs of one command that the cluster lacks. The zero Upload does nothing.
@@ -111,7 +111,7 @@ func (u *Upload) Send(ctx context.Context) error {
 // AwaitCopies warns of each uploaded program that still lacks its further copies after some time. These
 // are made while the units change, so it is called last.
 func (u *Upload) AwaitCopies(ctx context.Context) {
-	end := time.Now().Add(copiesPatience)
+	end := time.Now().Add(copiesTimeout)
 	for i, sent := range u.sent {
 		left := max(0, time.Until(end).Round(time.Second))
 		_, err := imagecmd.AwaitImageHosts(ctx, u.push.Program, u.push.Client, sent, left)

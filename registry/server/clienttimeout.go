@@ -25,22 +25,22 @@ var errAskAgain = &api.Problem{
 	Message: "the registry did not answer; a majority of the control machines must be up",
 }
 
-// patienceKey holds the time until which a call's client waits; zero: it has no timeout.
-type patienceKey struct{}
+// clientTimeoutKey holds the time until which a call's client waits; zero: it has no timeout.
+type clientTimeoutKey struct{}
 
-// withPatience puts a read's patience into its context. Streams have none, since their clients
+// withClientTimeout puts a read's patience into its context. Streams have none, since their clients
 // take a long silence for a lost connection.
-func withPatience(call *api.Spec, r *http.Request) *http.Request {
-	patience, err := time.ParseDuration(r.Header.Get(api.HeaderPatience))
+func withClientTimeout(call *api.Spec, r *http.Request) *http.Request {
+	timeout, err := time.ParseDuration(r.Header.Get(api.HeaderPatience))
 	isRead := call.Audit == "" && call.Media != api.MediaLines && call.Upgrade == ""
 	if err != nil || !isRead {
 		return r
 	}
 	var until time.Time
-	if patience > 0 {
-		until = time.Now().Add(patience)
+	if timeout > 0 {
+		until = time.Now().Add(timeout)
 	}
-	return r.WithContext(context.WithValue(r.Context(), patienceKey{}, until))
+	return r.WithContext(context.WithValue(r.Context(), clientTimeoutKey{}, until))
 }
 
 // stall remembers since when reads get no answer from the registry.
@@ -68,7 +68,7 @@ func (c *Control) freshForReader(ctx context.Context) (*status.Snapshot, error) 
 		return p, nil
 	}
 	age := c.stall.age(time.Now().Add(-c.Cache.Age()))
-	until, isPatient := ctx.Value(patienceKey{}).(time.Time)
+	until, isPatient := ctx.Value(clientTimeoutKey{}).(time.Time)
 	if !isPatient {
 		return c.freshWithin(ctx, freshWait)
 	}

@@ -55,7 +55,7 @@ func readThroughClient(ctx context.Context, t *testing.T, c *Control) (p *status
 	s, err := bareServer()
 	must(t, err)
 	client := api.Within("test", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		p, err = c.Recent(withPatience(&api.Spec{}, r).Context())
+		p, err = c.Recent(withClientTimeout(&api.Spec{}, r).Context())
 		if err != nil {
 			s.fail(w, r, err)
 			return
