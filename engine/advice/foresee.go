@@ -62,7 +62,7 @@ const demandsBytesMax = 256 << 20
 
 // prospective returns the units that a scenario adds, without their names.
 func prospective(ctx context.Context, eng *engine.Engine, adds []api.ForeseenUnit) ([]*placement.Unit, error) {
-	var files engine.Prospector
+	var files engine.Forecaster
 	if err := eng.Inspect(ctx, func(c *placement.Cluster) { files.Machines = c.MachineCount() }); err != nil {
 		return nil, err
 	}

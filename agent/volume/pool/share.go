@@ -63,7 +63,7 @@ func (p *Pool) finishGrowth(r *freeSpace) (err error) {
 
 // Foresee returns the space of the pool that [Open] would give, and that of the plain volumes in
 // plainDir. It changes nothing.
-func Foresee(dir, disk, plainDir string) (o space.Outlook, err error) {
+func Foresee(dir, disk, plainDir string) (o space.DiskForecast, err error) {
 	p := &Pool{Dir: dir}
 	_, o.PlainBytes, err = statDisk(plainDir)
 	if err != nil {

@@ -15,7 +15,7 @@ var (
 		Summary: "Which of the caller's files are newer than those in a volume"}
 	LocalCompareCall = api.Call[edits.Query, edits.Answer]{Method: "POST", Path: "/local/volumes/{volume}/compare", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Which of some files are newer than those in this machine's volume"}
-	LocalOutlookCall = api.Call[NewVolumes, Outlook]{Method: "POST", Path: "/local/outlook",
+	LocalForecastCall = api.Call[NewVolumes, DiskForecast]{Method: "POST", Path: "/local/outlook",
 		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "This machine's room for volumes, and which of some volumes docker has here"}
 )
@@ -35,8 +35,8 @@ type NewVolumes struct {
 	Names []string `json:"names,omitempty"`
 }
 
-// Outlook is what a plan needs to know of a machine's disks.
-type Outlook struct {
-	FreeSpace *space.Outlook    `json:"room,omitempty"`   // nil: not known
-	Docker    map[string]string `json:"docker,omitempty"` // by name, the directories of docker's volumes with files
+// DiskForecast is what a plan needs to know of a machine's disks.
+type DiskForecast struct {
+	FreeSpace *space.DiskForecast `json:"room,omitempty"`   // nil: not known
+	Docker    map[string]string   `json:"docker,omitempty"` // by name, the directories of docker's volumes with files
 }

@@ -29,7 +29,7 @@ type Store interface {
 	Take(ctx context.Context, name string, take api.VolumeTake,
 		fetch func(context.Context, []api.VolumeFile, io.Writer) error, progress func(bytes int64)) error
 	Remove(name string) error
-	Outlook(names []string) paths.Outlook
+	Forecast(names []string) paths.DiskForecast
 	Archiver
 	Locker
 }
@@ -235,9 +235,9 @@ func (h handlers) dropVolume(r *handler.Request, _ api.None) error {
 	return nil
 }
 
-func (h handlers) outlook(_ *handler.Request, in paths.NewVolumes) (*paths.Outlook, error) {
+func (h handlers) diskForecast(_ *handler.Request, in paths.NewVolumes) (*paths.DiskForecast, error) {
 	if h.store == nil {
 		return nil, handler.RunsNothing()
 	}
-	return new(h.store.Outlook(in.Names)), nil
+	return new(h.store.Forecast(in.Names)), nil
 }

@@ -70,7 +70,7 @@ func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, st
 		handler.JSON(volumeop.PlanExportCall, h.planExport),
 		handler.JSON(paths.CompareCall, h.compare),
 		handler.JSON(paths.LocalCompareCall, h.compareLocal),
-		handler.JSON(paths.LocalOutlookCall, h.outlook),
+		handler.JSON(paths.LocalForecastCall, h.diskForecast),
 		handler.JSON(api.PlanVolumeImportCall, h.planImport),
 		handler.Stream(api.ImportVolumeCall, h.importVolume),
 		handler.JSON(api.RestoreVolumeCall, h.restoreSnapshot),

@@ -40,8 +40,8 @@ type Change struct {
 	Changed       map[unit.Name]bool
 
 	// These ask machines, so they are called only for a change that needs them. Each may be nil.
-	FreeSpace func(volume string) (_ space.Outlook, known bool) // on the machine of a stored volume
-	Rooms     func() map[string]space.Outlook                   // of the machines with pools that answer, by host name
+	FreeSpace func(volume string) (_ space.DiskForecast, known bool) // on the machine of a stored volume
+	Rooms     func() map[string]space.DiskForecast                   // of the machines with pools that answer, by host name
 	InDocker  func(volumes []string) DockerVolumes
 }
 

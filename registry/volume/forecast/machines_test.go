@@ -8,10 +8,10 @@ import (
 )
 
 func TestThePlanWarnsOfLessRoom(t *testing.T) {
-	inFile := space.Outlook{PlainBytes: 42 << 30, TotalBytes: 40 << 30, InFile: true, Share: true}
+	inFile := space.DiskForecast{PlainBytes: 42 << 30, TotalBytes: 40 << 30, InFile: true, Share: true}
 	for _, tt := range []struct {
 		before, after string
-		room          space.Outlook
+		room          space.DiskForecast
 		want          string
 	}{
 		{"", "Backup=daily", inFile, "falls from 42 GiB to about 8.0 GiB"},
@@ -20,11 +20,11 @@ func TestThePlanWarnsOfLessRoom(t *testing.T) {
 		{"DataFree=20G", "", inFile, "falls from 20 GiB to about 8.0 GiB"},
 		{"DataFree=2G", "DataFree=1G", inFile, ""},
 		{"Copies=1", "Copies=2", inFile, ""},
-		{"", "Copies=2", space.Outlook{PlainBytes: 42 << 30, TotalBytes: 42 << 30}, ""},
-		{"", "Copies=2", space.Outlook{}, "may fall"},
+		{"", "Copies=2", space.DiskForecast{PlainBytes: 42 << 30, TotalBytes: 42 << 30}, ""},
+		{"", "Copies=2", space.DiskForecast{}, "may fall"},
 	} {
 		c := Change{Before: units(t, db+tt.before), After: units(t, db+tt.after), Stored: stored("pgdata"), Pools: 3}
-		c.FreeSpace = func(string) (space.Outlook, bool) { return tt.room, tt.room.PlainBytes > 0 }
+		c.FreeSpace = func(string) (space.DiskForecast, bool) { return tt.room, tt.room.PlainBytes > 0 }
 		got := said(c)
 		if !strings.Contains(got, tt.want) || strings.Contains(got, "!") != (tt.want != "") {
 			t.Errorf("from %q to %q: got %q, want %q", tt.before, tt.after, got, tt.want)
@@ -33,7 +33,7 @@ func TestThePlanWarnsOfLessRoom(t *testing.T) {
 }
 
 func TestThePlanNamesPoolsThatLackReservedRoom(t *testing.T) {
-	rooms := map[string]space.Outlook{"m1": {TotalBytes: 90 << 30}, "m2": {TotalBytes: 30 << 30}, "m3": {}}
+	rooms := map[string]space.DiskForecast{"m1": {TotalBytes: 90 << 30}, "m2": {TotalBytes: 30 << 30}, "m3": {}}
 	alone := map[string]Stored{"pgdata": {Copies: 1, Primary: "m1", Bytes: 15 << 30}}
 	copied := map[string]Stored{"pgdata": {Copies: 2, Primary: "m1", Bytes: 15 << 30, Standbys: []string{"m2"}}}
 	for _, tt := range []struct {
@@ -49,7 +49,7 @@ func TestThePlanNamesPoolsThatLackReservedRoom(t *testing.T) {
 		{"no change", "DataFree=40G Copies=2", "DataFree=40G Copies=2", copied, ""},
 	} {
 		c := Change{Before: units(t, db+tt.before), After: units(t, db+tt.after), Stored: tt.stored, Pools: 3}
-		c.Rooms = func() map[string]space.Outlook { return rooms }
+		c.Rooms = func() map[string]space.DiskForecast { return rooms }
 		got := said(c)
 		if !strings.Contains(got, tt.want) || strings.Contains(got, "!") != (tt.want != "") {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)

@@ -41,8 +41,8 @@ func (d Demand) Keeps(usedBytes, totalBytes int64) int64 {
 	return max(bytes, d.Largest(totalBytes))
 }
 
-// Outlook is the space that a machine has for volumes, whether or not it has made its pool yet.
-type Outlook struct {
+// DiskForecast is the space that a machine has for volumes, whether or not it has made its pool yet.
+type DiskForecast struct {
 	PlainBytes int64 `json:"plainBytes"` // free for a volume outside the pool
 	UsedBytes  int64 `json:"usedBytes"`  // in the pool
 	TotalBytes int64 `json:"totalBytes"` // the most that can be free in the pool
@@ -51,7 +51,7 @@ type Outlook struct {
 }
 
 // Visible returns the free room that a program with this DataFree= can count on in the pool.
-func (o Outlook) Visible(freeBytes int64) int64 {
+func (o DiskForecast) Visible(freeBytes int64) int64 {
 	if !o.InFile {
 		return o.TotalBytes
 	}

@@ -12,16 +12,16 @@ import (
 // know it if it were to run with the file src, which needs that version of systemd.
 // The error is the file's.
 func Prospective(name unit.Name, src []byte, systemd int) (placement.Unit, error) {
-	would, err := new(Prospector).Unit(name, src, systemd)
+	would, err := new(Forecaster).Unit(name, src, systemd)
 	if err != nil {
 		return placement.Unit{}, err
 	}
 	return *would, nil
 }
 
-// Prospector is Prospective for many units. Instances of a template that follow each other
+// Forecaster is Prospective for many units. Instances of a template that follow each other
 // share their parsed file, and their demands if these are equal.
-type Prospector struct {
+type Forecaster struct {
 	Machines int // how many the cluster has
 	// Bytes is about how much memory the files, demands and global copies of the units so far take.
 	Bytes int
@@ -38,7 +38,7 @@ const copyBytes = 250
 
 // Unit returns what Prospective does. Units with equal demands share the result, which has the
 // name of the first.
-func (p *Prospector) Unit(name unit.Name, src []byte, systemd int) (*placement.Unit, error) {
+func (p *Forecaster) Unit(name unit.Name, src []byte, systemd int) (*placement.Unit, error) {
 	if !name.HasTemplate(p.template) || !bytes.Equal(src, p.src) {
 		p.template, _ = name.Template()
 		p.src, p.parsed, p.class = src, state.Parse(name, src), ""

@@ -18,18 +18,18 @@ import (
 )
 
 // askSpace makes the Room of a forecast. Each machine is asked once.
-func (h Applier) askSpace(ctx context.Context, p *status.Snapshot) func(string) (space.Outlook, bool) {
-	rooms := map[registry.MachineID]*space.Outlook{}
-	return func(volume string) (space.Outlook, bool) {
+func (h Applier) askSpace(ctx context.Context, p *status.Snapshot) func(string) (space.DiskForecast, bool) {
+	rooms := map[registry.MachineID]*space.DiskForecast{}
+	return func(volume string) (space.DiskForecast, bool) {
 		v, err := p.FindVolume(volume, "", "")
 		if err != nil {
-			return space.Outlook{}, false
+			return space.DiskForecast{}, false
 		}
 		if _, asked := rooms[v.Machine]; !asked {
-			rooms[v.Machine] = h.askOutlook(ctx, p, v.Machine, nil).FreeSpace
+			rooms[v.Machine] = h.askForecast(ctx, p, v.Machine, nil).FreeSpace
 		}
 		if rooms[v.Machine] == nil {
-			return space.Outlook{}, false
+			return space.DiskForecast{}, false
 		}
 		room := *rooms[v.Machine]
 		if v.Replication == nil {
@@ -68,7 +68,7 @@ func refuseInDocker(effects []api.DataEffect, caller handler.Caller) error {
 // askDocker is the InDocker of a forecast.
 func (h Applier) askDocker(ctx context.Context, p *status.Snapshot, names []string) forecast.DockerVolumes {
 	found := forecast.DockerVolumes{}
-	for id, answer := range h.askOutlooks(ctx, p, names) {
+	for id, answer := range h.askForecasts(ctx, p, names) {
 		for name, dir := range answer.Docker {
 			found[name] = append(found[name], forecast.DockerVolume{Machine: p.Called(id), Dir: dir})
 		}
@@ -80,10 +80,10 @@ func (h Applier) askDocker(ctx context.Context, p *status.Snapshot, names []stri
 }
 
 // askSpaces makes the Rooms of a forecast. The machines are asked once.
-func (h Applier) askSpaces(ctx context.Context, p *status.Snapshot) func() map[string]space.Outlook {
-	return sync.OnceValue(func() map[string]space.Outlook {
-		rooms := map[string]space.Outlook{}
-		for id, answer := range h.askOutlooks(ctx, p, nil) {
+func (h Applier) askSpaces(ctx context.Context, p *status.Snapshot) func() map[string]space.DiskForecast {
+	return sync.OnceValue(func() map[string]space.DiskForecast {
+		rooms := map[string]space.DiskForecast{}
+		for id, answer := range h.askForecasts(ctx, p, nil) {
 			if answer.FreeSpace != nil && p.Machine(id).Record.GetFacts()[registry.FactPool] == registry.PoolBtrfs {
 				rooms[p.Called(id)] = *answer.FreeSpace
 			}
@@ -92,9 +92,9 @@ func (h Applier) askSpaces(ctx context.Context, p *status.Snapshot) func() map[s
 	})
 }
 
-// askOutlooks is askOutlook for all machines.
-func (h Applier) askOutlooks(ctx context.Context, p *status.Snapshot, volumes []string,
-) map[registry.MachineID]paths.Outlook {
+// askForecasts is askForecast for all machines.
+func (h Applier) askForecasts(ctx context.Context, p *status.Snapshot, volumes []string,
+) map[registry.MachineID]paths.DiskForecast {
 	ctx, cancel := context.WithTimeout(ctx, foreseeMax)
 	defer cancel()
 	var machines []host
@@ -102,9 +102,9 @@ func (h Applier) askOutlooks(ctx context.Context, p *status.Snapshot, volumes []
 		machines = append(machines, host{id: id, machine: p.Called(id)})
 	}
 	var mu sync.Mutex
-	answers := map[registry.MachineID]paths.Outlook{}
+	answers := map[registry.MachineID]paths.DiskForecast{}
 	ask := func(ctx context.Context, p *status.Snapshot, m host) error {
-		answer := h.askOutlook(ctx, p, m.id, volumes)
+		answer := h.askForecast(ctx, p, m.id, volumes)
 		mu.Lock()
 		defer mu.Unlock()
 		answers[m.id] = answer
@@ -116,15 +116,15 @@ func (h Applier) askOutlooks(ctx context.Context, p *status.Snapshot, volumes []
 	return answers
 }
 
-// askOutlook returns nothing for a machine that is away. The plan then says that the space
+// askForecast returns nothing for a machine that is away. The plan then says that the space
 // is not known, or only that the volumes start empty.
-func (h Applier) askOutlook(ctx context.Context, p *status.Snapshot, m registry.MachineID, of []string) paths.Outlook {
+func (h Applier) askForecast(ctx context.Context, p *status.Snapshot, m registry.MachineID, of []string) paths.DiskForecast {
 	client, err := h.Peer(p, m)
 	if err != nil || !p.Machine(m).Reachable() {
-		return paths.Outlook{}
+		return paths.DiskForecast{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, foreseeMax)
 	defer cancel()
-	answer, _ := paths.LocalOutlookCall.Do(ctx, client, paths.NewVolumes{Names: of})
+	answer, _ := paths.LocalForecastCall.Do(ctx, client, paths.NewVolumes{Names: of})
 	return answer
 }

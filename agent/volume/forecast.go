@@ -10,9 +10,9 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/paths"
 )
 
-// Outlook answers [paths.LocalOutlookCall].
-func (s *Store) Outlook(names []string) paths.Outlook {
-	out := paths.Outlook{Docker: dockerVolumes("/", names)}
+// Forecast answers [paths.LocalForecastCall].
+func (s *Store) Forecast(names []string) paths.DiskForecast {
+	out := paths.DiskForecast{Docker: dockerVolumes("/", names)}
 	if room, err := pool.Foresee(s.dir.PoolDir(), s.PoolDisk, s.dir.Path("volumes")); err == nil {
 		out.FreeSpace = &room
 	}
