@@ -232,7 +232,7 @@ func (b bench) ingressFrom(programDir string, instance netip.AddrPort, hosts int
 	table := ingress.Table{Revision: 1}
 	for i := range hosts {
 		host := hostOf(i)
-		serving := ingress.Instance{Copy: ingress.Copy{Unit: unit.Name(host + ".service"), Machine: "m1"}, Address: instance, Ready: true}
+		serving := ingress.Instance{InstanceID: ingress.InstanceID{Unit: unit.Name(host + ".service"), Machine: "m1"}, Address: instance, Ready: true}
 		routes := slices.Clone(paths)
 		for i := range routes {
 			routes[i].Instances = []ingress.Instance{serving}

@@ -144,7 +144,7 @@ func (s *systemd) askIngress(ctx context.Context, u unit.Name, q evidence.Reques
 		route.Old, _ = in.probe(&old.program, func(evidence.Responses) int { return route.New.Total() })
 	}
 	in.lastOld.Complete(&route)
-	route.Visits = in.log.Read(visits.Run{Copy: ingress.Copy{Unit: u}, Start: q.Run}, q.Round)
+	route.Visits = in.log.Read(visits.Run{InstanceID: ingress.InstanceID{Unit: u}, Start: q.Run}, q.Round)
 	report := evidence.Report{Routes: []evidence.Route{route}, IsUpdate: in.before.Total() > 0}
 	report.IsUnchanged = !strings.Contains(r.file, "release-")
 	in.mu.Unlock()
@@ -212,7 +212,7 @@ func (w *world) readyInstances() []siteInstance {
 			}
 			s := siteInstance{program: *r}
 			if o.Watch != registry.WatchState_WATCH_NONE {
-				s.Run = visits.Run{Copy: ingress.Copy{Unit: name}, Start: o.MainStartUnixUs}
+				s.Run = visits.Run{InstanceID: ingress.InstanceID{Unit: name}, Start: o.MainStartUnixUs}
 			}
 			if o.Untried || o.WatchReason != "" {
 				lastResorts = append(lastResorts, s)

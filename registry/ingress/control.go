@@ -54,9 +54,9 @@ type TCPPorts struct {
 // The calls on the proxy's control socket.
 var (
 	// WithdrawnCall returns when the proxy sends no new requests to a copy.
-	WithdrawnCall = api.Call[Copy, api.None]{Method: "POST", Path: "/withdrawn"}
+	WithdrawnCall = api.Call[InstanceID, api.None]{Method: "POST", Path: "/withdrawn"}
 	// DrainedCall returns when the copy also has no requests under way that are worth waiting for.
-	DrainedCall = api.Call[Copy, api.None]{Method: "POST", Path: "/drained"}
+	DrainedCall = api.Call[InstanceID, api.None]{Method: "POST", Path: "/drained"}
 	// ShedCall ends the connections that came to a floating address, each after its requests under
 	// way. It returns when they are gone, or after [ShedMax].
 	ShedCall   = api.Call[api.None, api.None]{Method: "POST", Path: "/shed/{address}"}

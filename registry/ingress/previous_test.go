@@ -14,7 +14,7 @@ func TestNestedRoutesAreReadWholeAndWrittenPlain(t *testing.T) {
 		serving = `"path":"/a","instances":[{"unit":"web.service","machine":"a","address":"192.0.2.1:80"}]`
 		guard   = `,"passwords":"ann:hash"`
 	)
-	instances := []Instance{{Copy: Copy{"web.service", "a"}, Address: netip.MustParseAddrPort("192.0.2.1:80")}}
+	instances := []Instance{{InstanceID: InstanceID{"web.service", "a"}, Address: netip.MustParseAddrPort("192.0.2.1:80")}}
 	for sent, want := range map[string]Route{
 		serving: {},
 		stopped + `,"withOptions":{` + serving + guard + `}`: {Passwords: "ann:hash"},

@@ -149,7 +149,7 @@ func (d Dataset) IsReady() bool { return d.Stretch != 0 && d.Address != "" && !d
 // Instance is a copy of a unit that may answer on a connection. One that leaves the table has
 // stopped, or its machine is dead.
 type Instance struct {
-	Copy
+	InstanceID
 	Address netip.AddrPort `json:"address"`
 	Ready   bool           `json:"ready,omitempty"` // it gets new requests
 	HTTPS   bool           `json:"https,omitempty"` // backend=https
@@ -170,8 +170,8 @@ type Instance struct {
 	Outgoing bool   `json:"outgoing,omitempty"` // its version is being replaced
 }
 
-// Copy is a unit, or a stand-in, on a machine.
-type Copy struct {
+// InstanceID is a unit, or a stand-in, on a machine.
+type InstanceID struct {
 	Unit    unit.Name          `json:"unit"`
 	Machine registry.MachineID `json:"machine"`
 }

@@ -24,7 +24,7 @@ func (x *exchange) countedAttempt(ctx context.Context, out *http.Request) (*http
 	var run visits.Run
 	var hanging *time.Timer
 	if start := i.trial.Load(); start != 0 {
-		run = visits.Run{Copy: i.Copy, Start: start}
+		run = visits.Run{InstanceID: i.InstanceID, Start: start}
 	}
 	if t.change.ID != "" || run.Start != 0 { // the watch may end before a request that hangs does
 		v := x.visit(nil)

@@ -57,7 +57,7 @@ func TestServiceLearnsTheRequestFromTheProxyAlone(t *testing.T) {
 		r.wantRefusal(r.raw(r.secure, "shop.test", target), ambiguousPath)
 	}
 	r.route(routes{"auth.test": {withdrawn(service.Instance)}})
-	receive(r, later(func() bool { return r.p.drained(t.Context(), service.Copy) }))
+	receive(r, later(func() bool { return r.p.drained(t.Context(), service.InstanceID) }))
 }
 
 func TestCallerCannotSupplyAnIdentity(t *testing.T) {

@@ -264,7 +264,7 @@ func TestScriptIsFoundAlthoughAnInstanceOfItsVersionLeaves(t *testing.T) {
 	r := newRig(t)
 	leaving := r.bundled("b", "v1")
 	r.updating("v2", r.bundled("a", "v2"), leaving, r.bundled("c", "v1"))
-	key := instanceKey{Copy: leaving.Copy, address: leaving.Address}
+	key := instanceKey{InstanceID: leaving.InstanceID, address: leaving.Address}
 	r.p.routing.Load().instances[key].setReady(false) // as the next table does during a request
 	for range 2 {
 		r.want(r.browser(0, false).get("script", "/v1.js", "__Host-version-web=v2"), "v1")

@@ -38,9 +38,9 @@ func (p *Proxy) Control(retiring func() []*api.Client) *http.ServeMux {
 		}
 		w.WriteHeader(http.StatusNoContent)
 	}
-	waitFor := func(call api.Call[ingress.Copy, api.None], wait func(context.Context, ingress.Copy) bool) {
+	waitFor := func(call api.Call[ingress.InstanceID, api.None], wait func(context.Context, ingress.InstanceID) bool) {
 		handle(api.Spec(call), func(w http.ResponseWriter, r *http.Request) {
-			var c ingress.Copy
+			var c ingress.InstanceID
 			if err := json.NewDecoder(r.Body).Decode(&c); err != nil {
 				http.Error(w, "read the request: "+err.Error(), http.StatusBadRequest)
 				return
@@ -108,11 +108,11 @@ func (p *Proxy) Status() ingress.Status {
 }
 
 // withdrawn waits for a table in which the copy is not ready, and reports whether one came.
-func (p *Proxy) withdrawn(ctx context.Context, c ingress.Copy) bool {
+func (p *Proxy) withdrawn(ctx context.Context, c ingress.InstanceID) bool {
 	for {
 		changed, ready := *p.changed.Load(), false
 		for key, i := range p.routing.Load().instances {
-			ready = ready || key.Copy == c && i.isReady()
+			ready = ready || key.InstanceID == c && i.isReady()
 		}
 		if !ready {
 			return true
@@ -127,7 +127,7 @@ func (p *Proxy) withdrawn(ctx context.Context, c ingress.Copy) bool {
 
 // drained is withdrawn, and then waits for the copy's requests until ctx ends. It stops waiting if
 // that keeps new requests from being served: the next instance may start only after this one.
-func (p *Proxy) drained(ctx context.Context, c ingress.Copy) bool {
+func (p *Proxy) drained(ctx context.Context, c ingress.InstanceID) bool {
 	if !p.withdrawn(ctx, c) {
 		return false
 	}
@@ -135,7 +135,7 @@ func (p *Proxy) drained(ctx context.Context, c ingress.Copy) bool {
 	var routes []*counters
 	for t := range p.routing.Load().targets {
 		for _, i := range t.all {
-			if i.Copy == c {
+			if i.InstanceID == c {
 				instances, routes = append(instances, i), append(routes, t.counters)
 			}
 		}

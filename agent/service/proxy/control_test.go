@@ -18,16 +18,16 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-func (r *rig) ask(call api.Call[ingress.Copy, api.None], i ingress.Instance) <-chan error {
-	return later(func() error { return call.Send(r.Context(), r.control, i.Copy) })
+func (r *rig) ask(call api.Call[ingress.InstanceID, api.None], i ingress.Instance) <-chan error {
+	return later(func() error { return call.Send(r.Context(), r.control, i.InstanceID) })
 }
 
 // wantPending checks that a call doesn't return by itself.
-func (r *rig) wantPending(call api.Call[ingress.Copy, api.None], i ingress.Instance) {
+func (r *rig) wantPending(call api.Call[ingress.InstanceID, api.None], i ingress.Instance) {
 	r.Helper()
 	ctx, cancel := context.WithTimeout(r.Context(), 300*time.Millisecond)
 	defer cancel()
-	if call.Send(ctx, r.control, i.Copy) == nil {
+	if call.Send(ctx, r.control, i.InstanceID) == nil {
 		r.Errorf("%s has returned", call.Path)
 	}
 }

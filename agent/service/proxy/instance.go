@@ -23,7 +23,7 @@ var (
 )
 
 type instanceKey struct {
-	ingress.Copy
+	ingress.InstanceID
 	address netip.AddrPort
 	https   bool
 	byUnit  bool

@@ -238,7 +238,7 @@ func (r *rig) untilNoConnections() {
 }
 
 func instanceAt(name string, address net.Addr) ingress.Instance {
-	return ingress.Instance{Copy: ingress.Copy{Unit: unit.Name(name + ".service"), Machine: "m1"}, Address: address.(*net.TCPAddr).AddrPort(), Ready: true}
+	return ingress.Instance{InstanceID: ingress.InstanceID{Unit: unit.Name(name + ".service"), Machine: "m1"}, Address: address.(*net.TCPAddr).AddrPort(), Ready: true}
 }
 
 func withdrawn(i ingress.Instance) ingress.Instance {

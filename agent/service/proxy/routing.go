@@ -69,7 +69,7 @@ func newRouting(table *ingress.Table, old *routing, newInstance func(instanceKey
 				t.counters = newCounters(route.Route{Host: host.Name, Path: from.Path})
 			}
 			for _, i := range from.Instances {
-				key := instanceKey{i.Copy, i.Address, i.HTTPS, i.ByUnit, i.ProxyProtocol}
+				key := instanceKey{i.InstanceID, i.Address, i.HTTPS, i.ByUnit, i.ProxyProtocol}
 				if r.instances[key] = cmp.Or(r.instances[key], old.instances[key]); r.instances[key] == nil {
 					r.instances[key] = newInstance(key)
 				}

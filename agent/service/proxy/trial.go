@@ -32,7 +32,7 @@ func (t *target) oldInstances(among []*instance) []*instance {
 // watched returns the instance of a watched run; nil if the route lacks it.
 func (t *target) watched(run visits.Run) *instance {
 	for _, i := range t.all {
-		if i.Copy == run.Copy && i.trial.Load() == run.Start {
+		if i.InstanceID == run.InstanceID && i.trial.Load() == run.Start {
 			return i
 		}
 	}
@@ -41,7 +41,7 @@ func (t *target) watched(run visits.Run) *instance {
 
 // Evidence is the answer to [evidence.ProxyCall].
 func (p *Proxy) Evidence(ctx context.Context, q evidence.Query) evidence.Findings {
-	run := visits.Run{Copy: q.Copy, Start: q.Run}
+	run := visits.Run{InstanceID: q.InstanceID, Start: q.Run}
 	targets := p.awaitRun(ctx, run)
 	q.Probes = evidence.PerRoute(q.Probes, len(targets))
 	var found evidence.Findings

@@ -34,7 +34,7 @@ var mutants = []mutant{
 	{
 		what: "records are written whatever they say by now",
 		file: "engine/state/change.go",
-		old:  "	c.Precondition(key, modified)\n	c.Ops = append(c.Ops, registry.Op{Key: key, Value: registry.Encode(m)})",
+		old:  "	c.Require(key, modified)\n	c.Ops = append(c.Ops, registry.Op{Key: key, Value: registry.Encode(m)})",
 		new:  "	c.Ops = append(c.Ops, registry.Op{Key: key, Value: registry.Encode(m)})",
 		seed: 14,
 	},

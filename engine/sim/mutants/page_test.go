@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-const pageDir = "../../../agent/volume/replica"
+const pageDir = "../../../agent/service/replicator"
 
 var (
 	fileLink     = regexp.MustCompile(`\]\(([^)#]+)`)

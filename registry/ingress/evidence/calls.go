@@ -62,7 +62,7 @@ type Request struct {
 
 // Query is a [Request] as a proxy gets it. Only one proxy gets the Probes.
 type Query struct {
-	ingress.Copy
+	ingress.InstanceID
 	Request
 }
 

@@ -32,7 +32,7 @@ type member struct {
 // replica is a unit together with its stand-in, once both have the new version. Otherwise the border would
 // move back when the stand-in stops.
 type replica struct {
-	ingress.Copy
+	ingress.InstanceID
 	outgoing bool
 }
 
@@ -54,7 +54,7 @@ func New[T comparable](r ingress.Route, ready []T) *Plan[T] {
 	for n, in := range slices.DeleteFunc(slices.Clone(r.Instances), isWithdrawn) {
 		id := strconv.FormatUint(hash(string(in.Unit), string(in.Machine)), 36)
 		p.members[ready[n]] = member{id, in.Version, in.Outgoing}
-		key := replica{in.Copy, in.Outgoing}
+		key := replica{in.InstanceID, in.Outgoing}
 		key.Unit, _ = in.Unit.StandsInFor()
 		replicas[key] = p.members[ready[n]]
 	}

@@ -46,7 +46,7 @@ type Visit struct {
 
 // Run is one start of a watched instance. Zero stands for all instances that are not watched.
 type Run struct {
-	ingress.Copy
+	ingress.InstanceID
 	Start int64
 }
 

@@ -39,12 +39,12 @@ func (h handlers) drain(r *handler.Request) error {
 	if err != nil {
 		return err
 	}
-	sources := h.sources(h.Cached(), ingress.Copy{Unit: u, Machine: registry.MachineID(r.Caller.ID.Name)})
+	sources := h.sources(h.Cached(), ingress.InstanceID{Unit: u, Machine: registry.MachineID(r.Caller.ID.Name)})
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) { return 0, send(out, gather(ctx, sources)) })
 }
 
 // sources are the ingress machines that can be asked.
-func (h handlers) sources(p *status.Snapshot, c ingress.Copy) (all []source) {
+func (h handlers) sources(p *status.Snapshot, c ingress.InstanceID) (all []source) {
 	settings := registry.Lookup[registry.Ingress](p.View, registry.IngressKey)
 	if settings == nil {
 		return nil

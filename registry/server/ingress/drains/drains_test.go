@@ -34,7 +34,7 @@ func (p proxy) source(name string) source {
 		w.WriteHeader(http.StatusNoContent)
 	}))
 	return source{name, func(ctx context.Context) iter.Seq2[ingress.Draining, error] {
-		return askProxy(ctx, client, ingress.Copy{})
+		return askProxy(ctx, client, ingress.InstanceID{})
 	}}
 }
 

@@ -18,13 +18,13 @@ func (h handlers) drainHere(r *handler.Request) error {
 	if err != nil {
 		return err
 	}
-	c := ingress.Copy{Unit: u, Machine: registry.MachineID(r.PathValue("machine"))}
+	c := ingress.InstanceID{Unit: u, Machine: registry.MachineID(r.PathValue("machine"))}
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) { return 0, send(out, askProxy(ctx, h.proxy, c)) })
 }
 
 // askProxy yields the lines of [ingress.LocalDrainCall]. The proxy is silent while requests are
 // under way, so another call shows at each beat that it doesn't hang.
-func askProxy(ctx context.Context, proxy *api.Client, c ingress.Copy) iter.Seq2[ingress.Draining, error] {
+func askProxy(ctx context.Context, proxy *api.Client, c ingress.InstanceID) iter.Seq2[ingress.Draining, error] {
 	return func(yield func(ingress.Draining, error) bool) {
 		if proxy == nil {
 			yield(ingress.Draining{}, handler.RunsNothing())

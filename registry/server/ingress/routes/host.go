@@ -138,7 +138,7 @@ func claimedSince(p *status.Snapshot, name route.Host, u *routed) int64 {
 
 // instance is a copy as one route sees it.
 type instance struct {
-	ingress.Copy
+	ingress.InstanceID
 	status.Backend
 	ready bool
 }
@@ -157,7 +157,7 @@ func instancesOf(name route.Route, units []*routed) (all []instance) {
 		}
 		for c, b := range u.instances {
 			b = b.For(rule)
-			all, best = append(all, instance{Copy: c, Backend: b}), max(best, b.Rank)
+			all, best = append(all, instance{InstanceID: c, Backend: b}), max(best, b.Rank)
 		}
 	}
 	for i := range all {
@@ -182,7 +182,7 @@ func routeOf(name route.Route, units []*routed) ingress.Route {
 		r.Service = serviceOf(units)
 	}
 	for _, in := range instances {
-		entry := ingress.Instance{Copy: in.Copy, Address: in.Address, Ready: in.ready, HTTPS: in.HTTPS}
+		entry := ingress.Instance{InstanceID: in.InstanceID, Address: in.Address, Ready: in.ready, HTTPS: in.HTTPS}
 		entry.Relayed = in.Relayed
 		entry.ByUnit = in.ByUnit
 		entry.ProxyProtocol = in.ProxyProtocol

@@ -26,7 +26,7 @@ type index struct {
 
 	// What is out of date until update has run.
 	newUnits       map[unit.Name]bool // their assignments were not looked up yet
-	staleInstances map[ingress.Copy]bool
+	staleInstances map[ingress.InstanceID]bool
 	staleHosts     map[route.Host]bool
 }
 
@@ -37,7 +37,7 @@ type routed struct {
 	target registry.Target
 	wakes  bool // it is not launched, but a launched socket unit starts it
 	routing
-	instances map[ingress.Copy]status.Backend // with those of its stand-in
+	instances map[ingress.InstanceID]status.Backend // with those of its stand-in
 }
 
 // mayWake is also true for a service that is only submitted, as by apply: its socket has it loaded.
@@ -47,7 +47,7 @@ func (u *routed) mayWake() bool {
 
 // machine has copies, which were judged when it had this liveness.
 type machine struct {
-	instances map[ingress.Copy]bool
+	instances map[ingress.InstanceID]bool
 	liveness  status.Liveness
 }
 
@@ -56,7 +56,7 @@ func newIndex(p *status.Snapshot, open OpenSecret) *index {
 	x := &index{
 		open: open, datasets: newDatasets(), naming: inside.NamingOf(p.View),
 		units: map[unit.Name]*routed{}, hosts: map[route.Host]*host{}, machines: map[registry.MachineID]*machine{},
-		newUnits: map[unit.Name]bool{}, staleInstances: map[ingress.Copy]bool{}, staleHosts: map[route.Host]bool{},
+		newUnits: map[unit.Name]bool{}, staleInstances: map[ingress.InstanceID]bool{}, staleHosts: map[route.Host]bool{},
 	}
 	for name, rec := range registry.Under[unit.Name](p.View, registry.UnitsPrefix) {
 		u, _ := registry.Decode[registry.Unit](rec) // one that can't be read has no routes
@@ -123,7 +123,7 @@ func (x *index) unitOf(name unit.Name) *routed {
 
 func (x *index) markInstance(name unit.Name, m registry.MachineID) {
 	if x.unitOf(name) != nil {
-		x.staleInstances[ingress.Copy{Unit: name, Machine: m}] = true
+		x.staleInstances[ingress.InstanceID{Unit: name, Machine: m}] = true
 	}
 }
 
@@ -158,7 +158,7 @@ func (x *index) readUnit(p *status.Snapshot, name unit.Name, record *registry.Un
 	case len(routing.claims) == 0:
 		return
 	default:
-		u = &routed{name: name, instances: map[ingress.Copy]status.Backend{}}
+		u = &routed{name: name, instances: map[ingress.InstanceID]status.Backend{}}
 		x.units[name], x.newUnits[name] = u, true
 	}
 	u.set, u.target, u.routing = ownership.SetOf(p.View, name, record.GetSet()), record.GetTarget(), routing
@@ -244,10 +244,10 @@ func (x *index) judgeInstances(p *status.Snapshot) {
 			x.judgeInstance(p, u, c)
 		}
 	}
-	x.staleInstances = map[ingress.Copy]bool{} // ranging over a cleared map takes as long as before
+	x.staleInstances = map[ingress.InstanceID]bool{} // ranging over a cleared map takes as long as before
 }
 
-func (x *index) judgeInstance(p *status.Snapshot, u *routed, c ingress.Copy) {
+func (x *index) judgeInstance(p *status.Snapshot, u *routed, c ingress.InstanceID) {
 	before, had := u.instances[c]
 	if _, assigned := p.View.Get(registry.AssignmentKey(c.Machine, c.Unit)); !assigned {
 		if had {
@@ -262,13 +262,13 @@ func (x *index) judgeInstance(p *status.Snapshot, u *routed, c ingress.Copy) {
 		return
 	}
 	if x.machines[c.Machine] == nil {
-		x.machines[c.Machine] = &machine{map[ingress.Copy]bool{}, p.Liveness(c.Machine)}
+		x.machines[c.Machine] = &machine{map[ingress.InstanceID]bool{}, p.Liveness(c.Machine)}
 	}
 	u.instances[c], x.machines[c.Machine].instances[c] = now, true
 	x.markHosts(u)
 }
 
-func (x *index) dropInstance(u *routed, c ingress.Copy) {
+func (x *index) dropInstance(u *routed, c ingress.InstanceID) {
 	delete(u.instances, c)
 	m := x.machines[c.Machine]
 	if delete(m.instances, c); len(m.instances) == 0 {

@@ -53,7 +53,7 @@ func (h handlers) report(r *handler.Request, in evidence.Request) (*evidence.Rep
 	if err != nil {
 		return nil, err
 	}
-	c := ingress.Copy{Unit: name, Machine: registry.MachineID(r.Caller.ID.Name)}
+	c := ingress.InstanceID{Unit: name, Machine: registry.MachineID(r.Caller.ID.Name)}
 	p := h.Cached()
 	if _, isEnabled := p.View.Get(registry.IngressKey); !isEnabled || hasPreviousRelease(p) {
 		return &evidence.Report{IsUnneeded: true}, nil
@@ -62,7 +62,7 @@ func (h handlers) report(r *handler.Request, in evidence.Request) (*evidence.Rep
 		return nil, api.Conflict("%s: it is not assigned to the calling machine", name)
 	}
 	in.Probes = min(in.Probes, evidence.ProbesMany)
-	found, err := gather(r.Context(), h.sources(p), evidence.Query{Copy: c, Request: in})
+	found, err := gather(r.Context(), h.sources(p), evidence.Query{InstanceID: c, Request: in})
 	p = h.Cached()
 	report := Describe(p, c.Unit)
 	for _, f := range found {
