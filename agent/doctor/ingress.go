@@ -12,6 +12,7 @@ import (
 	local "github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/service"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -30,7 +31,7 @@ func proxy(ctx context.Context) []Finding {
 	defer cancel()
 	here := local.Local()
 	defer here.Proxy.Close()
-	s, err := ingress.StatusCall.Do(ctx, here.Proxy, api.None{})
+	s, err := rpc.Do(ctx, here.Proxy, ingress.StatusCall, api.None{})
 	f := Finding{About: "ingress", Grade: Bad}
 	switch {
 	case err == nil && s.Silent > ingress.SilenceMax:

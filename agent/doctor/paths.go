@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/network/reach"
 )
 
@@ -37,7 +38,7 @@ func measure(ctx context.Context) (reach.Report, error) {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, MeasureMax)
 	defer cancel()
-	return reach.MeasureCall.Do(ctx, client, api.None{})
+	return rpc.Do(ctx, client, reach.MeasureCall, api.None{})
 }
 
 func pathFindings(r reach.Report) (found []Finding) {

@@ -35,6 +35,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -181,7 +182,7 @@ func (m *simMachine) hooks(env hook.Env, onDisk *volume.Store) hook.List {
 	replicated := replica.New(env, "", "", m.disk.Store, onDisk.NoteChange)
 	replicated.Dial = func(context.Context) (net.Conn, error) { return m.cluster.dial(m.name + "/orders") }
 	replicated.TakeSnapshot = func(ctx context.Context, dataset string, in api.SnapshotRequest) error {
-		_, err := calls.LocalTakeSnapshotCall.At(dataset).Do(ctx, m.cluster.client(m.name+"/calls", nil), in)
+		_, err := rpc.Do(ctx, m.cluster.client(m.name+"/calls", nil), rpc.At(calls.LocalTakeSnapshotCall, dataset), in)
 		return err
 	}
 	control := must(m.Client("", simControl))

@@ -17,6 +17,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 const handoverTimeMax = 20 * time.Second
@@ -24,14 +25,14 @@ const handoverTimeMax = 20 * time.Second
 var errBusy = errors.New("the proxy is already stopping or reloading")
 
 // reloadCall returns when the installed program serves. If it fails, the old process serves on.
-var reloadCall = api.Call[api.None, api.None]{Method: "POST", Path: "/reload"}
+var reloadCall = rpc.Call[api.None, api.None]{Method: "POST", Path: "/reload"}
 
 func reload(ctx context.Context, control string) error {
 	client, err := api.Dial("unix://"+control, nil)
 	if err != nil {
 		return err
 	}
-	return reloadCall.Send(ctx, client, api.None{})
+	return rpc.Send(ctx, client, reloadCall, api.None{})
 }
 
 func (p *process) controlCalls() http.Handler {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/store/mem"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -36,10 +37,10 @@ type savedCluster struct {
 type answer func(*http.Request) ([]any, error)
 
 // pattern is what selects a call in an http.ServeMux.
-func pattern[In, Out any](call api.Call[In, Out]) string { return call.Method + " " + call.Path }
+func pattern[In, Out any](call rpc.Call[In, Out]) string { return call.Method + " " + call.Path }
 
 // handle answers a call with what f makes of its body.
-func handle[In, Out any](mux *http.ServeMux, call api.Call[In, Out], f func(context.Context, In) ([]Out, error)) {
+func handle[In, Out any](mux *http.ServeMux, call rpc.Call[In, Out], f func(context.Context, In) ([]Out, error)) {
 	mux.Handle(pattern(call), answer(func(r *http.Request) (values []any, err error) {
 		var in In
 		if r.Body != nil {
@@ -66,19 +67,19 @@ func absent(*http.Request) ([]any, error) {
 
 func (p *savedCluster) calls() http.Handler {
 	mux := http.NewServeMux()
-	handle(mux, api.VersionCall, func(context.Context, api.None) ([]api.Version, error) {
+	handle(mux, rpc.Of(api.VersionCall), func(context.Context, api.None) ([]api.Version, error) {
 		return []api.Version{{Version: p.Version, Cluster: p.ID}}, nil
 	})
-	handle(mux, api.ExplainCall, p.explain)
-	handle(mux, api.SimulateCall, p.simulate)
+	handle(mux, rpc.Of(api.ExplainCall), p.explain)
+	handle(mux, rpc.Of(api.SimulateCall), p.simulate)
 	handle(mux, survival.Call, func(ctx context.Context, in survival.Request) ([]survival.Report, error) {
 		report, err := Survival(ctx, p.engine, p.status(), in)
 		return []survival.Report{report}, err
 	})
-	handle(mux, api.NamesCall, func(_ context.Context, in api.NamesRequest) ([]api.NamedUnits, error) {
+	handle(mux, rpc.Of(api.NamesCall), func(_ context.Context, in api.NamesRequest) ([]api.NamedUnits, error) {
 		return p.status().Resolve(in.Names), nil
 	})
-	handle(mux, api.WatchCall, func(_ context.Context, in api.WatchRequest) ([]api.Unit, error) {
+	handle(mux, rpc.Of(api.WatchCall), func(_ context.Context, in api.WatchRequest) ([]api.Unit, error) {
 		return p.status().UnitsNamed(in.Names), nil // none ever changes
 	})
 	handle(mux, attention.Call, func(ctx context.Context, _ api.None) ([]attention.Report, error) {
@@ -87,7 +88,7 @@ func (p *savedCluster) calls() http.Handler {
 		subjects := api.Within("the saved cluster", http.StripPrefix(api.PathPrefix, mux))
 		return []attention.Report{attention.Evaluate(ctx, c, subjects)}, nil
 	})
-	mux.HandleFunc(pattern(api.FileCall), p.file)
+	mux.HandleFunc(pattern(rpc.Of(api.FileCall)), p.file)
 	for path, show := range status.Answers() {
 		mux.Handle("GET "+path, answer(func(r *http.Request) ([]any, error) {
 			value, err := show(p.status(), r)
@@ -95,10 +96,10 @@ func (p *savedCluster) calls() http.Handler {
 		}))
 	}
 	// Nothing is changed in a saved cluster, so there is no change to check.
-	for _, check := range []string{pattern(api.DryRunApplyCall), pattern(api.DryRunApplySinceCall), pattern(api.DryRunRebootCall)} {
+	for _, check := range []string{pattern(rpc.Of(api.DryRunApplyCall)), pattern(rpc.Of(api.DryRunApplySinceCall)), pattern(rpc.Of(api.DryRunRebootCall))} {
 		mux.Handle(check, answer(func(*http.Request) ([]any, error) { return []any{api.DryRun{}}, nil }))
 	}
-	for _, live := range []string{"GET /", pattern(api.ReadJournalCall), pattern(api.VerifyCall), pattern(api.LookCall), pattern(api.ExecCall), pattern(api.ExecOnCall)} {
+	for _, live := range []string{"GET /", pattern(rpc.Of(api.ReadJournalCall)), pattern(rpc.Of(api.VerifyCall)), pattern(rpc.Of(api.LookCall)), pattern(rpc.Of(api.ExecCall)), pattern(rpc.Of(api.ExecOnCall))} {
 		mux.Handle(live, answer(absent))
 	}
 	mux.Handle("/", answer(unchanging))

@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	apicalls "github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/history"
@@ -95,7 +96,7 @@ func (w *world) leaderView() *status.Snapshot {
 }
 
 // callReplicator makes a call of the API on a machine. Its answer may be lost.
-func callReplicator[In, Out any](m *machine, call api.Call[In, Out], dataset string, in In, then func(Out, error)) {
+func callReplicator[In, Out any](m *machine, call rpc.Call[In, Out], dataset string, in In, then func(Out, error)) {
 	var out Out
 	var err error = api.NoAnswer("%s does not answer", m.name)
 	if m.run == nil || m.cut {

@@ -17,7 +17,7 @@ import (
 
 // Call declares one call of the API, with a request body of type In and an answer of type
 // Out, both JSON. The client's request, the server's route, the check of the caller's role
-// and the OpenAPI entry all come from it. Any package may declare calls:
+// and the OpenAPI entry all come from it. For example:
 //
 //	var ListCall = api.Call[api.None, Images]{Method: "GET", Path: "/images", Allow: api.ForViewers, Summary: "Pushed images"}
 //
@@ -166,7 +166,7 @@ func (k Call[In, Out]) Open(ctx context.Context, c *Client, in In) (*http.Respon
 //
 //go:noinline
 func (k Call[In, Out]) Do(ctx context.Context, c *Client, in In) (out Out, err error) {
-	err = c.decode(ctx, Spec(k), in, &out)
+	err = c.Decode(ctx, Spec(k), in, &out)
 	return out, err
 }
 
@@ -174,7 +174,7 @@ func (k Call[In, Out]) Do(ctx context.Context, c *Client, in In) (out Out, err e
 //
 //go:noinline
 func (k Call[In, Out]) Send(ctx context.Context, c *Client, in In) error {
-	return c.decode(ctx, Spec(k), in, &None{})
+	return c.Decode(ctx, Spec(k), in, &None{})
 }
 
 // Copy makes the call, copies its streamed answer to w, and returns the exit code or the
@@ -195,9 +195,14 @@ func (k Call[In, Out]) Copy(ctx context.Context, c *Client, in In, w io.Writer) 
 //
 //go:noinline
 func (k Call[In, Out]) Lines(ctx context.Context, c *Client, in In, verb string) iter.Seq2[Out, error] {
+	return DecodeLines[Out](ctx, c, Spec(k), in, verb)
+}
+
+// DecodeLines is [Call.Lines] for a call without its types.
+func DecodeLines[Out any](ctx context.Context, c *Client, s Spec, in any, verb string) iter.Seq2[Out, error] {
 	return func(yield func(Out, error) bool) {
 		var out, none Out
-		err := c.lines(ctx, Spec(k), in, verb, &out, func() bool {
+		err := c.lines(ctx, s, in, verb, &out, func() bool {
 			line := out
 			out = none
 			return yield(line, nil)
@@ -236,8 +241,8 @@ func (c *Client) lines(ctx context.Context, s Spec, in any, verb string, out any
 	}
 }
 
-// decode makes a call and reads its answer into out.
-func (c *Client) decode(ctx context.Context, s Spec, in, out any) error {
+// Decode is [Call.Do] for a call without its types: it reads the answer into out.
+func (c *Client) Decode(ctx context.Context, s Spec, in, out any) error {
 	res, err := c.askWithConsent(ctx, s, in)
 	if err != nil {
 		return err

@@ -1,19 +1,22 @@
 package calls
 
-import "github.com/clusterd/clusterd/registry/api"
+import (
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
+)
 
 // The calls by which a machine that lacks space learns which of its images may go.
 var (
-	RankImagesCall = api.Call[EvictionQuery, ImageRanking]{Method: "POST", Path: "/images/rank",
+	RankImagesCall = rpc.Call[EvictionQuery, ImageRanking]{Method: "POST", Path: "/images/rank",
 		Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Which of the caller's images must stay, and in which order the cluster would give up others"}
-	GiveUpImagesCall = api.Call[EvictionQuery, api.None]{Method: "POST", Path: "/images/give-up",
+	GiveUpImagesCall = rpc.Call[EvictionQuery, api.None]{Method: "POST", Path: "/images/give-up",
 		Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Give up old images that the caller keeps for the cluster, because it lacks room"}
 )
 
 // LocalReceiveImageCall gives a pushed image to a machine.
-var LocalReceiveImageCall = api.Call[ImageDelivery, api.None]{Method: "POST", Path: "/local/images/receive",
+var LocalReceiveImageCall = rpc.Call[ImageDelivery, api.None]{Method: "POST", Path: "/local/images/receive",
 	Allow: api.ForControl, Scope: api.EachMachine, Upgrade: api.ExecProtocol,
 	Summary: "Store a pushed image on this machine; its parcel is sent as the session's input"}
 

@@ -1,9 +1,12 @@
 package calls
 
-import "github.com/clusterd/clusterd/registry/api"
+import (
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
+)
 
 // LocalImageVolumesCall is the part of [api.ImageVolumesCall] that one machine answers.
-var LocalImageVolumesCall = api.Call[LocalImageQuery, api.ImageVolumes]{Method: "POST", Path: "/local/images/volumes", Allow: api.ForControl, Scope: api.EachMachine,
+var LocalImageVolumesCall = rpc.Call[LocalImageQuery, api.ImageVolumes]{Method: "POST", Path: "/local/images/volumes", Allow: api.ForControl, Scope: api.EachMachine,
 	Summary: "The paths that an image declares with VOLUME, from this machine's copy or the image registry"}
 
 // LocalImageQuery is an [api.ImageQuery] for one machine.
@@ -14,7 +17,7 @@ type LocalImageQuery struct {
 }
 
 // LocalImageAccessCall asks an image registry for an image, without any login.
-var LocalImageAccessCall = api.Call[api.ImageName, ImageAccess]{Method: "POST", Path: "/local/images/access",
+var LocalImageAccessCall = rpc.Call[api.ImageName, ImageAccess]{Method: "POST", Path: "/local/images/access",
 	Allow: api.ForControl, Scope: api.EachMachine,
 	Summary: "Whether this machine can pull an image without a login"}
 
@@ -24,7 +27,7 @@ type ImageAccess struct {
 }
 
 // LocalDiscardImagesCall is a part of the purge of a set.
-var LocalDiscardImagesCall = api.Call[ImageNames, api.None]{Method: "POST", Path: "/local/images/discard",
+var LocalDiscardImagesCall = rpc.Call[ImageNames, api.None]{Method: "POST", Path: "/local/images/discard",
 	Allow: api.ForControl, Scope: api.EachMachine,
 	Summary: "Remove those of some images that nothing on this machine needs"}
 

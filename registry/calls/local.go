@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -20,12 +21,12 @@ type TrustTrier func(ctx context.Context, rules []run.TrustRule) ([]api.RefusedU
 // LocalExec runs a program in a unit of the client's machine, or with an empty name on the machine itself.
 func LocalExec(ctx context.Context, c *api.Client, name unit.Name, e api.Exec) (*api.Session, error) {
 	if name == "" {
-		return c.OpenSession(ctx, LocalExecOnCall, e)
+		return c.OpenSession(ctx, rpc.Public(LocalExecOnCall), e)
 	}
 	if e.Confined {
-		return c.OpenSession(ctx, LocalExecConfinedCall.At(string(name)), e)
+		return c.OpenSession(ctx, rpc.Public(rpc.At(LocalExecConfinedCall, string(name))), e)
 	}
-	return c.OpenSession(ctx, LocalExecCall.At(string(name)), e)
+	return c.OpenSession(ctx, rpc.Public(rpc.At(LocalExecCall, string(name))), e)
 }
 
 // LocalOrder is [api.Client.Order] for the client's machine.
@@ -34,23 +35,23 @@ func LocalOrder(ctx context.Context, c *api.Client, name unit.Name, o api.Order,
 	if o.Looks() {
 		call = LocalLookCall
 	}
-	return call.At(string(name)).Copy(ctx, c, o, w)
+	return rpc.Copy(ctx, c, rpc.At(call, string(name)), o, w)
 }
 
 // LocalJournal is [api.Client.Journal] for the client's machine.
 func LocalJournal(ctx context.Context, c *api.Client, name unit.Name, o api.JournalOptions, w io.Writer) error {
-	_, err := o.AddTo(LocalJournalCall).At(string(name)).Copy(ctx, c, api.None{}, w)
+	_, err := rpc.Copy(ctx, c, rpc.At(rpc.Of(o.AddTo(rpc.Public(LocalJournalCall))), string(name)), api.None{}, w)
 	return err
 }
 
 // LocalEntries copies entries of the journal of the client's machine, in journalctl's JSON form.
 func LocalEntries(ctx context.Context, c *api.Client, r api.JournalRequest, w io.Writer) error {
-	_, err := LocalEntriesCall.Copy(ctx, c, r, w)
+	_, err := rpc.Copy(ctx, c, LocalEntriesCall, r, w)
 	return err
 }
 
 // LocalReadVolume copies a volume to w, as the machine that has it writes it.
 func LocalReadVolume(ctx context.Context, c *api.Client, name string, read api.VolumeRead, w io.Writer) error {
-	_, err := LocalReadVolumeCall.At(name).Copy(ctx, c, read, w)
+	_, err := rpc.Copy(ctx, c, rpc.At(LocalReadVolumeCall, name), read, w)
 	return err
 }

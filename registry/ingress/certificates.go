@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -155,47 +156,47 @@ type AccountFile struct {
 // The calls for people.
 var (
 	// AuthorityCall makes the authority if the cluster has none yet.
-	AuthorityCall = api.Call[api.None, Authority]{Method: "GET", Path: "/ingress/authority", Allow: api.ForViewers,
+	AuthorityCall = rpc.Call[api.None, Authority]{Method: "GET", Path: "/ingress/authority", Allow: api.ForViewers,
 		Summary: "The root of the cluster's own authority for HTTPS certificates"}
 	// LimitAuthorityCall removes the limit if no domain is named.
-	LimitAuthorityCall = api.Call[Domains, Authority]{Method: "PUT", Path: "/ingress/authority/domains", Allow: api.ForAdmins, Audit: "domains of the ingress's authority changed",
+	LimitAuthorityCall = rpc.Call[Domains, Authority]{Method: "PUT", Path: "/ingress/authority/domains", Allow: api.ForAdmins, Audit: "domains of the ingress's authority changed",
 		Summary: "Make a new root of the cluster's own authority, limited to some domains"}
 	// ReplaceAuthorityCall does nothing unless the root's key follows from keys that were replaced.
-	ReplaceAuthorityCall = api.Call[api.None, Authority]{Method: "POST", Path: "/ingress/authority/replace",
+	ReplaceAuthorityCall = rpc.Call[api.None, Authority]{Method: "POST", Path: "/ingress/authority/replace",
 		Allow: api.ForAdmins, Audit: "ingress's authority replaced",
 		Summary: "Give the cluster's own authority a new key, after the cluster's keys were replaced"}
 	// RetryCall is for all hosts if none is named. It returns those whose last order had failed.
-	RetryCall = api.Call[HostNames, HostNames]{Method: "POST", Path: "/ingress/retry", Allow: api.ForOperators, Audit: "certificate orders retried",
+	RetryCall = rpc.Call[HostNames, HostNames]{Method: "POST", Path: "/ingress/retry", Allow: api.ForOperators, Audit: "certificate orders retried",
 		Summary: "Repeat failed certificate orders now"}
 )
 
 // The calls for proxies.
 var (
 	// ChangesCall first sends an empty list, which stands for all hosts. It then names each host whose stored state changes.
-	ChangesCall = api.Call[api.None, HostNames]{Method: "GET", Path: ProxyPrefix + "certificates/changes", Allow: api.ForMachines, Media: api.MediaLines, Scope: api.ControlOnly,
+	ChangesCall = rpc.Call[api.None, HostNames]{Method: "GET", Path: ProxyPrefix + "certificates/changes", Allow: api.ForMachines, Media: api.MediaLines, Scope: api.ControlOnly,
 		Summary: "The hosts whose certificates or orders change; for ingress machines"}
-	FetchCall = api.Call[HostNames, HostStates]{Method: "POST", Path: ProxyPrefix + "certificates/fetch", Allow: api.ForMachines, Scope: api.ControlOnly,
+	FetchCall = rpc.Call[HostNames, HostStates]{Method: "POST", Path: ProxyPrefix + "certificates/fetch", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "The certificates and keys of routed hosts; for ingress machines"}
 	// SignCall skips the hosts for which [StepSign] is not due.
-	SignCall = api.Call[HostNames, api.None]{Method: "POST", Path: ProxyPrefix + "certificates/sign", Allow: api.ForMachines, Scope: api.ControlOnly,
+	SignCall = rpc.Call[HostNames, api.None]{Method: "POST", Path: ProxyPrefix + "certificates/sign", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Have the cluster's own authority issue certificates; for ingress machines"}
 	// LockCall takes a lock if it is given a zero Lock, and renews it otherwise. It does not wait.
 	// A host's lock is given only while its order is due.
-	LockCall = api.Call[Lock, Lock]{Method: "PUT", Path: ProxyPrefix + "certificates/locks/{name}", Allow: api.ForMachines, Scope: api.ControlOnly,
+	LockCall = rpc.Call[Lock, Lock]{Method: "PUT", Path: ProxyPrefix + "certificates/locks/{name}", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Take or renew the lock of an order; for ingress machines"}
-	UnlockCall = api.Call[Lock, api.None]{Method: "POST", Path: ProxyPrefix + "certificates/locks/{name}/release", Allow: api.ForMachines, Scope: api.ControlOnly,
+	UnlockCall = rpc.Call[Lock, api.None]{Method: "POST", Path: ProxyPrefix + "certificates/locks/{name}/release", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Release the lock of an order; for ingress machines"}
 	// ChallengeCall is for the holder of the host's lock. The challenge ends with the lock.
-	ChallengeCall = api.Call[Challenge, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/hosts/{host}/challenge", Allow: api.ForMachines, Scope: api.ControlOnly,
+	ChallengeCall = rpc.Call[Challenge, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/hosts/{host}/challenge", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Have all proxies answer an ACME challenge; for ingress machines"}
 	// OutcomeCall takes a certificate also from a machine that has lost the lock.
-	OutcomeCall = api.Call[Outcome, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/hosts/{host}/outcome", Allow: api.ForMachines, Scope: api.ControlOnly,
+	OutcomeCall = rpc.Call[Outcome, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/hosts/{host}/outcome", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Store a certificate, or why its order failed; for ingress machines"}
-	WindowCall = api.Call[Window, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/hosts/{host}/window", Allow: api.ForMachines, Scope: api.ControlOnly,
+	WindowCall = rpc.Call[Window, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/hosts/{host}/window", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Store when the ACME server wants a certificate renewed; for ingress machines"}
-	LoadAccountCall = api.Call[api.None, AccountFile]{Method: "GET", Path: ProxyPrefix + "certificates/account", Query: "key", Allow: api.ForMachines, Scope: api.ControlOnly,
+	LoadAccountCall = rpc.Call[api.None, AccountFile]{Method: "GET", Path: ProxyPrefix + "certificates/account", Query: "key", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Read a part of the ACME account; for ingress machines"}
 	// StoreAccountCall deletes a file that has no value.
-	StoreAccountCall = api.Call[AccountFile, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/account", Allow: api.ForMachines, Scope: api.ControlOnly,
+	StoreAccountCall = rpc.Call[AccountFile, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/account", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Write or delete a part of the ACME account; for ingress machines"}
 )

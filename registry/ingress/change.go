@@ -3,6 +3,7 @@ package ingress
 import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // SavedChange is an ingress machine's copy of a [registry.IngressChange].
@@ -11,7 +12,7 @@ type SavedChange struct {
 }
 
 // RestoreCall does nothing if the registry has that change, or a later one.
-var RestoreCall = api.Call[SavedChange, api.None]{Method: "POST", Path: "/ingress/restore", Allow: api.ForMachines, Scope: api.ControlOnly,
+var RestoreCall = rpc.Call[SavedChange, api.None]{Method: "POST", Path: "/ingress/restore", Allow: api.ForMachines, Scope: api.ControlOnly,
 	Summary: "Give a restored registry the settings of the ingress that its backup lacks"}
 
 // LastChange returns when the ingress was last enabled or disabled; nil: that is not known.

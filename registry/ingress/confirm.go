@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -21,7 +22,7 @@ type Confirmation struct {
 
 // ConfirmCall asks no machine unless the caller sees a route with an access rule or confirm=; with secret=,
 // one that takes its passwords from there.
-var ConfirmCall = api.Call[api.None, Confirmation]{Method: "GET", Path: "/routes/confirmation", Query: "secret", Allow: api.ForOperators | api.ForDeployers,
+var ConfirmCall = rpc.Call[api.None, Confirmation]{Method: "GET", Path: "/routes/confirmation", Query: "secret", Allow: api.ForOperators | api.ForDeployers,
 	Summary: "Wait until all ingress machines have the present guards"}
 
 // AccessRuleSum identifies whom a table keeps out, and which answers it holds; empty: none.

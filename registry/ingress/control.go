@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -54,13 +55,13 @@ type TCPPorts struct {
 // The calls on the proxy's control socket.
 var (
 	// WithdrawnCall returns when the proxy sends no new requests to a copy.
-	WithdrawnCall = api.Call[InstanceID, api.None]{Method: "POST", Path: "/withdrawn"}
+	WithdrawnCall = rpc.Call[InstanceID, api.None]{Method: "POST", Path: "/withdrawn"}
 	// DrainedCall returns when the copy also has no requests under way that are worth waiting for.
-	DrainedCall = api.Call[InstanceID, api.None]{Method: "POST", Path: "/drained"}
+	DrainedCall = rpc.Call[InstanceID, api.None]{Method: "POST", Path: "/drained"}
 	// ShedCall ends the connections that came to a floating address, each after its requests under
 	// way. It returns when they are gone, or after [ShedMax].
-	ShedCall   = api.Call[api.None, api.None]{Method: "POST", Path: "/shed/{address}"}
-	StatusCall = api.Call[api.None, Status]{Method: "GET", Path: "/status"}
+	ShedCall   = rpc.Call[api.None, api.None]{Method: "POST", Path: "/shed/{address}"}
+	StatusCall = rpc.Call[api.None, Status]{Method: "GET", Path: "/status"}
 	// MetricsCall answers in Prometheus's text format.
-	MetricsCall = api.Call[api.None, api.None]{Method: "GET", Path: "/metrics", Media: api.MediaText}
+	MetricsCall = rpc.Call[api.None, api.None]{Method: "GET", Path: "/metrics", Media: api.MediaText}
 )

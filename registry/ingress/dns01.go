@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 	"github.com/clusterd/clusterd/unit/network/floating"
 )
@@ -129,11 +130,11 @@ type DNSOrder struct {
 
 // The calls for the holder of a host's lock.
 var (
-	DNSOrderCall = api.Call[api.None, DNSOrder]{Method: "GET", Path: ProxyPrefix + "certificates/hosts/{host}/dns",
+	DNSOrderCall = rpc.Call[api.None, DNSOrder]{Method: "GET", Path: ProxyPrefix + "certificates/hosts/{host}/dns",
 		Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "The DNS provider and its credentials, for one order; for ingress machines"}
 	// TXTRecordsCall replaces the stored records. It comes before a record is made, and after one is removed.
-	TXTRecordsCall = api.Call[TXTRecords, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/hosts/{host}/dns",
+	TXTRecordsCall = rpc.Call[TXTRecords, api.None]{Method: "PUT", Path: ProxyPrefix + "certificates/hosts/{host}/dns",
 		Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Store the TXT records of an order that are yet to be removed; for ingress machines"}
 )

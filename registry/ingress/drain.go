@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 const (
@@ -32,10 +33,10 @@ type Draining struct {
 
 var (
 	// DrainCall is about the caller's own copy of the unit, which it has reported as withdrawn.
-	DrainCall = api.Call[api.None, Drain]{Method: "GET", Path: "/ingress/drain/{unit}", Allow: api.ForMachines, Media: api.MediaLines, Scope: api.ControlOnly,
+	DrainCall = rpc.Call[api.None, Drain]{Method: "GET", Path: "/ingress/drain/{unit}", Allow: api.ForMachines, Media: api.MediaLines, Scope: api.ControlOnly,
 		Summary: "Wait until no proxy has requests for a unit of the calling machine"}
 	// LocalDrainCall sends its first line when the proxy sends no new requests to the copy, and
 	// then one at each [DrainBeat] at which the proxy answers.
-	LocalDrainCall = api.Call[api.None, Draining]{Method: "GET", Path: "/local/ingress/drain/{machine}/{unit}", Allow: api.ForControl, Media: api.MediaLines, Scope: api.EachMachine,
+	LocalDrainCall = rpc.Call[api.None, Draining]{Method: "GET", Path: "/local/ingress/drain/{machine}/{unit}", Allow: api.ForControl, Media: api.MediaLines, Scope: api.EachMachine,
 		Summary: "Wait until this machine's proxy has no requests for a unit of a machine"}
 )

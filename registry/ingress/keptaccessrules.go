@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -37,10 +38,10 @@ type RouteNames struct {
 var (
 	// ReportAccessRulesCall is due before a proxy takes a table of a later epoch, and when [FollowCall]
 	// answers with a conflict.
-	ReportAccessRulesCall = api.Call[AccessRuleReport, AccessRuleReceipt]{Method: "POST", Path: ProxyPrefix + "guards", Allow: api.ForMachines, Scope: api.ControlOnly,
+	ReportAccessRulesCall = rpc.Call[AccessRuleReport, AccessRuleReceipt]{Method: "POST", Path: ProxyPrefix + "guards", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Tell a restored registry which routes had guards; for ingress machines"}
 	// DropAccessRulesCall returns the routes that had such guards.
-	DropAccessRulesCall = api.Call[RouteNames, RouteNames]{Method: "POST", Path: "/ingress/drop-guards", Allow: api.ForOperators, Audit: "kept guards dropped",
+	DropAccessRulesCall = rpc.Call[RouteNames, RouteNames]{Method: "POST", Path: "/ingress/drop-guards", Allow: api.ForOperators, Audit: "kept guards dropped",
 		Summary: "Give up the guards that routes have kept through a restore or a rollback"}
 )
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -135,9 +136,9 @@ type Problems struct {
 
 // The calls that describe routes.
 var (
-	ListCall = api.Call[api.None, List]{Method: "GET", Path: "/routes", Allow: api.ForViewers | api.ForDeployers,
+	ListCall = rpc.Call[api.None, List]{Method: "GET", Path: "/routes", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "The routes of the ingress, with their instances and certificates"}
 	// ProblemsCall leaves out the problems that units have anyway, and has none while the ingress is disabled.
-	ProblemsCall = api.Call[api.None, Problems]{Method: "GET", Path: "/routes/problems", Allow: api.ForViewers | api.ForDeployers,
+	ProblemsCall = rpc.Call[api.None, Problems]{Method: "GET", Path: "/routes/problems", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "What needs attention about routes and their certificates"}
 )

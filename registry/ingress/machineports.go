@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // MachinePorts says which of some ports a TCP route can't simply have on a machine.
@@ -14,7 +15,7 @@ type MachinePorts struct {
 }
 
 // LocalPortsCall asks about the ports in its body.
-var LocalPortsCall = api.Call[[]uint16, MachinePorts]{Method: "POST", Path: "/local/ingress/ports",
+var LocalPortsCall = rpc.Call[[]uint16, MachinePorts]{Method: "POST", Path: "/local/ingress/ports",
 	Allow: api.ForControl, Scope: api.EachMachine, Summary: "Whether some ports of this machine are free for TCP routes"}
 
 // InspectPorts answers [LocalPortsCall].

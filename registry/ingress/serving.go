@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // proxyWait is how long a proxy has to answer its own machine.
@@ -86,7 +87,7 @@ func (l Local) InspectFor(ctx context.Context, wanted registry.IngressPorts) Pro
 func (l Local) ask(ctx context.Context) (proxy Proxy, exists bool) {
 	ctx, cancel := context.WithTimeout(ctx, proxyWait)
 	defer cancel()
-	s, err := StatusCall.Do(ctx, l.Proxy, api.None{})
+	s, err := rpc.Do(ctx, l.Proxy, StatusCall, api.None{})
 	if err != nil {
 		return Proxy{}, ctx.Err() != nil
 	}

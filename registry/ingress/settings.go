@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/network/floating"
 )
 
@@ -67,15 +68,15 @@ type Proxy struct {
 // The calls that enable the ingress, and describe it.
 var (
 	// EnableCall replaces all settings.
-	EnableCall = api.Call[Settings, State]{Method: "PUT", Path: "/ingress", Allow: api.ForAdmins, Audit: "ingress enabled",
+	EnableCall = rpc.Call[Settings, State]{Method: "PUT", Path: "/ingress", Allow: api.ForAdmins, Audit: "ingress enabled",
 		Summary: "Enable the ingress, or change its settings"}
 	// DisableCall keeps the certificates, because authorities limit how often they are ordered.
-	DisableCall = api.Call[api.None, api.None]{Method: "DELETE", Path: "/ingress", Allow: api.ForAdmins, Audit: "ingress disabled",
+	DisableCall = rpc.Call[api.None, api.None]{Method: "DELETE", Path: "/ingress", Allow: api.ForAdmins, Audit: "ingress disabled",
 		Summary: "Disable the ingress"}
 	// ShowCall asks the proxies only with probe=yes.
-	ShowCall = api.Call[api.None, State]{Method: "GET", Path: "/ingress", Query: "probe", Allow: api.ForViewers,
+	ShowCall = rpc.Call[api.None, State]{Method: "GET", Path: "/ingress", Query: "probe", Allow: api.ForViewers,
 		Summary: "The settings and the machines of the ingress"}
-	LocalProxyCall = api.Call[api.None, Proxy]{Method: "GET", Path: "/local/ingress", Query: "ports",
+	LocalProxyCall = rpc.Call[api.None, Proxy]{Method: "GET", Path: "/local/ingress", Query: "ports",
 		Allow: api.ForViewers | api.ForControl, Scope: api.EachMachine,
 		Summary: "This machine's proxy, or what has its ports"}
 )

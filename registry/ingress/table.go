@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -182,5 +183,5 @@ const ProxyPrefix = "/ingress/proxy/"
 
 // FollowCall sends the table, and sends it again after each change. An empty line is sent at each
 // [api.WatchBeat] without news.
-var FollowCall = api.Call[api.None, Table]{Method: "GET", Path: ProxyPrefix + "table", Allow: api.ForMachines, Media: api.MediaLines, Scope: api.ControlOnly,
+var FollowCall = rpc.Call[api.None, Table]{Method: "GET", Path: ProxyPrefix + "table", Allow: api.ForMachines, Media: api.MediaLines, Scope: api.ControlOnly,
 	Summary: "All routes with their instances, and their changes; for ingress machines"}

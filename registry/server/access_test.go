@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -192,7 +193,7 @@ func (r *rig) join(request api.JoinRequest, text string) (api.Joined, error) {
 	own, csr := selfSigned(r.t)
 	client := r.dial("https://"+strings.Join(token.Endpoints, ",https://"), pki.JoinTLS(own, token.Pin))
 	request.Secret, request.Address, request.CSR = token.Secret, cmp.Or(request.Address, "127.0.0.1"), csr
-	return calls.JoinCall.Do(r.ctx, client, request)
+	return rpc.Do(r.ctx, client, calls.JoinCall, request)
 }
 
 func (r *rig) token(ttl time.Duration) string {
@@ -246,7 +247,7 @@ func TestJoin(t *testing.T) {
 	own, _ := selfSigned(t)
 	_, csr := selfSigned(t)
 	client := r.dial("https://"+r.tcp, pki.JoinTLS(own, pin))
-	if _, err := calls.JoinCall.Do(r.ctx, client, api.JoinRequest{Secret: parsed.Secret, Machine: machineC,
+	if _, err := rpc.Do(r.ctx, client, calls.JoinCall, api.JoinRequest{Secret: parsed.Secret, Machine: machineC,
 		Hostname: "x", Address: "127.0.0.1", CSR: csr}); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("another's key: %v", err)
 	}
@@ -328,7 +329,7 @@ func TestWithoutTokenNothingIsLearnt(t *testing.T) {
 	}
 	own, csr := selfSigned(t)
 	client := r.dial("https://"+r.tcp, pki.JoinTLS(own, token.Pin))
-	_, err = calls.JoinCall.Do(r.ctx, client, api.JoinRequest{Secret: strings.Repeat("x", strangerBodyMax),
+	_, err = rpc.Do(r.ctx, client, calls.JoinCall, api.JoinRequest{Secret: strings.Repeat("x", strangerBodyMax),
 		Machine: machineC, Hostname: "x", Address: "127.0.0.1", CSR: csr})
 	if api.IDOf(err) != "bad-input" || !golden.Matches(t, err, "larger-than-kib 64") {
 		t.Errorf("a stranger with much to say: %v", err)
@@ -344,7 +345,7 @@ func TestRemovedMachineHasToJoinAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.put(registry.MemberKey(machineB), &registry.Member{})
-	_, err := calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr})
+	_, err := rpc.Do(r.ctx, asB, calls.ControlCredentialsCall, api.ControlRequest{CSR: csr})
 	if api.ExitCode(err) != api.ExitRefused || !golden.Matches(t, err, "was-removed-from-cluster") {
 		t.Errorf("removed: %v", err)
 	}
@@ -411,7 +412,7 @@ func TestOnlyTheMachineWithTheCopyGetsTheKeys(t *testing.T) {
 	_, csr := selfSigned(t)
 	r.put(registry.LearnerKey, &registry.Learner{Machine: string(machineB)})
 	for m, want := range map[registry.MachineID]int{machineB: 0, machineC: api.ExitRefused} {
-		_, err := calls.ControlCredentialsCall.Do(r.ctx, r.as(pki.Machine, string(m)), api.ControlRequest{CSR: csr})
+		_, err := rpc.Do(r.ctx, r.as(pki.Machine, string(m)), calls.ControlCredentialsCall, api.ControlRequest{CSR: csr})
 		if api.ExitCode(err) != want {
 			t.Errorf("machine %s: %v, want exit code %d", m, err, want)
 		}
@@ -422,17 +423,17 @@ func TestControlCredentials(t *testing.T) {
 	r := newRig(t)
 	_, csr := selfSigned(t)
 	asB := r.as(pki.Machine, string(machineB))
-	_, err := calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr})
+	_, err := rpc.Do(r.ctx, asB, calls.ControlCredentialsCall, api.ControlRequest{CSR: csr})
 	if api.ExitCode(err) != api.ExitRefused {
 		t.Fatalf("a machine nobody chose: %v", err)
 	}
 	r.put(registry.MemberKey(machineC), &registry.Member{})
-	_, err = calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr})
+	_, err = rpc.Do(r.ctx, asB, calls.ControlCredentialsCall, api.ControlRequest{CSR: csr})
 	if api.ExitCode(err) != api.ExitRefused {
 		t.Fatalf("another machine than the chosen one: %v", err)
 	}
 	r.put(registry.MemberKey(machineB), &registry.Member{})
-	got, err := calls.ControlCredentialsCall.Do(r.ctx, asB, api.ControlRequest{CSR: csr})
+	got, err := rpc.Do(r.ctx, asB, calls.ControlCredentialsCall, api.ControlRequest{CSR: csr})
 	must(t, err)
 	for _, pair := range [][2][]byte{{got.CA, got.CAKey}, {got.PeerCA, got.PeerCAKey}} {
 		if _, err := pki.ParseAuthority(pair[0], pair[1]); err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -29,7 +30,7 @@ func TestRepairEndsOnlyTheCallersOwnRollback(t *testing.T) {
 	} {
 		repair := problems.Repair{Set: "shop", Release: row.release}
 		repair.Units = map[unit.Name]uint64{"web.service": row.generation}
-		if err := problems.RepairCall.Send(r.ctx, r.deployer(row.deployer), repair); api.ExitCode(err) != row.exit {
+		if err := rpc.Send(r.ctx, r.deployer(row.deployer), problems.RepairCall, repair); api.ExitCode(err) != row.exit {
 			t.Errorf("%s: %v", row.name, err)
 		}
 		set, err := api.SetCall.At("shop").Do(r.ctx, r.client, api.None{})
@@ -45,7 +46,7 @@ func TestDeployerReadsNoTextOfAnAcknowledgement(t *testing.T) {
 	const id problems.ID = "0123456789ab"
 	r.put(id.Key(), &registry.Acknowledgement{About: "payroll", Who: "ann", Why: "private", Bad: true})
 	must(t, r.cache.Fresh(r.ctx))
-	list, err := problems.ListCall.Do(r.ctx, r.deployer("shop"), api.None{})
+	list, err := rpc.Do(r.ctx, r.deployer("shop"), problems.ListCall, api.None{})
 	if err != nil || list.ByID[id] != (problems.Acknowledgement{Bad: true}) {
 		t.Errorf("got %v, %v", list, err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/store/snapshot"
 	"github.com/clusterd/clusterd/unit"
@@ -116,9 +117,9 @@ func TestRollbackKeepsASecretThatWasSetByHand(t *testing.T) {
 		r := newPolicyRig(t)
 		r.setSecret("db", "leaked")
 		r.mustApplyAll(shopRuns("db.service", text))
-		call := map[bool]api.Call[api.SecretValues, api.SecretsSet]{true: api.SetSecretsCall, false: api.StoreSecretsCall}
+		call := map[bool]rpc.Call[api.SecretValues, api.SecretsSet]{true: rpc.Of(api.SetSecretsCall), false: rpc.Of(api.StoreSecretsCall)}
 		values := api.SecretValues{Secrets: []api.SecretValue{{Name: "db", Text: []byte("new")}}}
-		must(t, call[row.isByHand].Send(r.ctx, r.client, values))
+		must(t, rpc.Send(r.ctx, r.client, call[row.isByHand], values))
 		r.mustApplyAll(shopRuns("db.service", text+"Exec=second\n"))
 		r.expect("the rollback", r.agreeing(row.named, onlyChange(api.Change{Name: "db.service", Version: 1})), "0")
 		if got := r.unit("db.service").Secrets["db"]; got != row.want {

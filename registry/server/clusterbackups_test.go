@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/clusterbackup"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/status/attention"
 )
@@ -37,13 +38,13 @@ func TestClusterBackupRefusals(t *testing.T) {
 	} {
 		s := dailyBackups()
 		change(&s)
-		if err := clusterbackup.SetCall.Send(r.ctx, admin, s); !strings.Contains(fmt.Sprint(err), want) {
+		if err := rpc.Send(r.ctx, admin, clusterbackup.SetCall, s); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("want %q, got %v", want, err)
 		}
 	}
-	must(t, clusterbackup.SetCall.Send(r.ctx, admin, dailyBackups()))
+	must(t, rpc.Send(r.ctx, admin, clusterbackup.SetCall, dailyBackups()))
 	for what, err := range map[string]error{
-		"an operator chooses the key": clusterbackup.SetCall.Send(r.ctx, r.as(pki.Operator, "otto"), dailyBackups()),
+		"an operator chooses the key": rpc.Send(r.ctx, r.as(pki.Operator, "otto"), clusterbackup.SetCall, dailyBackups()),
 		"a deployer sets the secret":  r.setRepository(deployer, "backup"),
 		"the secret's name is freed":  api.RemoveSecretCall.At("backup").Send(r.ctx, admin, api.None{}),
 	} {
@@ -51,10 +52,10 @@ func TestClusterBackupRefusals(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	if state, err := clusterbackup.ShowCall.Do(r.ctx, r.as(pki.Viewer, "vera"), api.None{}); err != nil || state.Settings.Keys != nil {
+	if state, err := rpc.Do(r.ctx, r.as(pki.Viewer, "vera"), clusterbackup.ShowCall, api.None{}); err != nil || state.Settings.Keys != nil {
 		t.Errorf("a viewer sees %+v, %v", state.Settings, err)
 	}
-	if state, err := clusterbackup.ShowCall.Do(r.ctx, deployer, api.None{}); err != nil || state.Settings != nil {
+	if state, err := rpc.Do(r.ctx, deployer, clusterbackup.ShowCall, api.None{}); err != nil || state.Settings != nil {
 		t.Errorf("a deployer sees %+v, %v", state.Settings, err)
 	}
 }
@@ -68,7 +69,7 @@ func TestClusterBackupProblems(t *testing.T) {
 			t.Errorf("want the problem %q, got %+v", want, found)
 		}
 	}
-	must(t, cmp.Or(r.setRepository(admin, "backup"), clusterbackup.SetCall.Send(r.ctx, admin, dailyBackups())))
+	must(t, cmp.Or(r.setRepository(admin, "backup"), rpc.Send(r.ctx, admin, clusterbackup.SetCall, dailyBackups())))
 	finds("")
 	r.clock.move(61 * time.Minute)
 	finds(clusterbackup.Overdue)
@@ -78,19 +79,19 @@ func TestClusterBackupProblems(t *testing.T) {
 	finds("")
 	r.clock.move(61 * time.Minute)
 	finds(clusterbackup.Overdue)
-	must(t, clusterbackup.RunCall.Send(r.ctx, admin, clusterbackup.Run{}))
+	must(t, rpc.Send(r.ctx, admin, clusterbackup.RunCall, clusterbackup.Run{}))
 	finds("")
 
 	r.put(registry.BackupScheduleKey, &registry.BackupSchedule{Calendar: "daily", Secret: "backup", Request: 2, Paused: true})
-	must(t, clusterbackup.SetCall.Send(r.ctx, admin, dailyBackups()))
-	if err := clusterbackup.RunCall.Send(r.ctx, admin, clusterbackup.Run{}); !strings.Contains(fmt.Sprint(err), "--take-over") {
+	must(t, rpc.Send(r.ctx, admin, clusterbackup.SetCall, dailyBackups()))
+	if err := rpc.Send(r.ctx, admin, clusterbackup.RunCall, clusterbackup.Run{}); !strings.Contains(fmt.Sprint(err), "--take-over") {
 		t.Errorf("a restored cluster is asked for a backup: %v", err)
 	}
 	finds(clusterbackup.Paused)
-	must(t, clusterbackup.RunCall.Send(r.ctx, admin, clusterbackup.Run{TakeOver: true}))
+	must(t, rpc.Send(r.ctx, admin, clusterbackup.RunCall, clusterbackup.Run{TakeOver: true}))
 	finds("")
 
-	must(t, clusterbackup.EndCall.Send(api.WithConsent(r.ctx, api.Consent{Subjects: "cluster"}), admin, api.None{}))
+	must(t, rpc.Send(api.WithConsent(r.ctx, api.Consent{Subjects: "cluster"}), admin, clusterbackup.EndCall, api.None{}))
 	finds("")
 }
 
@@ -100,7 +101,7 @@ func TestClusterBackupGivesImagesOnlyToTheLeader(t *testing.T) {
 	r.put(registry.ImageKey("app"), pushed)
 	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA)})
 	gets := func(m registry.MachineID) bool {
-		return calls.ImageNeedCall.Send(r.ctx, r.as(pki.Control, string(machineA)), api.ImageNeed{Image: pushed.Order().Image, Machine: m}) == nil
+		return rpc.Send(r.ctx, r.as(pki.Control, string(machineA)), calls.ImageNeedCall, api.ImageNeed{Image: pushed.Order().Image, Machine: m}) == nil
 	}
 	before := gets(machineA)
 	r.put(registry.BackupScheduleKey, &registry.BackupSchedule{})

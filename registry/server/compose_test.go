@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/ports"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 	"github.com/clusterd/clusterd/unit"
@@ -77,7 +78,7 @@ func TestPortsComeFromTheUnitsMachine(t *testing.T) {
 		return map[unit.Name][]ports.PublishedPort{ownUnit: {want}}[name], nil
 	}})
 	r.has(ownUnit, "running", ownText)
-	got, err := ports.Call.At(string(ownUnit)).Do(r.ctx, r.as(pki.Viewer, "vera"), api.None{})
+	got, err := rpc.Do(r.ctx, r.as(pki.Viewer, "vera"), rpc.At(ports.Call, string(ownUnit)), api.None{})
 	if err != nil || len(got.Ports) != 1 || got.Ports[0] != want {
 		t.Errorf("got %v, %v", got, err)
 	}

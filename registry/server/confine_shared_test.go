@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 func digestOfDigit(digit string) string { return "sha256:" + strings.Repeat(digit, 64) }
@@ -157,7 +158,7 @@ func TestImagesAreGrantedByPattern(t *testing.T) {
 	r.expect("as advised", runs("busybox:1"), "0 !the image")
 	r.expect("a whole registry", runs("r.example/team/app:1"), "0 !the image")
 	r.expect("a longer name", runs("busybox2"), "5 neither pushed nor granted")
-	_, err := grant.RemoveCall.Do(r.ctx, r.client, grant.Removal{Set: "shop", Policy: grant.Policy{RunImages: []string{"r.example"}}})
+	_, err := rpc.Do(r.ctx, r.client, grant.RemoveCall, grant.Removal{Set: "shop", Policy: grant.Policy{RunImages: []string{"r.example"}}})
 	must(t, err)
 	r.expect("a unit keeps its image", runs("r.example/team/app:1"), "0")
 	r.expect("and gets no other", runs("r.example/team/app:2"), "5 neither pushed nor granted")

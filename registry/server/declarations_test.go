@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/declare"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/store/backup"
 )
@@ -18,16 +19,16 @@ var lanDeclaration = declare.Declaration{Kind: declare.EntryPoint, Name: "https"
 
 func (r *rig) hasDeclarations(client *api.Client, want ...declare.Declaration) {
 	r.t.Helper()
-	if list, err := declare.ListCall.Do(r.ctx, client, api.None{}); err != nil || !slices.Equal(list.Declarations, want) {
+	if list, err := rpc.Do(r.ctx, client, declare.ListCall, api.None{}); err != nil || !slices.Equal(list.Declarations, want) {
 		r.t.Fatalf("got %v, %v; want %v", list, err, want)
 	}
 }
 
 func TestDeclarationsAreReadByDeployers(t *testing.T) {
 	r := newRig(t)
-	must(t, declare.ChangeCall.Send(r.ctx, r.client, lanDeclaration))
+	must(t, rpc.Send(r.ctx, r.client, declare.ChangeCall, lanDeclaration))
 	deployer := r.deployer("shop")
-	if err := declare.ChangeCall.Send(r.ctx, deployer, declare.Declaration{Kind: declare.EntryPoint, Name: "https"}); api.ExitCode(err) != api.ExitRefused {
+	if err := rpc.Send(r.ctx, deployer, declare.ChangeCall, declare.Declaration{Kind: declare.EntryPoint, Name: "https"}); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("a deployer's removal: %v", err)
 	}
 	r.hasDeclarations(deployer, lanDeclaration)
@@ -35,8 +36,8 @@ func TestDeclarationsAreReadByDeployers(t *testing.T) {
 
 func TestDeclarationsOutliveDisableAndRestore(t *testing.T) {
 	r := newRig(t)
-	must(t, declare.ChangeCall.Send(r.ctx, r.client, lanDeclaration))
-	must(t, ingress.DisableCall.Send(r.ctx, r.client, api.None{}))
+	must(t, rpc.Send(r.ctx, r.client, declare.ChangeCall, lanDeclaration))
+	must(t, rpc.Send(r.ctx, r.client, ingress.DisableCall, api.None{}))
 	r.hasDeclarations(r.client, lanDeclaration)
 	saved, _ := r.cache.View().Get(registry.DeclarationsKey)
 	cluster := registry.Record{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Id: testCluster})}
@@ -56,15 +57,15 @@ func TestDeclarationsAreChecked(t *testing.T) {
 		"may have 65536": lanDeclaration,
 		"not a name":     {Kind: declare.Snippet, Name: "a b", Meaning: declare.Harmless},
 	} {
-		if err := declare.ChangeCall.Send(r.ctx, r.client, d); !strings.Contains(fmt.Sprint(err), want) {
+		if err := rpc.Send(r.ctx, r.client, declare.ChangeCall, d); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v: got %v, want %q", d, err, want)
 		}
 	}
-	must(t, declare.ChangeCall.Send(r.ctx, r.client, declare.Declaration{Kind: declare.Snippet, Name: "large"}))
+	must(t, rpc.Send(r.ctx, r.client, declare.ChangeCall, declare.Declaration{Kind: declare.Snippet, Name: "large"}))
 	r.hasDeclarations(r.client)
 
 	r.write(registry.Op{Key: registry.DeclarationsKey, Value: []byte("damaged")})
-	if list, err := declare.ListCall.Do(r.ctx, r.client, api.None{}); err == nil {
+	if list, err := rpc.Do(r.ctx, r.client, declare.ListCall, api.None{}); err == nil {
 		t.Errorf("a damaged record is read as %v", list)
 	}
 }
@@ -72,7 +73,7 @@ func TestDeclarationsAreChecked(t *testing.T) {
 func TestAClientThatIgnoresDeclarationsIsWarned(t *testing.T) {
 	for composeFile, want := range map[string]bool{"": true, "compose.yaml": false} {
 		r := newFrontendRig(t)
-		must(t, declare.ChangeCall.Send(r.ctx, r.client, lanDeclaration))
+		must(t, rpc.Send(r.ctx, r.client, declare.ChangeCall, lanDeclaration))
 		request := releaseOf("web.service", fronted("shop", "Route=a.example"))
 		request.ComposeFile = composeFile
 		answer, err := api.ReleaseCall.At("shop").Do(r.ctx, r.client, request)

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -27,7 +28,7 @@ func newDNS01Rig(t *testing.T) *rig {
 func (r *rig) enableWith(fields string) string {
 	var settings ingress.Settings
 	must(r.t, json.Unmarshal([]byte("{"+fields+"}"), &settings))
-	state, err := ingress.EnableCall.Do(r.ctx, r.client, settings)
+	state, err := rpc.Do(r.ctx, r.client, ingress.EnableCall, settings)
 	if err != nil {
 		return exitAndError(state, err)
 	}
@@ -76,7 +77,7 @@ func TestDNS01_NoDeployerGetsTheCredentials(t *testing.T) {
 	r.wantBeginning("enable", r.enableWith(withACME+`,"dns01":{"provider":"cloudflare","secret":"dns"}`), "0")
 	deployer := r.deployer("shop")
 	give := func(items grant.Items) string {
-		return exitAndError(grant.AddCall.Do(r.ctx, r.client, grant.Grant{Set: "shop", Items: items}))
+		return exitAndError(rpc.Do(r.ctx, r.client, grant.AddCall, grant.Grant{Set: "shop", Items: items}))
 	}
 	set := func(client *api.Client, set string) string {
 		values := api.SecretValues{Set: set, Secrets: []api.SecretValue{{Name: "dns", Text: []byte("x")}}}
@@ -101,8 +102,8 @@ func TestDNS01_NoDeployerGetsTheCredentials(t *testing.T) {
 		{exitAndError(0, deployer.RemoveSecret(r.ctx, "dns")), "4"},
 		{exitAndError(0, r.client.RemoveSecret(r.ctx, "dns")), "5 secret dns: the ingress gets certificates with it"},
 		{give(grant.Items{Secrets: []string{"dns"}}), "5 the secret dns has the credentials"},
-		{exitAndError(ingress.DNSOrderCall.At("a.shop.example").Do(r.ctx, deployer, api.None{})), "5"},
-		{exitAndError(ingress.EnableCall.Do(r.ctx, deployer, ingress.Settings{})), "5"},
+		{exitAndError(rpc.Do(r.ctx, deployer, rpc.At(ingress.DNSOrderCall, "a.shop.example"), api.None{})), "5"},
+		{exitAndError(rpc.Do(r.ctx, deployer, ingress.EnableCall, ingress.Settings{})), "5"},
 		{set(r.client, ""), "0"},
 	} {
 		r.wantBeginning(fmt.Sprint("row ", i), strings.Replace(row[0], "set secret dns: ", "", 1), row[1])
@@ -151,7 +152,7 @@ func TestDNS01_TurningItOffWarnsOfWildcardRoutes(t *testing.T) {
 		{"it is off", ingress.DNS01{}, true},
 	} {
 		settings := ingress.Settings{ACME: ingress.ACME{Directory: "https://acme.test/"}, DNS01: &tt.dns01}
-		state, err := ingress.EnableCall.Do(r.ctx, r.client, settings)
+		state, err := rpc.Do(r.ctx, r.client, ingress.EnableCall, settings)
 		must(t, err)
 		if strings.Contains(fmt.Sprint(state.Warnings), "*.shop.example gets no certificate") != tt.warns {
 			t.Errorf("%s: the warnings are %q", tt.name, state.Warnings)

@@ -3,6 +3,6 @@
 // copy of the registry; any other forwards calls to one.
 //
 // The answers are left to the packages below this one, one for each subject. To add a call,
-// declare an [api.Call], return it with its handler from the Routes of its subject's package
+// declare an [rpc.Call], return it with its handler from the Routes of its subject's package
 // (see package handler), and add a new subject to the list in routes.go.
 package server

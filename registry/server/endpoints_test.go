@@ -9,13 +9,14 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
 func (r *rig) endpoints(c *api.Client, all ...string) string {
 	r.t.Helper()
 	must(r.t, r.cache.Fresh(r.ctx))
-	list, err := logins.ListCall.With("all", all...).Do(r.ctx, c, api.None{})
+	list, err := rpc.Do(r.ctx, c, rpc.With(logins.ListCall, "all", all...), api.None{})
 	must(r.t, err)
 	var rows []string
 	for _, m := range list.Machines {
@@ -44,14 +45,14 @@ func TestEndpointsFollowTheRoles(t *testing.T) {
 func TestEndpointsHaveTheRecordedLogins(t *testing.T) {
 	r := newRig(t)
 	r.put(registry.MemberKey(machineA), &registry.Member{Promoted: true})
-	set := logins.SetCall.At("alpha")
+	set := rpc.At(logins.SetCall, "alpha")
 	must(t, r.client.SetMachine(r.ctx, machineA, api.SettingsChange{Cordon: new(true)}))
-	must(t, set.Send(r.ctx, r.client, logins.Login{User: "ada", Host: "a.test", Sudo: true}))
+	must(t, rpc.Send(r.ctx, r.client, set, logins.Login{User: "ada", Host: "a.test", Sudo: true}))
 	must(t, r.client.SetMachine(r.ctx, machineA, api.SettingsChange{Metadata: map[string]string{"rack": "7"}}))
 	for want, err := range map[int]error{
-		api.ExitUsage:   set.Send(r.ctx, r.client, logins.Login{Host: "-oProxyCommand=x"}),
-		api.ExitRefused: set.Send(r.ctx, r.as(pki.Machine, string(machineA)), logins.Login{Host: "b.test"}),
-		api.ExitUnknown: logins.SetCall.At("nobody").Send(r.ctx, r.client, logins.Login{Host: "b.test"}),
+		api.ExitUsage:   rpc.Send(r.ctx, r.client, set, logins.Login{Host: "-oProxyCommand=x"}),
+		api.ExitRefused: rpc.Send(r.ctx, r.as(pki.Machine, string(machineA)), set, logins.Login{Host: "b.test"}),
+		api.ExitUnknown: rpc.Send(r.ctx, r.client, rpc.At(logins.SetCall, "nobody"), logins.Login{Host: "b.test"}),
 	} {
 		if api.ExitCode(err) != want {
 			t.Errorf("%v, want exit %d", err, want)

@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -17,7 +18,7 @@ func TestFormerControlMachineThatGetsTheKeysAgainIsNoLongerFormer(t *testing.T) 
 	r.machine(machineB, "beta", "")
 	r.put(registry.MemberKey(machineB), &registry.Member{})
 	r.put(registry.RotatedKey, &registry.Rotated{Former: []string{string(machineB), string(machineC)}})
-	_, err := calls.ControlCredentialsCall.Do(r.ctx, chosen.Client, api.ControlRequest{CSR: chosen.csr})
+	_, err := rpc.Do(r.ctx, chosen.Client, calls.ControlCredentialsCall, api.ControlRequest{CSR: chosen.csr})
 	must(t, err)
 	found, err := r.store.Range(r.ctx, registry.Single(registry.RotatedKey))
 	must(t, err)

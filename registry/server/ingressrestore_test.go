@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
@@ -17,7 +18,7 @@ func TestIngressSettingsOutliveARestore(t *testing.T) {
 	r := newRig(t)
 	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha", Api: r.tcp,
 		Addresses: []string{"192.0.2.1/24"}})
-	must(t, ingress.EnableCall.Send(r.ctx, r.client, ingress.Settings{Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.9/24")}}))
+	must(t, rpc.Send(r.ctx, r.client, ingress.EnableCall, ingress.Settings{Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.9/24")}}))
 	must(t, r.cache.Fresh(r.ctx))
 	saved := ingress.LastChange(r.cache.View())
 	for _, key := range []string{registry.IngressKey, registry.IngressChangeKey, registry.UnitKey(unit.IngressAddress)} {
@@ -26,7 +27,7 @@ func TestIngressSettingsOutliveARestore(t *testing.T) {
 	r.put(registry.ClusterKey, &registry.Cluster{Id: testCluster, Epoch: 2})
 	handBack := func(change *registry.IngressChange, answer string, addresses int) {
 		t.Helper()
-		err := ingress.RestoreCall.Send(r.ctx, r.as(pki.Machine, string(machineA)), ingress.SavedChange{Record: registry.Encode(change)})
+		err := rpc.Send(r.ctx, r.as(pki.Machine, string(machineA)), ingress.RestoreCall, ingress.SavedChange{Record: registry.Encode(change)})
 		must(t, r.cache.Fresh(r.ctx))
 		if got := registry.Lookup[registry.Ingress](r.cache.View(), registry.IngressKey); !strings.Contains(fmt.Sprint(err), answer) || len(got.GetAddresses()) != addresses {
 			t.Fatalf("want %q and %d addresses, got %v and %v", answer, addresses, err, got)
@@ -43,7 +44,7 @@ func TestIngressSettingsOutliveARestore(t *testing.T) {
 		t.Errorf("the unit of the address is %v", got)
 	}
 
-	must(t, ingress.DisableCall.Send(r.ctx, r.client, api.None{}))
+	must(t, rpc.Send(r.ctx, r.client, ingress.DisableCall, api.None{}))
 	handBack(saved, "<nil>", 0)
 
 	// Settings may be stored without a record of their change.

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/fences"
 	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -44,7 +45,7 @@ func (r *rig) copyOfC(keeper string, role pki.Role, stream journals.Stream, entr
 		lines = append(lines, fmt.Sprintf(`{"__CURSOR":"t=%s","__REALTIME_TIMESTAMP":"%s000000","_SYSTEMD_UNIT":%q,"MESSAGE":%q}`, hexMicros(second), second, stream, text))
 	}
 	client := r.dial("https://"+keeper, r.credentials(role, string(machineC)).ClientTLS(pki.Machine, pki.Control))
-	_, err := journals.KeepCall.Do(r.ctx, client, journals.Batch{Hostname: "gamma", Entries: map[journals.Stream][]string{stream: lines}})
+	_, err := rpc.Do(r.ctx, client, journals.KeepCall, journals.Batch{Hostname: "gamma", Entries: map[journals.Stream][]string{stream: lines}})
 	must(r.t, err)
 }
 
@@ -163,7 +164,7 @@ func TestJournalReplicators(t *testing.T) {
 			r.put(registry.MachineKey(id(m)), &registry.Machine{Gate: "set"})
 		}
 		r.list() // until the server's copy has these records
-		named, err := journals.LogHostsCall.Do(r.ctx, r.as(pki.Machine, string(id(c.of))), api.None{})
+		named, err := rpc.Do(r.ctx, r.as(pki.Machine, string(id(c.of))), journals.LogHostsCall, api.None{})
 		got := ""
 		for _, k := range named.LogHosts {
 			got += string(k.Machine[:1])
@@ -177,8 +178,8 @@ func TestJournalReplicators(t *testing.T) {
 func TestAFenceIsLoggedForItsMachine(t *testing.T) {
 	r := newRig(t)
 	client := r.as(pki.Machine, string(machineB))
-	must(t, fences.ReportCall.Send(r.ctx, client, fences.Fence{Units: []unit.Name{"db.service"}, Cause: fences.Stalled, Duration: 74 * time.Second}))
-	err := fences.ReportCall.Send(r.ctx, client, fences.Fence{Units: []unit.Name{"web.service", "no name"}})
+	must(t, rpc.Send(r.ctx, client, fences.ReportCall, fences.Fence{Units: []unit.Name{"db.service"}, Cause: fences.Stalled, Duration: 74 * time.Second}))
+	err := rpc.Send(r.ctx, client, fences.ReportCall, fences.Fence{Units: []unit.Name{"web.service", "no name"}})
 	for _, want := range []string{"unit=db.service machine=" + string(machineB), "stopped for 1m14s because clusterd", "event=fenced"} {
 		if log := r.log.String(); strings.Count(log, want) != 1 || api.ExitCode(err) != api.ExitUsage {
 			t.Errorf("want %q once, and the second report refused: %v\n%s", want, err, log)

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/releases"
@@ -84,8 +85,8 @@ func TestLastBackupOfARemoval(t *testing.T) {
 	for name, isWaived := range map[string]bool{"it is repaired": false, "it is waived": true} {
 		t.Run(name, func(t *testing.T) {
 			r := newLastBackupRig(t)
-			call := api.RemoveVolumeCall.At("pr-data")
-			err := call.Send(api.WithConsent(r.ctx, api.Consent{Subjects: "pr-data"}), r.client, api.None{})
+			call := rpc.Of(api.RemoveVolumeCall.At("pr-data"))
+			err := rpc.Send(api.WithConsent(r.ctx, api.Consent{Subjects: "pr-data"}), r.client, call, api.None{})
 			if !strings.Contains(fmt.Sprint(err), "wrong password; nothing was deleted") || r.isRemoved() {
 				t.Fatalf("with a wrong password: %v", err)
 			}
@@ -93,7 +94,7 @@ func TestLastBackupOfARemoval(t *testing.T) {
 				r.setSecret("backup", "right")
 			}
 			done := make(chan error, 1)
-			go func() { done <- lastbackup.Waiving(call, isWaived).Send(r.ctx, r.client, api.None{}) }()
+			go func() { done <- rpc.Send(r.ctx, r.client, lastbackup.Waiving(call, isWaived), api.None{}) }()
 			r.awaitPurgeState("the volume is removed", r.isRemoved)
 			r.drop(registry.DatasetKey("pr-data"))
 			r.drop(registry.VolumeKey(machineB, "pr-data"))
@@ -107,7 +108,7 @@ func TestLastBackupOfARemoval(t *testing.T) {
 
 func TestLastBackupOfAPurge(t *testing.T) {
 	begin := func(r *lastBackupRig, isWaived bool) {
-		_, err := lastbackup.Waiving(setpurge.BeginCall.At("pr"), isWaived).Do(r.ctx, r.client, api.None{})
+		_, err := rpc.Do(r.ctx, r.client, lastbackup.Waiving(rpc.At(setpurge.BeginCall, "pr"), isWaived), api.None{})
 		must(r.t, err)
 	}
 	t.Run("it is repaired", func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
@@ -90,12 +91,12 @@ func TestCheckAsksAnotherMachine(t *testing.T) {
 			return []overlay.Path{{To: machineA, MTU: 1440}}, nil
 		}})
 	r.machine(machineB, "beta", address)
-	check, err := overlay.CheckCall.At("shop.network").Do(ctx, r.client, api.None{})
+	check, err := rpc.Do(ctx, r.client, rpc.At(overlay.CheckCall, "shop.network"), api.None{})
 	must(t, err)
 	if len(check.Pairs) != 2 || check.Pairs[0].Problem == "" || check.Pairs[1].From.Hostname != "beta" || check.Pairs[1].MTU != 1440 {
 		t.Errorf("got %+v, want a problem from alpha, which can't probe, and a path from beta", check.Pairs)
 	}
-	if _, err := overlay.LocalCheckCall.At("../shop.network").Do(ctx, r.dial(socket, nil), api.None{}); api.ExitCode(err) != api.ExitUsage {
+	if _, err := rpc.Do(ctx, r.dial(socket, nil), rpc.At(overlay.LocalCheckCall, "../shop.network"), api.None{}); api.ExitCode(err) != api.ExitUsage {
 		t.Errorf("a path as a network's name: %v", err)
 	}
 }

@@ -8,14 +8,15 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/oneoff"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
 func TestLeasesOfOneOffUnits(t *testing.T) {
 	r := twoSets(t)
 	ci := r.deployer("shop")
-	call := func(c api.Call[api.None, api.None], client *api.Client, set, name string) error {
-		return c.At(set).At(name).Send(r.ctx, client, api.None{})
+	call := func(c rpc.Call[api.None, api.None], client *api.Client, set, name string) error {
+		return rpc.Send(r.ctx, client, rpc.At(c, set, name), api.None{})
 	}
 	leases := func() []registry.Record {
 		must(t, r.cache.Fresh(r.ctx))
@@ -24,7 +25,7 @@ func TestLeasesOfOneOffUnits(t *testing.T) {
 	must(t, call(oneoff.RenewCall, r.client, "zebra", "a.service"))
 	first := leases()[0]
 	must(t, call(oneoff.RenewCall, r.client, "zebra", "a.service"))
-	for _, c := range []api.Call[api.None, api.None]{oneoff.RenewCall, oneoff.EndCall, oneoff.EndCall} {
+	for _, c := range []rpc.Call[api.None, api.None]{oneoff.RenewCall, oneoff.EndCall, oneoff.EndCall} {
 		if err := call(c, ci, "zebra", "a.service"); api.ExitCode(err) != api.ExitRefused {
 			t.Errorf("%s in another set: %v", c.Method, err)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -21,7 +22,7 @@ func TestPeersAreCalledWithThePresentCertificate(t *testing.T) {
 		must(t, credentials.Replace(r.authority.CertificatePEM(), cert, key))
 		client, err := peers.Client(machineB, b)
 		must(t, err)
-		if _, err := journals.ListCall.Do(r.ctx, client, api.None{}); (err == nil) != (role == pki.Control) {
+		if _, err := rpc.Do(r.ctx, client, journals.ListCall, api.None{}); (err == nil) != (role == pki.Control) {
 			t.Errorf("a call for control machines, as %s: %v", role, err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -45,7 +46,7 @@ func (r policyRig) expect(what, got, want string) {
 }
 
 func (r policyRig) allow(p grant.Policy) string {
-	done, err := grant.AddCall.Do(r.ctx, r.client, grant.Grant{Set: "shop", Policy: p})
+	done, err := rpc.Do(r.ctx, r.client, grant.AddCall, grant.Grant{Set: "shop", Policy: p})
 	return answered(done.Warnings, err)
 }
 
@@ -116,7 +117,7 @@ func TestPolicy_WrongGrantsChangeNothing(t *testing.T) {
 	} {
 		r.expect(fmt.Sprint(tt.policy), r.allow(tt.policy), tt.want)
 	}
-	list, err := grant.ListCall.Do(r.ctx, r.ci, api.None{})
+	list, err := rpc.Do(r.ctx, r.ci, grant.ListCall, api.None{})
 	if must(t, err); !list.Grants[0].IsEmpty() {
 		t.Errorf("refused grants have left %+v", list.Grants[0])
 	}
@@ -175,7 +176,7 @@ func TestPolicy_LimitOfRecords(t *testing.T) {
 	r.expect("a small secret", r.sets(r.ci, "shop", "shop-key", "one"), "0")
 	r.expect("a large secret", r.sets(r.ci, "shop", "shop-big", padded("s", 20)), "5 limited to 50 KiB")
 	r.expect("an operator's", r.sets(r.client, "shop", "shop-big", padded("s", 20)), "0")
-	list, err := grant.ListCall.Do(r.ctx, r.ci, api.None{})
+	list, err := rpc.Do(r.ctx, r.ci, grant.ListCall, api.None{})
 	must(t, err)
 	if used := list.Grants[0].Used; used.Units != 2 || used.RecordBytes>>12 != 60>>2 {
 		t.Errorf("two units with 60 KiB are shown as %+v", used)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // shopRoutes is a container of shop with Route= lines that semicolons separate.
@@ -15,7 +16,7 @@ func shopRoutes(lines string) string {
 
 func guardedRig(t *testing.T) policyRig {
 	r := newPolicyRig(t)
-	must(t, errOf(grant.AddCall.Do(r.ctx, r.client, grant.Grant{Set: "shop", Items: grant.Items{Hosts: []string{"*.s.example"}}})))
+	must(t, errOf(rpc.Do(r.ctx, r.client, grant.AddCall, grant.Grant{Set: "shop", Items: grant.Items{Hosts: []string{"*.s.example"}}})))
 	r.setCertificate("shop", "shop-tls")
 	const users = "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\n"
 	for name, set := range map[string]string{"admins": "", "staff": "", "shop-users": "shop", "blog-users": "blog"} {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
@@ -10,5 +11,5 @@ func routesForPrevious() []handler.Route {
 	isStrict := func(*handler.Request, api.None) (*api.PreviousStrict, error) {
 		return &api.PreviousStrict{Strict: true}, nil
 	}
-	return []handler.Route{handler.JSON(api.PreviousStrictCall, isStrict)}
+	return []handler.Route{handler.JSON(rpc.Of(api.PreviousStrictCall), isStrict)}
 }

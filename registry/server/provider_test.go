@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/provider"
 	"github.com/clusterd/clusterd/unit"
@@ -73,7 +74,7 @@ func TestProviderOfTheIngress(t *testing.T) {
 	} {
 		var settings ingress.Settings
 		must(t, json.Unmarshal([]byte("{"+tt.settings+"}"), &settings))
-		state, err := ingress.EnableCall.Do(r.ctx, r.client, settings)
+		state, err := rpc.Do(r.ctx, r.client, ingress.EnableCall, settings)
 		got := fmt.Sprint(err)
 		if err == nil {
 			must(t, r.cache.Fresh(r.ctx))

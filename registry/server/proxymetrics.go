@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -51,7 +52,7 @@ func proxyMetrics(ctx context.Context, proxy *api.Client) prometheus.Gatherer {
 func scrapeProxy(ctx context.Context, proxy *api.Client) ([]*dto.MetricFamily, error) {
 	ctx, cancel := context.WithTimeout(ctx, proxyMetricsWait)
 	defer cancel()
-	res, err := ingress.MetricsCall.Open(ctx, proxy, api.None{})
+	res, err := rpc.Open(ctx, proxy, ingress.MetricsCall, api.None{})
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/apps/purge"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
@@ -75,13 +76,13 @@ func (r *rig) stored(set string, name unit.Name, text string) {
 
 func (r *rig) declareData(c *api.Client, set string, d setpurge.Declaration) {
 	r.t.Helper()
-	must(r.t, setpurge.DeclareCall.At(set).Send(r.ctx, c, d))
+	must(r.t, rpc.Send(r.ctx, c, rpc.At(setpurge.DeclareCall, set), d))
 }
 
 func (r *rig) drop(key string) { r.write(registry.Op{Delete: registry.Single(key)}) }
 
 func (r *rig) giveLifetime(c *api.Client, length time.Duration) error {
-	return setpurge.LifetimeCall.At("pr").Send(r.ctx, c, setpurge.LifetimeChange{Length: length})
+	return rpc.Send(r.ctx, c, rpc.At(setpurge.LifetimeCall, "pr"), setpurge.LifetimeChange{Length: length})
 }
 
 // later moves the clock, and wakes the leader.
@@ -99,7 +100,7 @@ func (r *rig) lifetimeOfPreview() *api.SetLifetime {
 
 func (r *rig) purgePlan(c *api.Client) string {
 	r.t.Helper()
-	plan, err := setpurge.DryRunCall.At("pr").Do(r.ctx, c, api.None{})
+	plan, err := rpc.Do(r.ctx, c, rpc.At(setpurge.DryRunCall, "pr"), api.None{})
 	must(r.t, err)
 	var text strings.Builder
 	for _, item := range plan.Deletes {
@@ -159,11 +160,11 @@ keep secret pr-shared: a unit outside the set uses it
 	if got := r.purgePlan(r.deployer("pr")); got != want {
 		t.Errorf("a deployer's plan:\n%s\nwant\n%s", got, want)
 	}
-	_, err := setpurge.BeginCall.At("pr").Do(r.ctx, r.deployer("pr-2"), api.None{})
+	_, err := rpc.Do(r.ctx, r.deployer("pr-2"), rpc.At(setpurge.BeginCall, "pr"), api.None{})
 	if api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("another set's deployer: %v", err)
 	}
-	_, err = setpurge.BeginCall.At("pr").With("shown", "x").Do(r.ctx, r.client, api.None{})
+	_, err = rpc.Do(r.ctx, r.client, rpc.With(rpc.At(setpurge.BeginCall, "pr"), "shown", "x"), api.None{})
 	if err == nil || !r.holds(registry.SetKey("pr")) {
 		t.Errorf("after the confirmation of another plan: %v", err)
 	}
@@ -264,7 +265,7 @@ func waitingPurge(t *testing.T) *rig {
 	r.put(registry.DeployedKey("pr"), &registry.Owner{Set: "pr"})
 	r.declareData(r.client, "pr", setpurge.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key"}})
 	r.assign(machineB, previewUnit, registry.Target_GONE)
-	_, err := setpurge.BeginCall.At("pr").Do(r.ctx, r.client, api.None{})
+	_, err := rpc.Do(r.ctx, r.client, rpc.At(setpurge.BeginCall, "pr"), api.None{})
 	must(t, err)
 	r.awaitPurgeState("the unit is destroyed", func() bool { return r.unit(previewUnit).Target == registry.Target_GONE })
 	r.stopOperations() // another leader goes on
@@ -401,7 +402,7 @@ func TestLifetime_IsSuspendedByARestore(t *testing.T) {
 	r.later(1000 * time.Hour)
 	must(t, r.giveLifetime(r.client, 0))
 	// The leader has looked at all lifetimes once it has announced the end of a later one.
-	must(t, setpurge.LifetimeCall.At("qa").Send(r.ctx, r.client, setpurge.LifetimeChange{Length: time.Hour}))
+	must(t, rpc.Send(r.ctx, r.client, rpc.At(setpurge.LifetimeCall, "qa"), setpurge.LifetimeChange{Length: time.Hour}))
 	r.later(time.Hour)
 	r.awaitLogged("set qa will be purged")
 	record := registry.Lookup[registry.Set](r.freshView(), registry.SetKey("pr"))

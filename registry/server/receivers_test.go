@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/receiver"
 	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/status/attention"
 )
@@ -26,15 +27,15 @@ func echoURL(_ context.Context, r delivery.Request) (delivery.Result, error) {
 func TestReceivers(t *testing.T) {
 	r := newRig(t)
 	admin, addition := r.as(pki.Admin, "ann"), receiver.Addition{URL: "hunter2"}
-	if _, err := receiver.AddCall.At("phone").Do(r.ctx, r.as(pki.Operator, "otto"), addition); api.ExitCode(err) != api.ExitRefused {
+	if _, err := rpc.Do(r.ctx, r.as(pki.Operator, "otto"), rpc.At(receiver.AddCall, "phone"), addition); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("an operator adds a receiver: %v", err)
 	}
 	for i := range receiver.CountMax + 1 {
-		if _, err := receiver.AddCall.At(fmt.Sprint("r", i)).Do(r.ctx, admin, addition); (err == nil) != (i < receiver.CountMax) {
+		if _, err := rpc.Do(r.ctx, admin, rpc.At(receiver.AddCall, fmt.Sprint("r", i)), addition); (err == nil) != (i < receiver.CountMax) {
 			t.Fatalf("receiver %d: %v", i, err)
 		}
 	}
-	if err := receiver.TestCall.At("r1").Send(r.ctx, admin, api.None{}); !strings.Contains(fmt.Sprint(err), "HUNTER2") {
+	if err := rpc.Send(r.ctx, admin, rpc.At(receiver.TestCall, "r1"), api.None{}); !strings.Contains(fmt.Sprint(err), "HUNTER2") {
 		t.Errorf("the sender did not get the URL: %v", err)
 	}
 	if rec, _ := r.cache.Get(registry.ReceiverKey("r1")); strings.Contains(string(rec.Value), "hunter2") {
@@ -43,8 +44,8 @@ func TestReceivers(t *testing.T) {
 	for _, name := range []string{"r1", "r2", "r3"} {
 		r.put(registry.NotifiedKey(name), &registry.Notified{Failure: "down; wait"})
 	}
-	must(t, receiver.RemoveCall.At("r2").Send(r.ctx, admin, api.None{}))
-	if added, err := receiver.AddCall.At("r3").Do(r.ctx, admin, addition); err != nil || !added.Replaced {
+	must(t, rpc.Send(r.ctx, admin, rpc.At(receiver.RemoveCall, "r2"), api.None{}))
+	if added, err := rpc.Do(r.ctx, admin, rpc.At(receiver.AddCall, "r3"), addition); err != nil || !added.Replaced {
 		t.Errorf("replace: %v, %v", added, err)
 	}
 	found := attention.OfReceivers(r.ctx, r.as(pki.Viewer, "vera"))
@@ -60,7 +61,7 @@ func TestReceiversAreMuted(t *testing.T) {
 	r := newRig(t)
 	admin := r.as(pki.Admin, "ann")
 	for _, name := range []string{"mail", "monitor", "phone"} {
-		must(t, receiver.AddCall.At(name).Send(r.ctx, admin, receiver.Addition{URL: "hunter2", Heartbeat: name == "monitor"}))
+		must(t, rpc.Send(r.ctx, admin, rpc.At(receiver.AddCall, name), receiver.Addition{URL: "hunter2", Heartbeat: name == "monitor"}))
 	}
 	for _, step := range []struct {
 		name           string
@@ -75,11 +76,11 @@ func TestReceiversAreMuted(t *testing.T) {
 		{name: "phone", muted: "mail"},
 		{},
 	} {
-		err := receiver.MuteCall.Send(r.ctx, admin, receiver.Mute{Name: step.name, For: step.lasts})
+		err := rpc.Send(r.ctx, admin, receiver.MuteCall, receiver.Mute{Name: step.name, For: step.lasts})
 		if (err == nil) != (step.refusal == "") || !strings.Contains(fmt.Sprint(err), step.refusal) {
 			t.Errorf("%+v: %v", step, err)
 		}
-		list, err := receiver.ListCall.Do(r.ctx, admin, api.None{})
+		list, err := rpc.Do(r.ctx, admin, receiver.ListCall, api.None{})
 		must(t, err)
 		var muted []string
 		for _, one := range list.Receivers {

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -80,7 +81,7 @@ func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 				request.Secret = token.Secret
 			}
 			client := r.dial("https://"+r.tcp, pki.JoinTLS(shown, pki.Pin(r.authority.Certificate)))
-			got, err := calls.JoinCall.Do(r.ctx, client, request)
+			got, err := rpc.Do(r.ctx, client, calls.JoinCall, request)
 			if c.want == "refused" {
 				if api.ExitCode(err) != api.ExitRefused {
 					t.Errorf("want a refusal, got %v", err)
@@ -95,7 +96,7 @@ func TestJoinRenewsACertificateOutOfItsTime(t *testing.T) {
 			if is, err := r.server.Credentials.Verify(cert); err != nil || is.Role != role || is.Name != string(machineB) {
 				t.Errorf("the new certificate is of %v, %v", is, err)
 			}
-			if _, err := calls.JoinCall.Do(r.ctx, client, request); c.token && api.ExitCode(err) != api.ExitRefused {
+			if _, err := rpc.Do(r.ctx, client, calls.JoinCall, request); c.token && api.ExitCode(err) != api.ExitRefused {
 				t.Errorf("the token once more: %v", err)
 			}
 		})

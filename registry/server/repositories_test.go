@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -20,7 +21,7 @@ func TestOneMachineCreatesARepository(t *testing.T) {
 	for i := range verdicts {
 		client := r.as(pki.Machine, fmt.Sprintf("%032d", i))
 		machines.Go(func() {
-			answer, err := repository.SightCall.Do(r.ctx, client, sighting)
+			answer, err := rpc.Do(r.ctx, client, repository.SightCall, sighting)
 			verdicts[i] = fmt.Sprint(answer.Verdict, err)
 		})
 	}
@@ -30,7 +31,7 @@ func TestOneMachineCreatesARepository(t *testing.T) {
 	r.wantText("at once", fmt.Sprint(verdicts), "[create<nil> wait<nil> wait<nil> wait<nil>]")
 	sighting.ID = strings.Repeat("b", 64)
 	report := func() registry.Revision {
-		_, err := repository.SightCall.Do(r.ctx, creator, sighting)
+		_, err := rpc.Do(r.ctx, creator, repository.SightCall, sighting)
 		must(t, err)
 		found, err := r.store.Range(r.ctx, registry.Prefix(registry.RepositoriesPrefix))
 		must(t, err)
@@ -39,7 +40,7 @@ func TestOneMachineCreatesARepository(t *testing.T) {
 	if first := report(); report() != first {
 		t.Error("each backup writes the record")
 	}
-	if _, err := repository.SightCall.Do(r.ctx, creator, repository.Sighting{Location: "/mnt"}); api.ExitCode(err) != 2 {
+	if _, err := rpc.Do(r.ctx, creator, repository.SightCall, repository.Sighting{Location: "/mnt"}); api.ExitCode(err) != 2 {
 		t.Errorf("a location that is no hash: %v", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -83,7 +84,7 @@ func newRestoreRig(t *testing.T, state string) operationRig {
 
 func (r *rig) wantRestorePlan(c *api.Client, q volumeop.RestoreQuery, words ...string) volumeop.RestorePlan {
 	r.t.Helper()
-	plan, err := volumeop.PlanRestoreCall.Do(r.ctx, c, q)
+	plan, err := rpc.Do(r.ctx, c, volumeop.PlanRestoreCall, q)
 	got := fmt.Sprintln("exit", api.ExitCode(err), err, plan.Notes)
 	for _, a := range plan.Applications {
 		got += a.Name + ":"
@@ -173,7 +174,7 @@ func TestRestoreGivesUpOnlyADeadPrimary(t *testing.T) {
 
 	refused := func(words string, in volumeop.Request) {
 		t.Helper()
-		if _, err := volumeop.BeginCall.At("op-1").Do(r.ctx, r.client, in); err == nil || !strings.Contains(err.Error(), words) {
+		if _, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-1"), in); err == nil || !strings.Contains(err.Error(), words) {
 			t.Errorf("got %v, want %q", err, words)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/status/overview"
@@ -37,9 +38,9 @@ func TestFollowersLeaveWithTheControlRole(t *testing.T) {
 	}
 	follow("units")(api.WatchCall.Open(r.ctx, r.client, api.WatchRequest{Names: []unit.Name{"web.service"}}))
 	follow("names")(api.NamesCall.Open(r.ctx, r.client, api.NamesRequest{Names: []string{"web"}, Follow: true}))
-	follow("changes")(overview.ChangesCall.Open(r.ctx, r.client, api.None{}))
-	follow("routes")(ingress.FollowCall.Open(r.ctx, proxy, api.None{}))
-	follow("certificates")(ingress.ChangesCall.Open(r.ctx, proxy, api.None{}))
+	follow("changes")(rpc.Open(r.ctx, r.client, overview.ChangesCall, api.None{}))
+	follow("routes")(rpc.Open(r.ctx, proxy, ingress.FollowCall, api.None{}))
+	follow("certificates")(rpc.Open(r.ctx, proxy, ingress.ChangesCall, api.None{}))
 
 	must(t, r.server.SetControl(nil))
 	for what, end := range ends {

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -57,7 +58,7 @@ func TestNewKeysGoOnlyToKeysOnRecord(t *testing.T) {
 	r.put(registry.KeyReportKey(machineC), &registry.KeyReport{KeySha256: ordinary.pin})
 	r.put(registry.CallerReportKey, &registry.KeyReport{KeySha256: ada.pin})
 	fetch := func(who keyOwner) string {
-		got, err := rekey.FetchCall.Do(r.ctx, who.Client, rekey.Fetch{Pin: set.Pin(), CSR: who.csr})
+		got, err := rpc.Do(r.ctx, who.Client, rekey.FetchCall, rekey.Fetch{Pin: set.Pin(), CSR: who.csr})
 		switch {
 		case err != nil:
 			return "nothing"
@@ -90,9 +91,9 @@ func TestNewKeysGoOnlyToKeysOnRecord(t *testing.T) {
 			t.Errorf("%s gets %s, want %s", c.name, got, c.want)
 		}
 	}
-	_, noKeys := calls.ControlCredentialsCall.Do(r.ctx, forged.Client, api.ControlRequest{CSR: forged.csr})
+	_, noKeys := rpc.Do(r.ctx, forged.Client, calls.ControlCredentialsCall, api.ControlRequest{CSR: forged.csr})
 	_, noRenewal := mallory.Renew(r.ctx, api.RenewRequest{CSR: mallory.csr})
-	_, noReport := rekey.ReportCall.Do(r.ctx, forged.Client, rekey.Report{})
+	_, noReport := rpc.Do(r.ctx, forged.Client, rekey.ReportCall, rekey.Report{})
 	for call, err := range map[string]error{"control credentials": noKeys, "renewal": noRenewal, "report": noReport} {
 		if api.ExitCode(err) != api.ExitRefused {
 			t.Errorf("%s with another key: %v", call, err)
@@ -131,7 +132,7 @@ func TestMachineThatMissedARotationNeedsItsKeyAndAToken(t *testing.T) {
 			r.put(registry.TokenKey(pki.SecretHash(request.Secret)), token)
 		}
 		got := "refused"
-		if joined, err := calls.JoinCall.Do(r.ctx, who.Client, request); err == nil {
+		if joined, err := rpc.Do(r.ctx, who.Client, calls.JoinCall, request); err == nil {
 			cert, err := pki.ParseCertificate(joined.Certificate)
 			must(t, err)
 			must(t, cert.VerifyHostname("127.0.0.2"))

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/openapi"
 	"github.com/clusterd/clusterd/registry/calls/receiver"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/server/acknowledgements"
 	"github.com/clusterd/clusterd/registry/server/admission"
@@ -151,17 +152,17 @@ func (s *Server) operations(c *binding) operations.Controller {
 
 // ownRoutes are the calls about the server itself.
 func (s *Server) ownRoutes() []handler.Route {
-	metrics := handler.Raw(api.MetricsCall, s.serveMetrics)
+	metrics := handler.Raw(rpc.Of(api.MetricsCall), s.serveMetrics)
 	metrics.Prefixes = append(metrics.Prefixes, "") // where Prometheus looks by default
 	ofUnits := handler.Raw(usage.MetricsCall, func(r *handler.Request) error { return serveUnitMetrics(s, r) })
 	ofUnits.Prefixes = metrics.Prefixes
 	return []handler.Route{
 		metrics,
 		ofUnits,
-		handler.JSON(api.VersionCall, func(*handler.Request, api.None) (*api.Version, error) {
+		handler.JSON(rpc.Of(api.VersionCall), func(*handler.Request, api.None) (*api.Version, error) {
 			return &api.Version{Version: s.Version, Cluster: s.Cluster, Machine: s.Machine, Control: s.control.Load() != nil}, nil
 		}),
-		handler.Raw(api.OpenAPICall, func(r *handler.Request) error {
+		handler.Raw(rpc.Of(api.OpenAPICall), func(r *handler.Request) error {
 			_, _ = r.Content().Write(describe(s.Version, s.table)) // an error means that the client is gone
 			return nil
 		}),

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -125,7 +126,7 @@ func TestOnlyTheMachineOfAUnitGetsItsSecrets(t *testing.T) {
 		r.put(registry.AssignmentKey(machineB, "web.service"), &registry.Assignment{File: hash, Target: target, Generation: 1, Secrets: secrets})
 	}
 	ask := func(role pki.Role, m registry.MachineID) string {
-		got, err := calls.UnitSecretsCall.Do(r.ctx, r.as(role, string(m)), api.UnitSecretsRequest{Unit: "web.service"})
+		got, err := rpc.Do(r.ctx, r.as(role, string(m)), calls.UnitSecretsCall, api.UnitSecretsRequest{Unit: "web.service"})
 		if err != nil {
 			return fmt.Sprintf("exit %d: %v", api.ExitCode(err), err)
 		}
@@ -180,8 +181,7 @@ func TestSecretOfAnotherAuthority(t *testing.T) {
 	r.put(registry.SecretKey("db"), &registry.Secret{Revision: 4, Kept: []uint64{4}})
 	r.put(registry.SealedKey("db", 4), &registry.Sealed{Text: []byte("sealed elsewhere")})
 	r.put(registry.AssignmentKey(machineB, "web.service"), &registry.Assignment{File: string(unit.HashOf([]byte(usesDB))), Target: registry.Target_LAUNCHED, Secrets: map[string]uint64{"db": 4}})
-	_, err := calls.UnitSecretsCall.Do(r.ctx, r.as(pki.Machine, string(machineB)),
-		api.UnitSecretsRequest{Unit: "web.service"})
+	_, err := rpc.Do(r.ctx, r.as(pki.Machine, string(machineB)), calls.UnitSecretsCall, api.UnitSecretsRequest{Unit: "web.service"})
 	var p *api.Problem
 	if !errors.As(err, &p) || !golden.Equal(t, p.Message, "pin:sealed-elsewhere set db") {
 		t.Errorf("a text that can't be opened: %v", err)

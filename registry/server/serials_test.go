@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/access"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/status/attention"
 )
@@ -24,7 +25,7 @@ func (r *rig) listed(name string) (*api.Client, string) {
 }
 
 func (r *rig) revokeSerial(name, serial string) (access.Revoked, error) {
-	return access.RevokeCall.At(name).At(serial).Do(api.WithReason(r.ctx, "renewed"), r.client, api.None{})
+	return rpc.Do(api.WithReason(r.ctx, "renewed"), r.client, rpc.At(access.RevokeCall, name, serial), api.None{})
 }
 
 func TestOneCertificateIsRevokedAlone(t *testing.T) {

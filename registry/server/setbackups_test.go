@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setbackup"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -94,7 +95,7 @@ func TestWhichVolumesAreBackedUpTogether(t *testing.T) {
 	for volume, want := range map[string]string{
 		"db": "[db html old] false", "logs": "[logs] false", "wiki": "<nil> true", "one": "<nil> true",
 	} {
-		begun, err := setbackup.BeginCall.Do(r.ctx, primary, setbackup.Question{Volume: volume})
+		begun, err := rpc.Do(r.ctx, primary, setbackup.BeginCall, setbackup.Question{Volume: volume})
 		if mark, _ := keeper.marks.Load(volume); fmt.Sprint(mark, begun.Alone) != want || err != nil {
 			t.Errorf("%s is due: got %v, %+v, %v; want %s", volume, mark, begun, err, want)
 		}
@@ -107,7 +108,7 @@ func TestWhichVolumesAreBackedUpTogether(t *testing.T) {
 	if !strings.Contains(made.Warning, "not backed up with it: machine beta: no offer") {
 		t.Errorf("a holder without an offer: got %+v, %v", made, err)
 	}
-	_, err = setbackup.BeginCall.Do(r.ctx, r.as(pki.Machine, string(machineC)), setbackup.Question{Volume: "db"})
+	_, err = rpc.Do(r.ctx, r.as(pki.Machine, string(machineC)), setbackup.BeginCall, setbackup.Question{Volume: "db"})
 	if !strings.Contains(fmt.Sprint(err), "holds no volume db") {
 		t.Errorf("a former holder asks: got %v", err)
 	}
@@ -116,7 +117,7 @@ func TestWhichVolumesAreBackedUpTogether(t *testing.T) {
 func TestExpiryAndRestoreAgreeOnTheCompleteBackup(t *testing.T) {
 	r, _ := newSetRig(t)
 	primary := r.as(pki.Machine, string(machineB))
-	complete, err := setbackup.CompleteCall.Do(r.ctx, primary, setbackup.Question{Volume: "db"})
+	complete, err := rpc.Do(r.ctx, primary, setbackup.CompleteCall, setbackup.Question{Volume: "db"})
 	if got := fmt.Sprint(complete.IDs, err); got != "[db0] <nil>" {
 		t.Errorf("complete backups: %s", got)
 	}
@@ -145,7 +146,7 @@ func TestARestoreWithoutAPlanNamesTheRestOfTheSet(t *testing.T) {
 		"db": "[this restore leaves out html, logs, old of the same set", "wiki": "[]", "one": "[]",
 	} {
 		in := volumeop.Request{Volumes: []string{volume}, Stop: true, Backup: &api.BackupRestore{Replace: true}}
-		o, err := volumeop.BeginCall.At("op-"+volume).Do(r.ctx, r.client, in)
+		o, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-"+volume), in)
 		if err != nil || !strings.HasPrefix(fmt.Sprint(o.Notes), want) {
 			t.Errorf("%s: got %q, %v; want %s", volume, o.Notes, err, want)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/policy/shortnames"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -15,7 +16,7 @@ import (
 // policyOfNew returns the policy of a set, after a new certificate for it has been used.
 func (r policyRig) policyOfNew(set string) string {
 	r.t.Helper()
-	list, err := grant.ListCall.Do(r.ctx, r.firstDeployer(set), api.None{})
+	list, err := rpc.Do(r.ctx, r.firstDeployer(set), grant.ListCall, api.None{})
 	must(r.t, err)
 	var p grant.Policy
 	if len(list.Grants) > 0 {
@@ -35,15 +36,15 @@ func TestSetDefaults_NewSetIsIsolatedAndLimited(t *testing.T) {
 	r.servesToAll()
 	r.expect("a private image", r.applies(ci, startedIn("wiki", "wiki.service", text)), "5 --run-image")
 	images := grant.Grant{Set: "wiki", Policy: grant.Policy{RunImages: []string{"docker.io/library/*"}}}
-	must(t, grant.AddCall.Send(r.ctx, r.client, images))
+	must(t, rpc.Send(r.ctx, r.client, grant.AddCall, images))
 	r.expect("a common name", r.tries(ci, startedIn("wiki", "nas.service", text)), "5 would hide an external host")
 	r.expect("a common secret", r.sets(ci, "wiki", "token", "1"), "5 call it wiki-token")
 	r.expect("on the only machine", r.applies(ci, startedIn("wiki", "wiki.service", text)), "0")
 
-	must(t, grant.AddCall.Send(r.ctx, r.client, grant.Grant{Set: "docs", Policy: grant.Policy{RecordBytes: 1 << 30}}))
+	must(t, rpc.Send(r.ctx, r.client, grant.AddCall, grant.Grant{Set: "docs", Policy: grant.Policy{RecordBytes: 1 << 30}}))
 	r.expect("an earlier grant", r.policyOfNew("docs"), "0 isolated=true records=1024M images=20G")
 	removal := grant.Removal{Set: "docs", Policy: grant.Policy{Isolated: true}}
-	r.expect("grant remove", exitAndError(grant.RemoveCall.Do(r.ctx, r.client, removal)), "0")
+	r.expect("grant remove", exitAndError(rpc.Do(r.ctx, r.client, grant.RemoveCall, removal)), "0")
 	r.expect("a later grant outlasts the next certificate", r.policyOfNew("docs"), "0 isolated=false")
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -59,8 +60,8 @@ func TestLimitOfTheIngressAuthority(t *testing.T) {
 		{strings.Repeat("example ", ingress.DomainsMax+1), "2", "internal shop.example"},
 		{"", "0", ""},
 	} {
-		r.wantBeginning(step.domains, exitAndError(ingress.LimitAuthorityCall.Do(r.ctx, r.client, ingress.Domains{Domains: strings.Fields(step.domains)})), step.answer)
-		now, err := ingress.AuthorityCall.Do(r.ctx, r.client, api.None{})
+		r.wantBeginning(step.domains, exitAndError(rpc.Do(r.ctx, r.client, ingress.LimitAuthorityCall, ingress.Domains{Domains: strings.Fields(step.domains)})), step.answer)
+		now, err := rpc.Do(r.ctx, r.client, ingress.AuthorityCall, api.None{})
 		must(t, err)
 		root, err := pki.ParseCertificate([]byte(now.PEM))
 		must(t, err)
@@ -79,7 +80,7 @@ func TestPlanWarnsOfARouteOutsideTheLimit(t *testing.T) {
 	r.setCertificate("", "tls")
 	r.mustApplyAll(intoSet("shop", "own.service", fronted("shop", "Route=own.example.org\nRouteCertificate=tls")))
 	r.mustApplyAll(intoSet("shop", "earlier.service", fronted("shop", "Route=earlier.example.org")))
-	must(t, ingress.LimitAuthorityCall.Send(r.ctx, r.client, ingress.Domains{Domains: []string{"internal"}}))
+	must(t, rpc.Send(r.ctx, r.client, ingress.LimitAuthorityCall, ingress.Domains{Domains: []string{"internal"}}))
 	const public = "https://acme.test/?api.letsencrypt.org"
 	for _, c := range []struct {
 		directory, lines string

@@ -7,12 +7,13 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/version"
 )
 
-func (r *rig) storeValue(call api.Call[api.SecretValues, api.SecretsSet], client *api.Client, text string) string {
-	result, err := call.Do(r.ctx, client, api.SecretValues{Set: "shop", Secrets: []api.SecretValue{{Name: "db", Text: []byte(text)}}})
+func (r *rig) storeValue(call rpc.Call[api.SecretValues, api.SecretsSet], client *api.Client, text string) string {
+	result, err := rpc.Do(r.ctx, client, call, api.SecretValues{Set: "shop", Secrets: []api.SecretValue{{Name: "db", Text: []byte(text)}}})
 	if err != nil {
 		return fmt.Sprint("exit ", api.ExitCode(err))
 	}
@@ -23,14 +24,14 @@ func (r *rig) storeValue(call api.Call[api.SecretValues, api.SecretsSet], client
 func TestStoredSecretsChangeNoUnit(t *testing.T) {
 	r := newRig(t)
 	shop := r.deployer("shop")
-	store := func(text string) string { return r.storeValue(api.StoreSecretsCall, shop, text) }
+	store := func(text string) string { return r.storeValue(rpc.Of(api.StoreSecretsCall), shop, text) }
 	r.wantText("in a set without units", store("good"), "1 true []")
 	must(t, r.useSecrets("web.service", "shop", "db"))
 	generation, logged := r.unit("web.service").Generation, strings.Count(r.log.String(), "secret set")
 
-	r.wantText("a dry run", r.storeValue(api.DryRunStoreSecretsCall, shop, "bad"), "2 true [web.service]")
-	r.wantText("a viewer's", r.storeValue(api.DryRunStoreSecretsCall, r.as(pki.Viewer, "vi"), "good"), "exit 5")
-	r.wantText("another set's", r.storeValue(api.DryRunStoreSecretsCall, r.deployer("blog"), "good"), "exit 5")
+	r.wantText("a dry run", r.storeValue(rpc.Of(api.DryRunStoreSecretsCall), shop, "bad"), "2 true [web.service]")
+	r.wantText("a viewer's", r.storeValue(rpc.Of(api.DryRunStoreSecretsCall), r.as(pki.Viewer, "vi"), "good"), "exit 5")
+	r.wantText("another set's", r.storeValue(rpc.Of(api.DryRunStoreSecretsCall), r.deployer("blog"), "good"), "exit 5")
 	r.wantText("the same value", store("good"), "1 false []")
 	if now := strings.Count(r.log.String(), "secret set"); now != logged || logged == 0 {
 		t.Errorf("the audit log had %d changes, and has %d", logged, now)
@@ -47,11 +48,11 @@ func TestStoredSecretsChangeNoUnit(t *testing.T) {
 
 func TestNewInstanceTakesItsTemplatesSecrets(t *testing.T) {
 	r := newRig(t)
-	r.storeValue(api.StoreSecretsCall, r.client, "good")
+	r.storeValue(rpc.Of(api.StoreSecretsCall), r.client, "good")
 	template := releaseOf("web@.service", usesDB)
 	_, err := r.client.Apply(r.ctx, api.Apply{Files: template.Files, Changes: []api.Change{{Name: "web@.service", File: template.Units[0].File, Set: "shop"}}})
 	must(t, err)
-	r.storeValue(api.StoreSecretsCall, r.client, "bad")
+	r.storeValue(rpc.Of(api.StoreSecretsCall), r.client, "bad")
 	r.change(api.Change{Name: "web@1.service", Target: api.TargetLaunched})
 	r.wantText("its revisions", fmt.Sprint(r.unit("web@1.service").Secrets), "map[db:1]")
 }

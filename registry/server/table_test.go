@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
@@ -32,7 +33,7 @@ func TestIngressMachineFollowsTheTable(t *testing.T) {
 	r.routed("web.service", "", "shop.test", &registry.Backend{Port: 8080})
 	ctx, cancel := context.WithTimeout(r.ctx, 30*time.Second)
 	defer cancel()
-	next, stop := iter.Pull2(ingress.FollowCall.Lines(ctx, r.as(pki.Machine, string(machineB)), api.None{}, "follow"))
+	next, stop := iter.Pull2(rpc.Lines(ctx, r.as(pki.Machine, string(machineB)), ingress.FollowCall, api.None{}, "follow"))
 	defer stop()
 	expect := func(want string) {
 		t.Helper()

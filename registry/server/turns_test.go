@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -77,11 +78,11 @@ func (r *rig) giveText(name unit.Name, text string) unit.Hash {
 func TestTurns_SecretsAndImagesAreThoseOfTheRequest(t *testing.T) {
 	r := busyRig(t)
 	r.pushApp("shop", 1)
-	r.storeValue(api.StoreSecretsCall, r.client, "own")
+	r.storeValue(rpc.Of(api.StoreSecretsCall), r.client, "own")
 	must(t, r.beginRelease(r.client, releaseOf("shop-web.service", runsApp+"Secret=db\n")))
 	r.pushApp("shop", 2)
 	for i := range 20 {
-		r.storeValue(api.StoreSecretsCall, r.client, fmt.Sprint("later", i))
+		r.storeValue(rpc.Of(api.StoreSecretsCall), r.client, fmt.Sprint("later", i))
 	}
 	_, units := r.nextTurn()
 	if web := units["shop-web.service"]; web.Secrets["db"] != 1 || web.Images["app:1"] != pushedDigest(1) {

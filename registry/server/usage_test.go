@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
@@ -31,9 +32,9 @@ func (f fakePast) Past(q usage.Query) (past usage.Past) {
 	return past
 }
 
-func (r *rig) past(client *api.Client, call api.Call[api.None, usage.Past]) string {
+func (r *rig) past(client *api.Client, call rpc.Call[api.None, usage.Past]) string {
 	r.t.Helper()
-	past, err := call.Do(r.ctx, client, api.None{})
+	past, err := rpc.Do(r.ctx, client, call, api.None{})
 	must(r.t, err)
 	var lines []string
 	for _, s := range past.Series {
@@ -49,14 +50,14 @@ func TestPastIsThatOfAllMachines(t *testing.T) {
 	r.withB()
 	r.machine(registry.MachineID(strings.Repeat("d", 32)), "delta", "127.0.0.1:1")
 
-	got := r.past(r.as(pki.Viewer, "vera"), usage.PastCall.With("since", "2h").With("name", "web.service"))
+	got := r.past(r.as(pki.Viewer, "vera"), rpc.With(rpc.With(usage.PastCall, "since", "2h"), "name", "web.service"))
 	for _, want := range []string{"web.service alpha 2h 33333; web.service beta 2h 33333; machine ", "machine delta: "} {
 		if !strings.Contains(got, want) || strings.Contains(got, "db.service") {
 			t.Errorf("got %s\nwant %s", got, want)
 		}
 	}
 	for _, bad := range [][2]string{{"since", "25h"}, {"since", "-1h"}, {"since", "soon"}, {"samples", "0"}, {"name", "[a"}} {
-		if _, err := usage.PastCall.With(bad[0], bad[1]).Do(r.ctx, r.client, api.None{}); api.ExitCode(err) != api.ExitUsage {
+		if _, err := rpc.Do(r.ctx, r.client, rpc.With(usage.PastCall, bad[0], bad[1]), api.None{}); api.ExitCode(err) != api.ExitUsage {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}
@@ -69,7 +70,7 @@ func TestDeployerSeesThePastOfItsUnitsSinceTheirSubmission(t *testing.T) {
 	if got := r.past(ci, usage.PastCall); !strings.HasPrefix(got, string(ownUnit)+" alpha 2h ") || strings.Contains(got, planted) {
 		t.Errorf("all units: %s", got)
 	}
-	if got := r.past(ci, usage.PastCall.With("name", string(otherUnit))); got != "" {
+	if got := r.past(ci, rpc.With(usage.PastCall, "name", string(otherUnit))); got != "" {
 		t.Errorf("a unit of another set: %s", got)
 	}
 }
@@ -126,10 +127,10 @@ func TestPastInALargeClusterAsksOnlyTheUnitsMachines(t *testing.T) {
 		r.observe(m, "all.service", "active", "running")
 	}
 	want := "web.service alpha 24h 100000; machines that the units have left are not asked in a cluster of more than 100 machines"
-	if got := r.past(r.client, usage.PastCall.With("name", "web.service")); got != want {
+	if got := r.past(r.client, rpc.With(usage.PastCall, "name", "web.service")); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
-	got := r.past(r.client, usage.PastCall.With("name", "all.service"))
+	got := r.past(r.client, rpc.With(usage.PastCall, "name", "all.service"))
 	if !strings.Contains(got, "only 1000 of the units' 1200 machines are asked") || !strings.HasSuffix(got, "and 980 more") {
 		t.Errorf("a unit on all machines: %s", got)
 	}

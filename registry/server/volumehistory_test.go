@@ -15,6 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 	"github.com/clusterd/clusterd/registry/volume/history"
@@ -111,11 +112,11 @@ func TestSnapshotsAreExportedAndDeletedWhereTheyAre(t *testing.T) {
 	r := historyRig(t, primary, standby)
 	for name, want := range map[string]string{manualName: "beta", keptName: "gamma"} {
 		var archive strings.Builder
-		export := api.ExportVolumeSnapshotCall.At("rows").At(name)
-		if _, err := export.Copy(r.ctx, r.as(pki.Operator, "ann"), api.None{}, &archive); err == nil {
+		export := rpc.Of(api.ExportVolumeSnapshotCall.At("rows").At(name))
+		if _, err := rpc.Copy(r.ctx, r.as(pki.Operator, "ann"), export, api.None{}, &archive); err == nil {
 			t.Errorf("an operator has exported %s", name)
 		}
-		if _, err := export.Copy(r.ctx, r.client, api.None{}, &archive); err != nil || archive.String() != want+" db "+name+" rows\n" {
+		if _, err := rpc.Copy(r.ctx, r.client, export, api.None{}, &archive); err != nil || archive.String() != want+" db "+name+" rows\n" {
 			t.Errorf("the export of %s is %q, %v", name, &archive, err)
 		}
 		_, err := api.DeleteVolumeSnapshotCall.At("rows").At(name).Do(r.ctx, r.client, api.None{})

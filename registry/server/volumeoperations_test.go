@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/volumes"
@@ -108,7 +109,7 @@ func importRows() volumeop.Request {
 // begin returns once the unit has stopped. Its machine has carried out any later change, too.
 func (r operationRig) begin(request volumeop.Request) {
 	r.t.Helper()
-	_, err := volumeop.BeginCall.At("op-1").Do(r.ctx, r.client, request)
+	_, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-1"), request)
 	must(r.t, err)
 	r.reaches(volumeop.Stop)
 	r.put(registry.ObservedKey(machineB, "db.service"), &registry.Observed{Load: "loaded", Active: "inactive", Generation: 99, Incarnation: "boot-" + string(machineB)})
@@ -120,7 +121,7 @@ func (r operationRig) until(holds func(volumeop.Operation) bool) (o volumeop.Ope
 	ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
 	defer cancel()
 	for o.ID == "" || !holds(o) {
-		next, err := volumeop.GetCall.At("op-1").With("revision", fmt.Sprint(o.Revision)).Do(ctx, r.client, api.None{})
+		next, err := rpc.Do(ctx, r.client, rpc.With(rpc.At(volumeop.GetCall, "op-1"), "revision", fmt.Sprint(o.Revision)), api.None{})
 		if err != nil {
 			r.t.Fatalf("%v; last seen: %+v", err, o)
 		}
@@ -168,7 +169,7 @@ func TestNextControllerFindsTheCopyThatHasArrived(t *testing.T) {
 		request.Move.Keep = keep
 		r.begin(request)
 		<-r.gamma.busy
-		if again, err := volumeop.BeginCall.At("op-2").Do(r.ctx, r.client, request); again.ID != "op-1" {
+		if again, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-2"), request); again.ID != "op-1" {
 			t.Errorf("the repeated command gets %+v, %v", again, err)
 		}
 		r.stopOperations()
@@ -184,7 +185,7 @@ func TestNextControllerFindsTheCopyThatHasArrived(t *testing.T) {
 func TestMoveLeavesTheTargetsOwnVolumeAlone(t *testing.T) {
 	r := newOperationRig(t)
 	r.put(registry.VolumeKey(machineC, "rows"), &registry.Volume{})
-	_, err := volumeop.BeginCall.At("op-1").Do(r.ctx, r.client, moveRows())
+	_, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-1"), moveRows())
 	must(t, err)
 	if r.reaches(volumeop.Failed); !r.gamma.has("rows") || r.unit("db.service").Generation != 1 {
 		t.Errorf("the target has it: %v; the unit is %v", r.gamma.has("rows"), r.unit("db.service"))
@@ -198,9 +199,11 @@ func TestImportWithoutItsClient(t *testing.T) {
 	archive, more := io.Pipe()
 	defer more.Close()
 	var sending sync.WaitGroup
-	sending.Go(func() { _ = api.SendArchive(ctx, r.client, volumeop.FeedCall.At("op-1"), api.None{}, archive) })
+	sending.Go(func() {
+		_ = api.SendArchive(ctx, r.client, rpc.Public(rpc.At(volumeop.FeedCall, "op-1")), api.None{}, archive)
+	})
 	<-r.beta.busy
-	if api.SendArchive(r.ctx, r.client, volumeop.FeedCall.At("op-1"), api.None{}, strings.NewReader("x")) == nil {
+	if api.SendArchive(r.ctx, r.client, rpc.Public(rpc.At(volumeop.FeedCall, "op-1")), api.None{}, strings.NewReader("x")) == nil {
 		t.Error("a second archive was taken")
 	}
 	kill()
@@ -214,7 +217,7 @@ func TestOneOfConcurrentOperationsBegins(t *testing.T) {
 	var asking sync.WaitGroup
 	for i := range 8 {
 		asking.Go(func() {
-			if _, err := volumeop.BeginCall.At(fmt.Sprint("op-", i)).Do(r.ctx, r.client, importRows()); err == nil {
+			if _, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, fmt.Sprint("op-", i)), importRows()); err == nil {
 				begun.Add(1)
 			}
 		})
@@ -251,7 +254,7 @@ func TestRefusedOperations(t *testing.T) {
 		"a plain volume's snapshot": {r.client, "op-1", volumeop.Request{Restores: []api.VolumeRestore{{Volumes: rows}}}, api.ExitFailed},
 		"a unit that may not stop":  {r.client, "op-1", volumeop.Request{Volumes: rows, Move: move}, api.ExitFailed},
 	} {
-		if _, err := volumeop.BeginCall.At(c.id).Do(r.ctx, c.client, c.request); api.ExitCode(err) != c.exit {
+		if _, err := rpc.Do(r.ctx, c.client, rpc.At(volumeop.BeginCall, c.id), c.request); api.ExitCode(err) != c.exit {
 			t.Errorf("%s: %v, want exit code %d", name, err, c.exit)
 		}
 	}

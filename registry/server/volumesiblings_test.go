@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
@@ -44,7 +45,7 @@ func TestReplacingSomeVolumesOfAUnit(t *testing.T) {
 			if tt.request.Backup != nil {
 				r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows", "wal"}, Unused: tt.unused, Copies: 1, Started: true, Primary: string(machineB), Backup: &registry.BackupOrder{Secret: "backup"}})
 			}
-			o, err := volumeop.BeginCall.At("op-1").Do(r.ctx, r.client, tt.request)
+			o, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-1"), tt.request)
 			if got := fmt.Sprintf("%d parts, stops %v, notes %v: %v", len(o.Parts), o.Stops, o.Notes, err); !strings.Contains(got, tt.want) {
 				t.Errorf("got  %s\nwant %s", got, tt.want)
 			}

@@ -10,13 +10,14 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
 // wantPhases compares the phases of all operations, the oldest first.
 func (r operationRig) wantPhases(want string) {
 	r.t.Helper()
-	list, err := volumeop.ListCall.Do(r.ctx, r.client, api.None{})
+	list, err := rpc.Do(r.ctx, r.client, volumeop.ListCall, api.None{})
 	must(r.t, err)
 	var phases []string
 	for _, o := range list.Operations {
@@ -111,7 +112,7 @@ func TestRestoreOfOneSnapshotVolumeIsRefusedWithStop(t *testing.T) {
 	r := newRestoreRig(t, "running")
 	request := volumeop.Request{Stop: true,
 		Restores: []api.VolumeRestore{{Volumes: []string{"rows"}, Snapshot: manualName}}}
-	_, err := volumeop.BeginCall.At("op-1").Do(r.ctx, r.client, request)
+	_, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-1"), request)
 	if !strings.Contains(fmt.Sprint(err), "clusterctl volume restore rows wal --at "+manualName+" --stop") {
 		t.Errorf("got %v", err)
 	}

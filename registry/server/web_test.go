@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/session"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -40,7 +41,7 @@ func withPage(t *testing.T, r *rig) pageRig {
 
 func (r pageRig) link(person *api.Client) string {
 	r.t.Helper()
-	link, err := session.LinkCall.Do(r.ctx, person, api.None{})
+	link, err := rpc.Do(r.ctx, person, session.LinkCall, api.None{})
 	if err != nil || link.Host != "page.test" {
 		r.t.Fatalf("the link is %+v, %v", link, err)
 	}
@@ -48,7 +49,7 @@ func (r pageRig) link(person *api.Client) string {
 }
 
 func (r pageRig) redeem(code string) (*api.Client, error) {
-	begun, err := session.BeginCall.Do(r.ctx, r.page.WithToken(code), api.None{})
+	begun, err := rpc.Do(r.ctx, r.page.WithToken(code), session.BeginCall, api.None{})
 	return r.page.WithToken(begun.Token), err
 }
 
@@ -60,7 +61,7 @@ func (r pageRig) logIn(person *api.Client) *api.Client {
 }
 
 func (r pageRig) isRefused(browser *api.Client) bool {
-	_, err := overview.CallerCall.Do(r.ctx, browser, api.None{})
+	_, err := rpc.Do(r.ctx, browser, overview.CallerCall, api.None{})
 	return api.ExitCode(err) == api.ExitRefused
 }
 
@@ -116,12 +117,12 @@ func TestWebLinkOnlyToThePage(t *testing.T) {
 	} {
 		r := withPage(t, newRig(t))
 		change(r)
-		if link, err := session.LinkCall.Do(r.ctx, r.client, api.None{}); err != nil || link != (session.Link{}) {
+		if link, err := rpc.Do(r.ctx, r.client, session.LinkCall, api.None{}); err != nil || link != (session.Link{}) {
 			t.Errorf("%s gets the link %+v, %v", name, link, err)
 		}
 	}
 	r := withPage(t, newRig(t))
-	if _, err := session.LinkCall.Do(r.ctx, r.as(pki.Machine, string(machineB)), api.None{}); api.ExitCode(err) != api.ExitRefused {
+	if _, err := rpc.Do(r.ctx, r.as(pki.Machine, string(machineB)), session.LinkCall, api.None{}); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("a machine asks for a link: %v", err)
 	}
 }
@@ -132,7 +133,7 @@ func TestWebSessionEnds(t *testing.T) {
 			_, err := r.as(pki.Admin, "boss").RevokeOperator(r.ctx, "ada")
 			must(r.t, err)
 		},
-		"logged out": func(r pageRig, browser *api.Client) { must(r.t, session.EndCall.Send(r.ctx, browser, api.None{})) },
+		"logged out": func(r pageRig, browser *api.Client) { must(r.t, rpc.Send(r.ctx, browser, session.EndCall, api.None{})) },
 		"renamed":    func(r pageRig, _ *api.Client) { r.routed(session.Unit, session.Set, "other.test", nil) },
 		"expired":    func(r pageRig, _ *api.Client) { r.clock.move(session.SessionHours * time.Hour); r.alive(machineA) },
 		"published anew": func(r pageRig, _ *api.Client) {
@@ -150,7 +151,7 @@ func TestWebSessionEnds(t *testing.T) {
 			browser, other := r.logIn(r.as(pki.Viewer, "ada")), r.logIn(r.as(pki.Viewer, "bob"))
 			lines := make(chan error, 1000)
 			go func() {
-				for _, err := range overview.ChangesCall.Lines(r.ctx, browser, api.None{}, "follow") {
+				for _, err := range rpc.Lines(r.ctx, browser, overview.ChangesCall, api.None{}, "follow") {
 					lines <- err
 				}
 			}()
@@ -196,9 +197,9 @@ func TestWebSessionRights(t *testing.T) {
 		"an admin restarts":          {apply(admin, restart), 0},
 		"an admin drains":            {admin.SetMachine(r.ctx, "alpha", api.SettingsChange{Drain: &yes}), 0},
 		"a deployer restarts":        {apply(deployer, restart), 0},
-		"an admin keeps a release":   {problems.RepairCall.Send(r.ctx, admin, problems.Repair{Set: "shop"}), 0},
-		"a viewer keeps a release":   {problems.RepairCall.Send(r.ctx, viewer, problems.Repair{Set: "shop"}), api.ExitRefused},
-		"an admin awaits guards":     {ingress.ConfirmCall.Send(r.ctx, admin, api.None{}), 0},
+		"an admin keeps a release":   {rpc.Send(r.ctx, admin, problems.RepairCall, problems.Repair{Set: "shop"}), 0},
+		"a viewer keeps a release":   {rpc.Send(r.ctx, viewer, problems.RepairCall, problems.Repair{Set: "shop"}), api.ExitRefused},
+		"an admin awaits guards":     {rpc.Send(r.ctx, admin, ingress.ConfirmCall, api.None{}), 0},
 		"a viewer restarts":          {apply(viewer, restart), api.ExitRefused},
 		"a deployer drains":          {deployer.SetMachine(r.ctx, "alpha", api.SettingsChange{Drain: &yes}), api.ExitRefused},
 		"a deployer reads elsewhere": {readUnit(r, deployer, otherUnit), api.ExitUnknown},
@@ -208,7 +209,7 @@ func TestWebSessionRights(t *testing.T) {
 		"destroy":                    {apply(admin, api.Change{Name: ownUnit, Target: api.TargetGone}), api.ExitRefused},
 		"metadata":                   {admin.SetMachine(r.ctx, "alpha", api.SettingsChange{Unset: []string{"a"}}), api.ExitRefused},
 		"a new release":              {api.ReleaseCall.At("shop").Send(r.ctx, admin, api.ReleaseRequest{}), api.ExitRefused},
-		"another link":               {session.LinkCall.Send(r.ctx, admin, api.None{}), api.ExitRefused},
+		"another link":               {rpc.Send(r.ctx, admin, session.LinkCall, api.None{}), api.ExitRefused},
 		"a command":                  {api.ExecCall.At(string(ownUnit)).Send(r.ctx, admin, api.Exec{Argv: []string{"id"}}), api.ExitRefused},
 		"secrets":                    {api.SecretsCall.Send(r.ctx, admin, api.None{}), api.ExitRefused},
 		"a snapshot":                 {api.SnapshotCall.Send(r.ctx, admin, api.None{}), api.ExitRefused},
@@ -237,7 +238,7 @@ func TestChangesSayWhileTheRegistryIsSilent(t *testing.T) {
 	r := impatientRig(t)
 	stale := make(chan bool, 1000)
 	go func() {
-		for change, err := range overview.ChangesCall.Lines(r.ctx, r.client, api.None{}, "follow") {
+		for change, err := range rpc.Lines(r.ctx, r.client, overview.ChangesCall, api.None{}, "follow") {
 			if err == nil {
 				stale <- change.Stale
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/worker"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -25,7 +26,7 @@ func newWorkerRig(t *testing.T) *rig {
 
 func (r *rig) workerToken() string {
 	r.t.Helper()
-	reply, err := worker.TokenCall.Do(r.ctx, r.client, api.TokenRequest{})
+	reply, err := rpc.Do(r.ctx, r.client, worker.TokenCall, api.TokenRequest{})
 	must(r.t, err)
 	return reply.Token
 }
@@ -72,7 +73,7 @@ func TestWorkerCertificateNeverGetsTheKeys(t *testing.T) {
 	id := pki.Identity{Cluster: testCluster, Role: pki.Machine, Name: string(machineB), Worker: true}
 	client := r.dial("https://"+r.tcp, credentialsOf(t, r.authority, id).ClientTLS())
 	own, csr := selfSigned(t)
-	r.wantBeginning("the keys", exitAndError(calls.ControlCredentialsCall.Do(r.ctx, client, api.ControlRequest{CSR: csr})), "5 control credentials")
+	r.wantBeginning("the keys", exitAndError(rpc.Do(r.ctx, client, calls.ControlCredentialsCall, api.ControlRequest{CSR: csr})), "5 control credentials")
 	renewed, err := api.RenewCall.Do(r.ctx, client, api.RenewRequest{CSR: csr})
 	must(t, err)
 	r.wantWorker(renewed.Certificate)
@@ -82,7 +83,7 @@ func TestWorkerCertificateNeverGetsTheKeys(t *testing.T) {
 		cert, err := r.authority.Issue(own.Leaf.PublicKey, id, nil, r.clock.now().Add(issued))
 		must(t, err)
 		token, _ := pki.ParseToken(text)
-		return calls.JoinCall.Do(r.ctx, stranger, api.JoinRequest{Secret: token.Secret, Machine: machineB,
+		return rpc.Do(r.ctx, stranger, calls.JoinCall, api.JoinRequest{Secret: token.Secret, Machine: machineB,
 			Hostname: "beta", Address: "192.0.2.2", CSR: csr, Certificate: pki.EncodeCertificate(cert)})
 	}
 	const expired = -2 * pki.Validity

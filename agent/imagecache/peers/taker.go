@@ -22,6 +22,7 @@ import (
 	"github.com/clusterd/clusterd/agent/linux/diskspace"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -198,7 +199,7 @@ func (x *Exchange) takeFrom(ctx context.Context, p *pull, source api.ImageSource
 	defer cancel(nil)
 	watchdog := time.AfterFunc(answerMax, func() { cancel(errors.New("it has stopped answering")) })
 	defer watchdog.Stop()
-	offer, err := calls.LocalImageOfferCall.Do(ctx, client, api.ImageName{Image: ref.String()})
+	offer, err := rpc.Do(ctx, client, calls.LocalImageOfferCall, api.ImageName{Image: ref.String()})
 	switch {
 	case err != nil:
 		return cmp.Or(context.Cause(ctx), err)
@@ -224,7 +225,7 @@ func (x *Exchange) takeFrom(ctx context.Context, p *pull, source api.ImageSource
 		return err
 	}
 	watchdog.Reset(answerMax)
-	res, err := calls.LocalImageParcelCall.Open(ctx, client, api.ImageLayers{Image: ref.String(), Layers: x.lacking(contents.DiffIDs)})
+	res, err := rpc.Open(ctx, client, calls.LocalImageParcelCall, api.ImageLayers{Image: ref.String(), Layers: x.lacking(contents.DiffIDs)})
 	if err != nil && api.IDOf(err) == api.IDOf(errBusy()) {
 		return waiting{err.Error(), 1}
 	} else if err != nil {

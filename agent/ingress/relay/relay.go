@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/lib/silence"
 )
@@ -124,9 +125,9 @@ func (r *Relay) open(ctx context.Context, call *http.Request) (res *http.Respons
 	}
 	spec := api.Spec{Method: call.Method, Path: prefix + path}
 	if len(body) == 0 {
-		res, err = api.Call[api.None, api.None](spec).Open(ctx, client, api.None{})
+		res, err = rpc.Open(ctx, client, rpc.Call[api.None, api.None](spec), api.None{})
 	} else {
-		res, err = api.Call[json.RawMessage, api.None](spec).Open(ctx, client, body)
+		res, err = rpc.Open(ctx, client, rpc.Call[json.RawMessage, api.None](spec), body)
 	}
 	return res, client, err
 }

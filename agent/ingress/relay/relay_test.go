@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -79,7 +80,7 @@ func TestSilentStreamEndsAndTheNextIsElsewhere(t *testing.T) {
 	defer cancel()
 	var got []string
 	for range 2 {
-		for table, err := range ingress.FollowCall.Lines(ctx, client, api.None{}, "follow") {
+		for table, err := range rpc.Lines(ctx, client, ingress.FollowCall, api.None{}, "follow") {
 			if got = append(got, fmt.Sprint(table.Revision, " ", err)); table.Revision == 2 {
 				break
 			}

@@ -23,6 +23,7 @@ import (
 	"github.com/clusterd/clusterd/agent/network/own"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	calls "github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/network/reach"
@@ -131,7 +132,7 @@ func (m *Machine) Try(ctx context.Context, round int) (reach.Report, error) {
 		}
 		ctx, cancel := context.WithTimeout(ctx, pathtest.CallMax+2*greetMax)
 		defer cancel()
-		return reach.CallbackCall.Do(ctx, witness, c)
+		return rpc.Do(ctx, witness, reach.CallbackCall, c)
 	})
 }
 
@@ -158,7 +159,7 @@ func (m *Machine) seenAs(ctx context.Context, peer netip.AddrPort) netip.Addr {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, greetMax)
 	defer cancel()
-	called, _ := reach.CallbackCall.Do(ctx, client, reach.Callback{}) // a failure leaves no address
+	called, _ := rpc.Do(ctx, client, reach.CallbackCall, reach.Callback{}) // a failure leaves no address
 	if called.From == m.Address || machine.Has(called.From) {
 		return netip.Addr{}
 	}
@@ -172,7 +173,7 @@ func (m *Machine) greet(ctx context.Context, peer netip.AddrPort) (*api.Client, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, greetMax)
 	defer cancel()
-	if _, err := reach.CallbackCall.Do(ctx, client, reach.Callback{Address: m.Address}); err != nil {
+	if _, err := rpc.Do(ctx, client, reach.CallbackCall, reach.Callback{Address: m.Address}); err != nil {
 		client.Close()
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/service/proxy/clients"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/evidence"
 	"github.com/clusterd/clusterd/registry/ingress/traffic"
@@ -38,7 +39,7 @@ func (p *Proxy) Control(retiring func() []*api.Client) *http.ServeMux {
 		}
 		w.WriteHeader(http.StatusNoContent)
 	}
-	waitFor := func(call api.Call[ingress.InstanceID, api.None], wait func(context.Context, ingress.InstanceID) bool) {
+	waitFor := func(call rpc.Call[ingress.InstanceID, api.None], wait func(context.Context, ingress.InstanceID) bool) {
 		handle(api.Spec(call), func(w http.ResponseWriter, r *http.Request) {
 			var c ingress.InstanceID
 			if err := json.NewDecoder(r.Body).Decode(&c); err != nil {
@@ -47,7 +48,7 @@ func (p *Proxy) Control(retiring func() []*api.Client) *http.ServeMux {
 			}
 			ctx, cancel := context.WithTimeout(r.Context(), p.limits.drain)
 			defer cancel()
-			everywhere(w, func() bool { return wait(ctx, c) }, func(other *api.Client) error { return call.Send(ctx, other, c) })
+			everywhere(w, func() bool { return wait(ctx, c) }, func(other *api.Client) error { return rpc.Send(ctx, other, call, c) })
 		})
 	}
 	waitFor(ingress.WithdrawnCall, p.withdrawn)
@@ -65,7 +66,7 @@ func (p *Proxy) Control(retiring func() []*api.Client) *http.ServeMux {
 			return true
 		}
 		everywhere(w, here, func(other *api.Client) error {
-			return ingress.ShedCall.At(address.String()).Send(ctx, other, api.None{})
+			return rpc.Send(ctx, other, rpc.At(ingress.ShedCall, address.String()), api.None{})
 		})
 	})
 	handle(api.Spec(evidence.ProxyCall), func(w http.ResponseWriter, r *http.Request) {

@@ -15,19 +15,20 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
-func (r *rig) ask(call api.Call[ingress.InstanceID, api.None], i ingress.Instance) <-chan error {
-	return later(func() error { return call.Send(r.Context(), r.control, i.InstanceID) })
+func (r *rig) ask(call rpc.Call[ingress.InstanceID, api.None], i ingress.Instance) <-chan error {
+	return later(func() error { return rpc.Send(r.Context(), r.control, call, i.InstanceID) })
 }
 
 // wantPending checks that a call doesn't return by itself.
-func (r *rig) wantPending(call api.Call[ingress.InstanceID, api.None], i ingress.Instance) {
+func (r *rig) wantPending(call rpc.Call[ingress.InstanceID, api.None], i ingress.Instance) {
 	r.Helper()
 	ctx, cancel := context.WithTimeout(r.Context(), 300*time.Millisecond)
 	defer cancel()
-	if call.Send(ctx, r.control, i.InstanceID) == nil {
+	if rpc.Send(ctx, r.control, call, i.InstanceID) == nil {
 		r.Errorf("%s has returned", call.Path)
 	}
 }
@@ -114,7 +115,7 @@ func TestShedLosesNoRequest(t *testing.T) {
 	shop, arrived, release := r.holding("shop")
 	r.route(routes{"shop.test": {r.streaming()}, "app.test": {shop}})
 	shed := func(address string) error {
-		return ingress.ShedCall.At(address).Send(t.Context(), r.control, api.None{})
+		return rpc.Send(t.Context(), r.control, rpc.At(ingress.ShedCall, address), api.None{})
 	}
 	ws, _ := r.webSocket()
 	r.check(shed("192.0.2.1"))
@@ -191,7 +192,7 @@ func TestSavedTableIsServedAtTheStart(t *testing.T) {
 	again := startRig(t, inDir)
 	again.until("it has routes", func() bool { return again.p.Status().Revision == r.revision })
 	again.want(receive(again, again.start("GET", "/", "")), "200 shop /")
-	status, err := ingress.StatusCall.Do(t.Context(), again.control, api.None{})
+	status, err := rpc.Do(t.Context(), again.control, ingress.StatusCall, api.None{})
 	if err != nil || status.Silent == 0 {
 		t.Errorf("without a control machine, the status is %+v, %v", status, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -69,7 +70,7 @@ type follower struct {
 // follow makes one call. It hangs up on an older table, so that another control machine may answer.
 func (f *follower) follow(ctx context.Context) error {
 	p := f.p
-	for table, err := range ingress.FollowCall.Lines(ctx, p.Relay, api.None{}, "follow the routes") {
+	for table, err := range rpc.Lines(ctx, p.Relay, ingress.FollowCall, api.None{}, "follow the routes") {
 		if err != nil {
 			return err
 		}
@@ -102,7 +103,7 @@ func (f *follower) owesReport(held, next *ingress.Table) bool {
 func (f *follower) reportAndFollow(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, reportWait)
 	defer cancel()
-	receipt, err := ingress.ReportAccessRulesCall.Do(bounded, f.p.Relay, f.p.routing.Load().table.AccessRuleReport())
+	receipt, err := rpc.Do(bounded, f.p.Relay, ingress.ReportAccessRulesCall, f.p.routing.Load().table.AccessRuleReport())
 	if err != nil {
 		return err
 	}

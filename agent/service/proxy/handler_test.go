@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -166,7 +167,7 @@ func TestRequestsAreLoggedAndCounted(t *testing.T) {
 	}
 	metrics := func() string {
 		var text strings.Builder
-		_, err := ingress.MetricsCall.Copy(t.Context(), r.control, api.None{}, &text)
+		_, err := rpc.Copy(t.Context(), r.control, ingress.MetricsCall, api.None{}, &text)
 		r.check(err)
 		return text.String()
 	}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -208,7 +209,7 @@ func TestTCP_WhatEndsAConnection(t *testing.T) {
 		"its route gets confirm=":  func(r tcpRig, a program) { r.routeTo(confirmedIn(1), a.Instance) },
 		"its guard can't be known": func(r tcpRig, a program) { r.routeTo(ingress.Route{Refused: "lost"}, a.Instance) },
 		"its floating address leaves": func(r tcpRig, _ program) {
-			r.check(ingress.ShedCall.At("127.0.0.1").Send(r.Context(), r.control, api.None{}))
+			r.check(rpc.Send(r.Context(), r.control, rpc.At(ingress.ShedCall, "127.0.0.1"), api.None{}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

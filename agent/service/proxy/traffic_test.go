@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/agent/service/proxy/confirmwait"
 	"github.com/clusterd/clusterd/agent/volume/replica/confirm"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/traffic"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -26,7 +27,7 @@ func TestTrafficCountsServerErrors(t *testing.T) {
 		call(r.h1, "GET", "https://shop.test"+path, "")
 	}
 	r.until("the requests are counted", func() bool {
-		counted, err := traffic.ProxyCall.Do(t.Context(), r.control, api.None{})
+		counted, err := rpc.Do(t.Context(), r.control, traffic.ProxyCall, api.None{})
 		r.check(err)
 		text := fmt.Sprint(len(counted.Routes))
 		for _, name := range []string{"shop.test", "shop.test/broken", "shop.test/missing"} {

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // openRepository returns a volume's repository, ready to be written to.
@@ -45,7 +46,7 @@ func (d *dataset) openRepository(ctx context.Context, o order, volume string, re
 func (k *replicator) reportSighting(ctx context.Context, s repository.Sighting) (repository.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*answerMax)
 	defer cancel()
-	answer, err := repository.SightCall.Do(ctx, k.control, s)
+	answer, err := rpc.Do(ctx, k.control, repository.SightCall, s)
 	return k.settleSighting(s, answer, err)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
 	"github.com/clusterd/clusterd/registry/calls/credential"
 	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setbackup"
 	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
@@ -58,7 +59,7 @@ func (k *replicator) callRoutes() http.Handler {
 }
 
 // handle binds a call about a {dataset} to its handler, which is called without the dataset's lock.
-func handle[In, Out any](k *replicator, routes *http.ServeMux, call api.Call[In, Out], answer func(*dataset, context.Context, In) (Out, error)) {
+func handle[In, Out any](k *replicator, routes *http.ServeMux, call rpc.Call[In, Out], answer func(*dataset, context.Context, In) (Out, error)) {
 	bind(routes, call, func(r *http.Request, in In) (out Out, err error) {
 		d := k.find(r.PathValue("dataset"))
 		if d == nil {
@@ -69,7 +70,7 @@ func handle[In, Out any](k *replicator, routes *http.ServeMux, call api.Call[In,
 }
 
 // bind serves a call with JSON in both directions.
-func bind[In, Out any](routes *http.ServeMux, call api.Call[In, Out], answer func(*http.Request, In) (Out, error)) {
+func bind[In, Out any](routes *http.ServeMux, call rpc.Call[In, Out], answer func(*http.Request, In) (Out, error)) {
 	routes.HandleFunc(call.Method+" "+api.PathPrefix+call.Path, func(w http.ResponseWriter, r *http.Request) {
 		var in In
 		var out Out

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setbackup"
 )
 
@@ -19,7 +20,7 @@ func (s *setRig) backUpLast(volume string, secret []byte, ifChanged bool) error 
 		Repositories: map[string]lastbackup.Repository{volume: {Secret: "far", Value: secret}},
 	}
 	primary := api.Within("holder", s.primary(volume).replicator.callRoutes())
-	_, err := lastbackup.LocalCall.At(volume).Do(s.Context(), primary, order)
+	_, err := rpc.Do(s.Context(), primary, rpc.At(lastbackup.LocalCall, volume), order)
 	return err
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setbackup"
 )
 
@@ -93,7 +94,7 @@ func (d *dataset) askForRound(ctx context.Context, due bool) {
 	d.replicator.workers.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, setbackup.RoundMax)
 		defer cancel()
-		answer, err := setbackup.BeginCall.Do(ctx, d.replicator.control, question)
+		answer, err := rpc.Do(ctx, d.replicator.control, setbackup.BeginCall, question)
 		defer hook.Signal(d.wake)
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -288,7 +289,7 @@ func (d *dataset) removeSentParts() (failed error) {
 
 // completeBackups returns the IDs of a volume's backups that the rest of its set has, too.
 func (k *replicator) completeBackups(ctx context.Context, volume string) ([]string, error) {
-	complete, err := setbackup.CompleteCall.Do(ctx, k.control, setbackup.Question{Volume: volume})
+	complete, err := rpc.Do(ctx, k.control, setbackup.CompleteCall, setbackup.Question{Volume: volume})
 	if err != nil {
 		return nil, fmt.Errorf("find the complete backups of the set of %s: %w", volume, err)
 	}

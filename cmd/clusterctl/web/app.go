@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/registry/status/overview"
@@ -65,7 +66,7 @@ func openApp(v *visit) func() (page, error) {
 		} else if len(list.Units)+len(set.Releases) == 0 {
 			return page{}, api.NotFound("there is no application %s; the overview lists them", name)
 		}
-		routes, err := ingress.ListCall.Do(ctx, v.client, api.None{})
+		routes, err := rpc.Do(ctx, v.client, ingress.ListCall, api.None{})
 		if err != nil {
 			return page{}, err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/journalcmd"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/registry/status/overview"
@@ -44,7 +45,7 @@ func openOverview(v *visit) func() (page, error) {
 	uses := watchSetUse(v)
 	moves := watchMoves(v)
 	return func() (page, error) {
-		o, err := overview.Call.Do(v.Context(), v.client, api.None{})
+		o, err := rpc.Do(v.Context(), v.client, overview.Call, api.None{})
 		if err != nil {
 			return page{}, err
 		}
@@ -76,7 +77,7 @@ func openOverview(v *visit) func() (page, error) {
 // watchSurvival returns a function for what the cluster survives.
 func watchSurvival(v *visit) func(survival.Request) survival.Report {
 	return slowly(v, 5*time.Second, func(ctx context.Context, request survival.Request) survival.Report {
-		report, _ := survival.Call.Do(ctx, v.client, request) // the page then makes no claim
+		report, _ := rpc.Do(ctx, v.client, survival.Call, request) // the page then makes no claim
 		return report
 	})
 }
@@ -128,8 +129,8 @@ func watchRooms(v *visit) func([]registry.MachineID) map[registry.MachineID]free
 		if len(ids) == 0 {
 			return nil
 		}
-		call := api.UsageCall.With("units", "no").With("machine", output.Map(ids, func(id registry.MachineID) string { return string(id) })...)
-		all, _ := call.Do(ctx, v.client, api.None{}) // the machines then show no figures
+		call := rpc.Of(api.UsageCall.With("units", "no").With("machine", output.Map(ids, func(id registry.MachineID) string { return string(id) })...))
+		all, _ := rpc.Do(ctx, v.client, call, api.None{}) // the machines then show no figures
 		now := map[registry.MachineID]freeResources{}
 		for _, u := range all {
 			if u.MemoryTotal > 0 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -29,15 +30,15 @@ func watchPast(v *visit) func(unit.Name) past {
 	if chosen.Day {
 		f.period = usage.Kept
 	}
-	call := usage.PastCall.With("since", f.period.String())
+	call := rpc.With(usage.PastCall, "since", f.period.String())
 	var reached time.Time
 	return slowly(v, 10*time.Second, func(ctx context.Context, name unit.Name) past {
-		used, err := call.With("name", cli.QuoteGlob(name)).Do(ctx, v.client, api.None{})
+		used, err := rpc.Do(ctx, v.client, rpc.With(call, "name", cli.QuoteGlob(name)), api.None{})
 		if err != nil {
 			used.Missing = []string{err.Error()}
 		}
 		if !chosen.OwnScale && time.Since(reached) > reachEach {
-			all, _ := call.With("samples", "1").Do(ctx, v.client, api.None{}) // without it, the chart has its own scale
+			all, _ := rpc.Do(ctx, v.client, rpc.With(call, "samples", "1"), api.None{}) // without it, the chart has its own scale
 			f.reach = highestOf(all.Series)
 			reached = time.Now()
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit/lib/lazy"
@@ -38,7 +39,7 @@ func openSite(v *visit) func() (page, error) {
 		if draw != nil {
 			return draw()
 		}
-		list, err := ingress.ListCall.Do(v.Context(), v.client, api.None{})
+		list, err := rpc.Do(v.Context(), v.client, ingress.ListCall, api.None{})
 		if err != nil {
 			return page{}, err
 		}

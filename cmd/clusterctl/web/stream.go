@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status/overview"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -53,7 +54,7 @@ func (s *site) newVisit(w http.ResponseWriter, r *http.Request) (*visit, error) 
 		return nil, err
 	}
 	v := &visit{Request: r, client: client, run: s.Run, wake: make(chan struct{}, 1), out: w}
-	v.caller, err = overview.CallerCall.Do(r.Context(), client, api.None{})
+	v.caller, err = rpc.Do(r.Context(), client, overview.CallerCall, api.None{})
 	return v, err
 }
 
@@ -89,7 +90,7 @@ func (s *site) stream(w http.ResponseWriter, r *http.Request, open opener) {
 
 func (v *visit) followChanges() error {
 	stale := false
-	for change, err := range overview.ChangesCall.Lines(v.Context(), v.client, api.None{}, "follow the cluster") {
+	for change, err := range rpc.Lines(v.Context(), v.client, overview.ChangesCall, api.None{}, "follow the cluster") {
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/traffic"
 )
@@ -34,7 +35,7 @@ type trafficWatch func(api.None) traffic.Report
 
 func watchTraffic(v *visit) trafficWatch {
 	return slowly(v, trafficPause, func(ctx context.Context, none api.None) traffic.Report {
-		report, _ := traffic.Call.Do(ctx, v.client, none) // without an answer, each count is unknown
+		report, _ := rpc.Do(ctx, v.client, traffic.Call, none) // without an answer, each count is unknown
 		return report
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status/overview"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -49,11 +50,11 @@ func (m *meter) measure(ctx context.Context, machines []registry.MachineID) map[
 	if len(machines) == 0 {
 		return nil
 	}
-	call := api.UsageCall
+	call := rpc.Of(api.UsageCall)
 	if len(machines) <= overview.MachinesMax && m.v.caller.May(api.MachinesCall.Allow) { // else it asks all
-		call = call.With("machine", output.Map(machines, func(id registry.MachineID) string { return string(id) })...)
+		call = rpc.With(call, "machine", output.Map(machines, func(id registry.MachineID) string { return string(id) })...)
 	}
-	answers, _ := call.Do(ctx, m.v.client, api.None{}) // the lists then show no figures
+	answers, _ := rpc.Do(ctx, m.v.client, call, api.None{}) // the lists then show no figures
 	return m.take(answers)
 }
 

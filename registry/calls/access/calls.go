@@ -1,19 +1,22 @@
 package access
 
-import "github.com/clusterd/clusterd/registry/api"
+import (
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
+)
 
 // The calls.
 var (
 	// RevokeCall revokes one certificate of a person.
-	RevokeCall = api.Call[api.None, Revoked]{
+	RevokeCall = rpc.Call[api.None, Revoked]{
 		Method: "DELETE", Path: "/operators/{operator}/certificates/{serial}", Allow: api.ForAdmins,
 		Audit: "operator's certificate revoked", Summary: "Revoke one certificate, by its serial number or a prefix",
 	}
-	SudoRulesCall = api.Call[api.None, SudoRules]{
+	SudoRulesCall = rpc.Call[api.None, SudoRules]{
 		Method: "GET", Path: "/sudo-rules", Allow: api.ForAdmins,
 		Summary: "The sudo rules with which users of machines reach the API without a password",
 	}
-	LocalSudoRulesCall = api.Call[api.None, SudoRules]{
+	LocalSudoRulesCall = rpc.Call[api.None, SudoRules]{
 		Method: "GET", Path: "/local/sudo-rules", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "This machine's sudo rules for the API",
 	}

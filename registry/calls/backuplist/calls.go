@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // ListMax is how long a machine works on a [LocalCall]. Its caller waits longer, to get restic's last error.
@@ -14,10 +15,10 @@ const ListMax = 23 * time.Second
 var (
 	// Call's parameters are optional. It is not for viewers,
 	// because it sends a secret to a machine.
-	Call = api.Call[api.None, List]{Method: "GET", Path: "/volume-backups", Query: "volume secret machine", Allow: api.ForOperators,
+	Call = rpc.Call[api.None, List]{Method: "GET", Path: "/volume-backups", Query: "volume secret machine", Allow: api.ForOperators,
 		Summary: "The backups of volumes, as their repositories list them"}
 	// LocalCall needs no dataset on the machine.
-	LocalCall = api.Call[Repository, List]{Method: "POST", Path: "/local/volume-backups", Allow: api.ForControl, Scope: api.EachMachine,
+	LocalCall = rpc.Call[Repository, List]{Method: "POST", Path: "/local/volume-backups", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "List the backups in a repository, as this machine reaches it"}
 )
 

@@ -8,14 +8,15 @@ package carry
 import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // The calls of the new machine, and of the control machine.
 var (
-	Call = api.Call[Request, api.None]{Method: "POST", Path: "/carry", Allow: api.ForMachines, Scope: api.ControlOnly,
+	Call = rpc.Call[Request, api.None]{Method: "POST", Path: "/carry", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Media: api.MediaBinary, Summary: "Fetch the StateDirectory= of a unit that has moved to the caller"}
-	LocalCall = api.Call[Request, api.None]{Method: "POST", Path: "/local/carry", Allow: api.ForControl,
+	LocalCall = rpc.Call[Request, api.None]{Method: "POST", Path: "/local/carry", Allow: api.ForControl,
 		Scope: api.EachMachine, Media: api.MediaBinary, Summary: "Give up the StateDirectory= of a unit that has left"}
 )
 

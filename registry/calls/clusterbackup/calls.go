@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // Settings say when, where and for whom the cluster is backed up.
@@ -55,12 +56,12 @@ type Run struct {
 
 // The calls. None waits for a backup.
 var (
-	ShowCall = api.Call[api.None, State]{Method: "GET", Path: "/backup/schedule", Allow: api.ForViewers | api.ForDeployers,
+	ShowCall = rpc.Call[api.None, State]{Method: "GET", Path: "/backup/schedule", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "The schedule of the cluster's backups, and its last result"}
-	SetCall = api.Call[Settings, api.None]{Method: "PUT", Path: "/backup/schedule", Allow: api.ForAdmins, Audit: "backups scheduled",
+	SetCall = rpc.Call[Settings, api.None]{Method: "PUT", Path: "/backup/schedule", Allow: api.ForAdmins, Audit: "backups scheduled",
 		Summary: "Back the cluster up to a repository, now and on a schedule"}
-	EndCall = api.Call[api.None, api.None]{Method: "DELETE", Path: "/backup/schedule", Allow: api.ForAdmins, Audit: "schedule of backups ended",
+	EndCall = rpc.Call[api.None, api.None]{Method: "DELETE", Path: "/backup/schedule", Allow: api.ForAdmins, Audit: "schedule of backups ended",
 		Summary: "End the schedule of the cluster's backups"}
-	RunCall = api.Call[Run, api.None]{Method: "POST", Path: "/backup/schedule/run", Allow: api.ForAdmins, Audit: "backup requested",
+	RunCall = rpc.Call[Run, api.None]{Method: "POST", Path: "/backup/schedule/run", Allow: api.ForAdmins, Audit: "backup requested",
 		Summary: "Make the scheduled backup now"}
 )

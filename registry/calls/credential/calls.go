@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 const (
@@ -16,12 +17,12 @@ const (
 
 // The calls of users name a credential, and those between machines carry its value.
 var (
-	RepositoryCall = api.Call[Name, Findings]{Method: "POST", Path: "/credential-checks/repository",
+	RepositoryCall = rpc.Call[Name, Findings]{Method: "POST", Path: "/credential-checks/repository",
 		Allow: api.ForOperators, Summary: "Try the backup repository that a secret describes"}
-	LoginCall = api.Call[Name, Findings]{Method: "POST", Path: "/credential-checks/login",
+	LoginCall = rpc.Call[Name, Findings]{Method: "POST", Path: "/credential-checks/login",
 		Allow: api.ForAdmins, Summary: "Try the cluster's login for an image registry"}
 
-	LocalRepositoryCall = api.Call[backuplist.Repository, Result]{
+	LocalRepositoryCall = rpc.Call[backuplist.Repository, Result]{
 		Method: "POST", Path: "/local/credential-checks/repository",
 		Allow: api.ForControl, Scope: api.EachMachine, Summary: "Try a backup repository from this machine"}
 )

@@ -4,11 +4,12 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // ReportCall reports a fence of the calling machine that is over.
-var ReportCall = api.Call[Fence, api.None]{Method: "POST", Path: "/fences", Allow: api.ForMachines, Scope: api.ControlOnly,
+var ReportCall = rpc.Call[Fence, api.None]{Method: "POST", Path: "/fences", Allow: api.ForMachines, Scope: api.ControlOnly,
 	Summary: "Report that the caller had stopped its units with Fencing=lease"}
 
 // UnitsMax is the most units in one report.

@@ -6,15 +6,16 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // The calls about grants.
 var (
-	ListCall = api.Call[api.None, List]{Method: "GET", Path: "/grants", Allow: api.ForViewers | api.ForDeployers,
+	ListCall = rpc.Call[api.None, List]{Method: "GET", Path: "/grants", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "The ports, volumes, secrets, hosts, addresses and limits of sets"}
-	AddCall = api.Call[Grant, Result]{Method: "POST", Path: "/grants", Allow: api.ForAdmins,
+	AddCall = rpc.Call[Grant, Result]{Method: "POST", Path: "/grants", Allow: api.ForAdmins,
 		Audit: "grant added", Summary: "Give ports, volumes, secrets, hosts and addresses to a set, and set its limits"}
-	RemoveCall = api.Call[Removal, Result]{Method: "POST", Path: "/grants/remove", Allow: api.ForAdmins,
+	RemoveCall = rpc.Call[Removal, Result]{Method: "POST", Path: "/grants/remove", Allow: api.ForAdmins,
 		Audit: "grant removed", Summary: "Take ports, volumes, secrets, hosts and addresses from a set, and remove its limits"}
 )
 

@@ -3,21 +3,22 @@ package journals
 import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
 var (
 	// LogHostsCall names the machines that may keep the caller's copy, the preferred one first.
-	LogHostsCall = api.Call[api.None, LogHosts]{Method: "GET", Path: "/journal/keepers", Allow: api.ForMachines, Scope: api.ControlOnly,
+	LogHostsCall = rpc.Call[api.None, LogHosts]{Method: "GET", Path: "/journal/keepers", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Machines that may keep a copy of the caller's last lines"}
 	// KeepCall adds to the caller's own copy. An empty batch only asks whether that is possible.
-	KeepCall = api.Call[Batch, Receipt]{Method: "POST", Path: "/local/journal-copies", Allow: api.ForMachines, Scope: api.EachMachine,
+	KeepCall = rpc.Call[Batch, Receipt]{Method: "POST", Path: "/local/journal-copies", Allow: api.ForMachines, Scope: api.EachMachine,
 		Summary: "Add to this machine's copy of the caller's last lines"}
 	// ListCall lists a log host's copies.
-	ListCall = api.Call[api.None, StoredJournals]{Method: "GET", Path: "/local/journal-copies", Allow: api.ForControl, Scope: api.EachMachine,
+	ListCall = rpc.Call[api.None, StoredJournals]{Method: "GET", Path: "/local/journal-copies", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Machines whose last lines this machine keeps"}
 	// ReadCall reads a copy as if it was the machine's journal. It does not follow.
-	ReadCall = api.Call[api.JournalRequest, api.None]{Method: "POST", Path: "/local/journal-copies/{machine}", Allow: api.ForControl, Scope: api.EachMachine,
+	ReadCall = rpc.Call[api.JournalRequest, api.None]{Method: "POST", Path: "/local/journal-copies/{machine}", Allow: api.ForControl, Scope: api.EachMachine,
 		Media: api.MediaText, Summary: "Entries of this machine's copy of another's last lines"}
 )
 

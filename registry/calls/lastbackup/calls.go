@@ -2,16 +2,17 @@ package lastbackup
 
 import (
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setbackup"
 )
 
 // The calls. They are repeated with the same attempt while the answer is UnderWay.
 var (
-	Call = api.Call[Request, api.VolumeBackups]{
+	Call = rpc.Call[Request, api.VolumeBackups]{
 		Method: "POST", Path: "/last-backups", Allow: api.ForOperators, Audit: "last backup made",
 		Summary: "Back up volumes that are about to be deleted; those without backups are passed over",
 	}
-	LocalCall = api.Call[Order, api.VolumeBackups]{
+	LocalCall = rpc.Call[Order, api.VolumeBackups]{
 		Method: "POST", Path: "/local/datasets/{dataset}/last-backup", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Back up volumes of this machine that are about to be deleted",
 	}
@@ -42,9 +43,9 @@ type Repository struct {
 }
 
 // Waiving adds [AllowNone] to a call that deletes volumes, if isAllowed is set.
-func Waiving[In, Out any](call api.Call[In, Out], isAllowed bool) api.Call[In, Out] {
+func Waiving[In, Out any](call rpc.Call[In, Out], isAllowed bool) rpc.Call[In, Out] {
 	if isAllowed {
-		return call.With(AllowNone, "yes")
+		return rpc.With(call, AllowNone, "yes")
 	}
 	return call
 }

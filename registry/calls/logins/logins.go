@@ -10,14 +10,15 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
 // The calls.
 var (
-	ListCall = api.Call[api.None, List]{Method: "GET", Path: "/endpoints", Query: "all", Allow: api.ForViewers | api.ForDeployers,
+	ListCall = rpc.Call[api.None, List]{Method: "GET", Path: "/endpoints", Query: "all", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "The control machines and those that may replace them, with their addresses"}
-	SetCall = api.Call[Login, api.None]{Method: "PUT", Path: "/machines/{machine}/login", Allow: api.ForAdmins,
+	SetCall = rpc.Call[Login, api.None]{Method: "PUT", Path: "/machines/{machine}/login", Allow: api.ForAdmins,
 		Audit: "machine's ssh login recorded", Summary: "Record how a machine is reached with ssh"}
 )
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -23,8 +24,8 @@ func Key(set string, name unit.Name) string { return Prefix + set + "/" + string
 
 // The calls.
 var (
-	RenewCall = api.Call[api.None, api.None]{Method: "PUT", Path: "/sets/{set}/one-offs/{unit}", Allow: api.ForOperators | api.ForDeployers,
+	RenewCall = rpc.Call[api.None, api.None]{Method: "PUT", Path: "/sets/{set}/one-offs/{unit}", Allow: api.ForOperators | api.ForDeployers,
 		Summary: "Take or renew the lease of a one-off unit for 30 s; take it before the unit is submitted"}
-	EndCall = api.Call[api.None, api.None]{Method: "DELETE", Path: "/sets/{set}/one-offs/{unit}", Allow: api.ForOperators | api.ForDeployers,
+	EndCall = rpc.Call[api.None, api.None]{Method: "DELETE", Path: "/sets/{set}/one-offs/{unit}", Allow: api.ForOperators | api.ForDeployers,
 		Summary: "End the lease of a one-off unit, which destroys it", Audit: "one-off unit ended"}
 )

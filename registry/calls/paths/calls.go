@@ -3,19 +3,20 @@ package paths
 import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/volume/edits"
 	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
 // The calls about paths.
 var (
-	LocalFindCall = api.Call[Subjects, Found]{Method: "POST", Path: "/local/probes", Allow: api.ForControl, Scope: api.EachMachine,
+	LocalFindCall = rpc.Call[Subjects, Found]{Method: "POST", Path: "/local/probes", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Which of some paths and devices this machine has"}
-	CompareCall = api.Call[edits.Query, edits.Answer]{Method: "POST", Path: "/volumes/{volume}/compare", Allow: api.ForOperators | api.ForDeployers,
+	CompareCall = rpc.Call[edits.Query, edits.Answer]{Method: "POST", Path: "/volumes/{volume}/compare", Allow: api.ForOperators | api.ForDeployers,
 		Summary: "Which of the caller's files are newer than those in a volume"}
-	LocalCompareCall = api.Call[edits.Query, edits.Answer]{Method: "POST", Path: "/local/volumes/{volume}/compare", Allow: api.ForControl, Scope: api.EachMachine,
+	LocalCompareCall = rpc.Call[edits.Query, edits.Answer]{Method: "POST", Path: "/local/volumes/{volume}/compare", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Which of some files are newer than those in this machine's volume"}
-	LocalForecastCall = api.Call[NewVolumes, DiskForecast]{Method: "POST", Path: "/local/outlook",
+	LocalForecastCall = rpc.Call[NewVolumes, DiskForecast]{Method: "POST", Path: "/local/outlook",
 		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "This machine's room for volumes, and which of some volumes docker has here"}
 )

@@ -1,13 +1,16 @@
 package ports
 
-import "github.com/clusterd/clusterd/registry/api"
+import (
+	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
+)
 
 var (
 	// Call asks the machine of a unit.
-	Call = api.Call[api.None, PublishedPorts]{Method: "GET", Path: "/units/{unit}/ports", Query: "machine", Allow: api.ForViewers | api.ForDeployers,
+	Call = rpc.Call[api.None, PublishedPorts]{Method: "GET", Path: "/units/{unit}/ports", Query: "machine", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "The ports that a unit's container has published"}
 	// LocalCall is answered by that machine.
-	LocalCall = api.Call[api.None, PublishedPorts]{Method: "GET", Path: "/local/ports/{unit}", Allow: api.ForControl, Scope: api.EachMachine,
+	LocalCall = rpc.Call[api.None, PublishedPorts]{Method: "GET", Path: "/local/ports/{unit}", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "The ports that a container of this machine has published"}
 )
 

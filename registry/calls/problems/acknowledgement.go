@@ -8,19 +8,20 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // The calls about acknowledgements. A deployer makes none, since they silence the alarms of operators.
 var (
-	ListCall = api.Call[api.None, Acknowledgements]{
+	ListCall = rpc.Call[api.None, Acknowledgements]{
 		Method: "GET", Path: "/problems/acknowledged", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "The problems that are intended; a deployer gets only their IDs",
 	}
-	AcknowledgeCall = api.Call[Acknowledgement, api.None]{
+	AcknowledgeCall = rpc.Call[Acknowledgement, api.None]{
 		Method: "PUT", Path: "/problems/acknowledged/{id}", Allow: api.ForOperators, Audit: "problem acknowledged",
 		Summary: "Say that a problem is intended, until it ends or changes",
 	}
-	TakeBackCall = api.Call[api.None, api.None]{
+	TakeBackCall = rpc.Call[api.None, api.None]{
 		Method: "DELETE", Path: "/problems/acknowledged/{id}", Allow: api.ForOperators,
 		Audit: "acknowledgement taken back", Summary: "Let a problem count again",
 	}

@@ -2,11 +2,12 @@ package problems
 
 import (
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // RepairCall starts and stops nothing.
-var RepairCall = api.Call[Repair, api.None]{
+var RepairCall = rpc.Call[Repair, api.None]{
 	Method: "POST", Path: "/problems/repairs", Allow: api.ForOperators | api.ForDeployers, Audit: "rollback accepted",
 	Summary: "Record that the applied files match what rollbacks have restored, which ends their problems",
 }

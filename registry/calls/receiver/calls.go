@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // Limits of receivers.
@@ -18,15 +19,15 @@ const (
 
 // The calls about receivers. No answer contains a URL.
 var (
-	ListCall = api.Call[api.None, List]{Method: "GET", Path: "/receivers", Allow: api.ForViewers | api.ForDeployers,
+	ListCall = rpc.Call[api.None, List]{Method: "GET", Path: "/receivers", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "The receivers of notifications, without their URLs; a deployer sees none"}
-	AddCall = api.Call[Addition, Added]{Method: "PUT", Path: "/receivers/{receiver}", Allow: api.ForAdmins, Audit: "receiver added",
+	AddCall = rpc.Call[Addition, Added]{Method: "PUT", Path: "/receivers/{receiver}", Allow: api.ForAdmins, Audit: "receiver added",
 		Summary: "Add a receiver of notifications, or replace its URL"}
-	RemoveCall = api.Call[api.None, api.None]{Method: "DELETE", Path: "/receivers/{receiver}", Allow: api.ForAdmins, Audit: "receiver removed",
+	RemoveCall = rpc.Call[api.None, api.None]{Method: "DELETE", Path: "/receivers/{receiver}", Allow: api.ForAdmins, Audit: "receiver removed",
 		Summary: "Remove a receiver of notifications"}
-	TestCall = api.Call[api.None, api.None]{Method: "POST", Path: "/receivers/{receiver}/test", Allow: api.ForAdmins, Audit: "receiver tested",
+	TestCall = rpc.Call[api.None, api.None]{Method: "POST", Path: "/receivers/{receiver}/test", Allow: api.ForAdmins, Audit: "receiver tested",
 		Summary: "Send a test message to a receiver, or ping a heartbeat"}
-	MuteCall = api.Call[Mute, Muted]{Method: "POST", Path: "/receiver-mutes", Allow: api.ForAdmins, Audit: "receiver mute changed",
+	MuteCall = rpc.Call[Mute, Muted]{Method: "POST", Path: "/receiver-mutes", Allow: api.ForAdmins, Audit: "receiver mute changed",
 		Summary: "Send no messages to a receiver, or to any, for a time; or end that"}
 )
 

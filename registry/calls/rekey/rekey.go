@@ -5,25 +5,26 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
 // The calls. None that depends on the caller's own key is forwarded.
 var (
-	StateCall = api.Call[api.None, State]{Method: "GET", Path: "/keys", Allow: api.ForAdmins, Scope: api.ControlOnly,
+	StateCall = rpc.Call[api.None, State]{Method: "GET", Path: "/keys", Allow: api.ForAdmins, Scope: api.ControlOnly,
 		Summary: "The rotation of the cluster's keys that is under way, and what the last one has left to do"}
-	BeginCall = api.Call[Begin, Begun]{Method: "POST", Path: "/keys/rotation", Allow: api.ForAdmins,
+	BeginCall = rpc.Call[Begin, Begun]{Method: "POST", Path: "/keys/rotation", Allow: api.ForAdmins,
 		Scope: api.ControlOnly, Audit: "rotation of the keys begun",
 		Summary: "Begin to replace the cluster's keys, unless that is under way"}
-	UndoCall = api.Call[api.None, Begun]{Method: "DELETE", Path: "/keys/rotation", Allow: api.ForAdmins,
+	UndoCall = rpc.Call[api.None, Begun]{Method: "DELETE", Path: "/keys/rotation", Allow: api.ForAdmins,
 		Scope: api.ControlOnly, Audit: "rotation of the keys called off",
 		Summary: "Go back to the keys from before the rotation that is under way"}
-	ProblemsCall = api.Call[api.None, Problems]{Method: "GET", Path: "/keys/problems",
+	ProblemsCall = rpc.Call[api.None, Problems]{Method: "GET", Path: "/keys/problems",
 		Allow:   api.ForViewers | api.ForDeployers,
 		Summary: "Keys that have left the cluster, and who lacks the present ones; empty for a deployer"}
-	ReportCall = api.Call[Report, Order]{Method: "POST", Path: "/keys/reports", Allow: api.ForMachines | api.ForAdmins,
+	ReportCall = rpc.Call[Report, Order]{Method: "POST", Path: "/keys/reports", Allow: api.ForMachines | api.ForAdmins,
 		Scope: api.ControlOnly, Summary: "Say which keys the caller holds, and learn which it is to hold"}
-	FetchCall = api.Call[Fetch, pki.KeySet]{Method: "POST", Path: "/keys/sets", Allow: api.ForMachines | api.ForAdmins,
+	FetchCall = rpc.Call[Fetch, pki.KeySet]{Method: "POST", Path: "/keys/sets", Allow: api.ForMachines | api.ForAdmins,
 		Scope: api.ControlOnly, Summary: "The caller's part of one generation of keys, during a rotation"}
 )
 

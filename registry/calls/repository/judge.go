@@ -11,13 +11,14 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // Prefix begins the path of [SightCall].
 const Prefix = "/repositories/"
 
 // SightCall changes the record only when a repository is created, or seen for the first time.
-var SightCall = api.Call[Sighting, Answer]{Method: "POST", Path: Prefix + "sighting", Allow: api.ForMachines, Scope: api.ControlOnly,
+var SightCall = rpc.Call[Sighting, Answer]{Method: "POST", Path: Prefix + "sighting", Allow: api.ForMachines, Scope: api.ControlOnly,
 	Summary: "Ask whether a machine may use or create a backup repository"}
 
 const (

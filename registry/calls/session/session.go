@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -23,10 +24,10 @@ const (
 // LinkCall is a call of the API. The others exist only on [SocketName], and take the code or the
 // token from [api.Client.WithToken].
 var (
-	LinkCall = api.Call[api.None, Link]{Method: "POST", Path: "/web/links", Allow: api.ForViewers | api.ForDeployers,
+	LinkCall = rpc.Call[api.None, Link]{Method: "POST", Path: "/web/links", Allow: api.ForViewers | api.ForDeployers,
 		Audit: "web link made", Summary: "A one-time code that logs the caller in to the published web page"}
-	BeginCall = api.Call[api.None, Begun]{Method: "POST", Path: "/web/session"}
-	EndCall   = api.Call[api.None, api.None]{Method: "DELETE", Path: "/web/session"}
+	BeginCall = rpc.Call[api.None, Begun]{Method: "POST", Path: "/web/session"}
+	EndCall   = rpc.Call[api.None, api.None]{Method: "DELETE", Path: "/web/session"}
 )
 
 // Link is empty if the page is not published.

@@ -5,15 +5,16 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // The calls of a primary. Its machine passes on only those below [repository.Prefix].
 var (
-	BeginCall = api.Call[Question, Begun]{
+	BeginCall = rpc.Call[Question, Begun]{
 		Method: "POST", Path: repository.Prefix + "set-backup", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Begin a backup of a volume that is due, with the others of its set",
 	}
-	CompleteCall = api.Call[Question, CompleteBackups]{
+	CompleteCall = rpc.Call[Question, CompleteBackups]{
 		Method: "POST", Path: repository.Prefix + "complete-backups", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "The backups of a volume that belong to a complete backup of its set",
 	}
@@ -21,17 +22,17 @@ var (
 
 // The calls of a [Round].
 var (
-	LocalOfferCall = api.Call[Invitation, Offer]{
+	LocalOfferCall = rpc.Call[Invitation, Offer]{
 		Method: "POST", Path: "/local/datasets/{dataset}/set-backup/offer",
 		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Say which volumes can take part in a backup of their set",
 	}
-	LocalTakeCall = api.Call[Take, Taken]{
+	LocalTakeCall = rpc.Call[Take, Taken]{
 		Method: "POST", Path: "/local/datasets/{dataset}/set-backup/take",
 		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Take the snapshot for a backup of a set",
 	}
-	LocalSendCall = api.Call[Send, api.VolumeBackups]{
+	LocalSendCall = rpc.Call[Send, api.VolumeBackups]{
 		Method: "POST", Path: "/local/datasets/{dataset}/set-backup/send",
 		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Send the snapshot for a backup of a set",

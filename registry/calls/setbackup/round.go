@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -106,7 +107,7 @@ func (r *Round) invitation(m *Member) Invitation {
 
 func (r *Round) invite(ctx context.Context) {
 	each(ctx, r.Members, answerWait, func(ctx context.Context, m *Member) (err error) {
-		m.offer, err = LocalOfferCall.At(m.Dataset).Do(ctx, m.Primary, r.invitation(m))
+		m.offer, err = rpc.Do(ctx, m.Primary, rpc.At(LocalOfferCall, m.Dataset), r.invitation(m))
 		return err
 	})
 }
@@ -136,7 +137,7 @@ func (r *Round) take(ctx context.Context) {
 		if len(m.offer.Volumes) == 0 {
 			return nil
 		}
-		_, err := LocalTakeCall.At(m.Dataset).Do(ctx, m.Primary, Take{r.invitation(m), mark})
+		_, err := rpc.Do(ctx, m.Primary, rpc.At(LocalTakeCall, m.Dataset), Take{r.invitation(m), mark})
 		return err
 	})
 }
@@ -144,7 +145,7 @@ func (r *Round) take(ctx context.Context) {
 func release(ctx context.Context, members []*Member, attempt string) {
 	each(context.WithoutCancel(ctx), members, answerWait, func(ctx context.Context, m *Member) error {
 		// A primary that misses this call goes on after RoundMax.
-		_, _ = LocalSendCall.At(m.Dataset).Do(ctx, m.Primary, Send{Attempt: attempt})
+		_, _ = rpc.Do(ctx, m.Primary, rpc.At(LocalSendCall, m.Dataset), Send{Attempt: attempt})
 		return nil
 	})
 }
@@ -152,7 +153,7 @@ func release(ctx context.Context, members []*Member, attempt string) {
 func (r *Round) collect(ctx context.Context) (api.VolumeBackups, error) {
 	await := func(ctx context.Context, m *Member) (err error) {
 		in := Send{Attempt: r.Request.Attempt, Wait: len(m.offer.Volumes) > 0}
-		m.made, err = LocalSendCall.At(m.Dataset).Do(ctx, m.Primary, in)
+		m.made, err = rpc.Do(ctx, m.Primary, rpc.At(LocalSendCall, m.Dataset), in)
 		return err
 	}
 	first := r.firstToSend()

@@ -6,28 +6,29 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // The calls. The query's "shown" is the [Plan.Digest] of the plan that the user has confirmed.
 var (
-	BeginCall = api.Call[api.None, Plan]{
+	BeginCall = rpc.Call[api.None, Plan]{
 		Method: "POST", Path: "/sets/{set}/purge", Query: "shown allow-no-backup",
 		Allow: api.ForOperators | api.ForDeployers,
 		Audit: "purge of a set begun", Summary: "Remove a set with its volumes, secrets, images and certificates",
 	}
-	DryRunCall = api.Call[api.None, Plan]{
+	DryRunCall = rpc.Call[api.None, Plan]{
 		Method: "POST", Path: "/dry-run/sets/{set}/purge", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "What a purge of a set would delete and keep",
 	}
-	LifetimeCall = api.Call[LifetimeChange, api.None]{
+	LifetimeCall = rpc.Call[LifetimeChange, api.None]{
 		Method: "PUT", Path: "/sets/{set}/lifetime", Allow: api.ForOperators | api.ForDeployers,
 		Audit: "lifetime of a set changed", Summary: "Give a new set a lifetime, or renew, change or remove one",
 	}
-	DryRunLifetimeCall = api.Call[LifetimeChange, api.None]{
+	DryRunLifetimeCall = rpc.Call[LifetimeChange, api.None]{
 		Method: "PUT", Path: "/dry-run/sets/{set}/lifetime", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "Check a change of a set's lifetime",
 	}
-	DeclareCall = api.Call[Declaration, api.None]{
+	DeclareCall = rpc.Call[Declaration, api.None]{
 		Method: "POST", Path: "/sets/{set}/declared-data", Allow: api.ForOperators | api.ForDeployers,
 		Audit: "data of a set declared", Summary: "Record which volumes and secrets a set owns, and which are external",
 	}

@@ -8,12 +8,13 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // Call is not for deployers: its answer names the machines, and the units of all sets.
-var Call = api.Call[Request, Report]{Method: "POST", Path: "/survival", Allow: api.ForViewers,
+var Call = rpc.Call[Request, Report]{Method: "POST", Path: "/survival", Allow: api.ForViewers,
 	Summary: "Which losses of machines the cluster survives"}
 
 // Request says which losses to judge.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -14,13 +15,13 @@ var (
 	// PastCall asks the machines for the past of the units that match one of the names, or of all.
 	// since is a duration, such as 1h; the default is a day. samples is the most that a series may
 	// have: neighbours are merged, so samples=1 gives the mean and the peak.
-	PastCall = api.Call[api.None, Past]{Method: "GET", Path: "/usage/past", Query: "since samples name...", Allow: api.ForViewers | api.ForDeployers,
+	PastCall = rpc.Call[api.None, Past]{Method: "GET", Path: "/usage/past", Query: "since samples name...", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "CPU and memory of units over the last day"}
 	// LocalPastCall asks one machine. Its series don't name the machine.
-	LocalPastCall = api.Call[Query, Past]{Method: "POST", Path: "/local/usage/past", Allow: api.ForControl, Scope: api.EachMachine,
+	LocalPastCall = rpc.Call[Query, Past]{Method: "POST", Path: "/local/usage/past", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "CPU and memory of this machine's units over the last day"}
 	// MetricsCall is separate from [api.MetricsCall] because its answer grows with the cluster.
-	MetricsCall = api.Call[api.None, api.None]{Method: "GET", Path: "/metrics/units", Allow: api.ForViewers, Scope: api.EachMachine, Media: api.MediaText,
+	MetricsCall = rpc.Call[api.None, api.None]{Method: "GET", Path: "/metrics/units", Allow: api.ForViewers, Scope: api.EachMachine, Media: api.MediaText,
 		Summary: "Metrics of each unit for Prometheus"}
 )
 

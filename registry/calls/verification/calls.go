@@ -6,21 +6,22 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // The calls. None waits for more than 20 s.
 var (
-	ListCall = api.Call[api.None, List]{
+	ListCall = rpc.Call[api.None, List]{
 		Method: "GET", Path: "/backup/verification", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "When the backup repositories were read, and their damage; a deployer gets none",
 	}
-	RequestCall = api.Call[api.None, api.None]{
+	RequestCall = rpc.Call[api.None, api.None]{
 		Method: "POST", Path: "/backup/verification", Allow: api.ForOperators, Audit: "verification of backups requested",
 		Summary: "Read the backup repositories now",
 	}
 	// LocalCall is repeated with the same Order until the Result is no longer under way.
-	LocalCall = api.Call[Order, Result]{
+	LocalCall = rpc.Call[Order, Result]{
 		Method: "POST", Path: "/local/backup-verification", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Read a share of a backup repository, as this machine reaches it",
 	}

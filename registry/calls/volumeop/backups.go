@@ -4,18 +4,19 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // PlanRestoreCall changes nothing. Each application of its answer is restored by one operation.
-var PlanRestoreCall = api.Call[RestoreQuery, RestorePlan]{Method: "POST", Path: "/restore-plan", Allow: api.ForOperators,
+var PlanRestoreCall = rpc.Call[RestoreQuery, RestorePlan]{Method: "POST", Path: "/restore-plan", Allow: api.ForOperators,
 	Summary: "Choose the backups from which a set, some units or all applications would be restored"}
 
 // The calls of the leader. Each is repeated while its answer is UnderWay.
 var (
-	LocalDownloadCall = api.Call[Download, Downloaded]{Method: "POST", Path: "/local/datasets/{dataset}/download", Allow: api.ForControl, Scope: api.EachMachine,
+	LocalDownloadCall = rpc.Call[Download, Downloaded]{Method: "POST", Path: "/local/datasets/{dataset}/download", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Unpack backups beside their volumes, for as long as an operation has a lock here"}
-	LocalSwapCall = api.Call[Download, Downloaded]{Method: "POST", Path: "/local/datasets/{dataset}/swap", Allow: api.ForControl, Scope: api.EachMachine,
+	LocalSwapCall = rpc.Call[Download, Downloaded]{Method: "POST", Path: "/local/datasets/{dataset}/swap", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Replace volumes with their backups in one step; they are downloaded unless they are here"}
 )
 

@@ -5,36 +5,37 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // The calls for people.
 var (
-	BeginCall = api.Call[Request, Operation]{Method: "PUT", Path: "/volume-operations/{operation}", Allow: api.ForOperators,
+	BeginCall = rpc.Call[Request, Operation]{Method: "PUT", Path: "/volume-operations/{operation}", Allow: api.ForOperators,
 		Summary: "Begin an operation on volumes, under a new ID that begins with op-; an import needs the role admin", Audit: "operation on volumes begun"}
-	ListCall = api.Call[api.None, List]{Method: "GET", Path: "/volume-operations", Allow: api.ForViewers,
+	ListCall = rpc.Call[api.None, List]{Method: "GET", Path: "/volume-operations", Allow: api.ForViewers,
 		Summary: "The operations on volumes that are under way, and the latest that have ended"}
-	GetCall = api.Call[api.None, Operation]{Method: "GET", Path: "/volume-operations/{operation}", Query: "revision", Allow: api.ForViewers,
+	GetCall = rpc.Call[api.None, Operation]{Method: "GET", Path: "/volume-operations/{operation}", Query: "revision", Allow: api.ForViewers,
 		Summary: "An operation on volumes; with its present revision, the call waits a while for the next"}
-	CancelCall = api.Call[Cancellation, api.None]{Method: "POST", Path: "/volume-operations/{operation}/cancel", Allow: api.ForOperators,
+	CancelCall = rpc.Call[Cancellation, api.None]{Method: "POST", Path: "/volume-operations/{operation}/cancel", Allow: api.ForOperators,
 		Summary: "Undo an operation that is under way", Audit: "operation on volumes canceled"}
-	FeedCall = api.Call[api.None, api.None]{Method: "POST", Path: "/volume-operations/{operation}/archive", Allow: api.ForAdmins, Upgrade: api.ExecProtocol,
+	FeedCall = rpc.Call[api.None, api.None]{Method: "POST", Path: "/volume-operations/{operation}/archive", Allow: api.ForAdmins, Upgrade: api.ExecProtocol,
 		Summary: "Send the archive of an import in the phase act, as the session's input", Audit: "volume import started"}
 )
 
 // PlanExportCall changes nothing: the caller stops the units, and starts them again.
-var PlanExportCall = api.Call[api.None, api.VolumePlan]{
+var PlanExportCall = rpc.Call[api.None, api.VolumePlan]{
 	Method: "POST", Path: "/volumes/{volume}/export/plan", Query: "machine", Allow: api.ForAdmins,
 	Summary: "List the units that must stop for the export of a volume without snapshots",
 }
 
 // The calls of the leader.
 var (
-	LocalLockCall = api.Call[Lock, api.None]{Method: "POST", Path: "/local/volume-locks", Allow: api.ForAdmins | api.ForControl, Scope: api.EachMachine,
+	LocalLockCall = rpc.Call[Lock, api.None]{Method: "POST", Path: "/local/volume-locks", Allow: api.ForAdmins | api.ForControl, Scope: api.EachMachine,
 		Summary: "Keep containers from starting with volumes during an operation", Audit: "volumes locked here"}
-	LocalDiscardCall = api.Call[Lock, Discarded]{Method: "POST", Path: "/local/volume-locks/discard", Allow: api.ForAdmins | api.ForControl, Scope: api.EachMachine,
+	LocalDiscardCall = rpc.Call[Lock, Discarded]{Method: "POST", Path: "/local/volume-locks/discard", Allow: api.ForAdmins | api.ForControl, Scope: api.EachMachine,
 		Summary: "Delete the spare copy of a move", Audit: "spare copy removed here"}
-	LocalRevertCall = api.Call[api.VolumeRestore, api.VolumeRestored]{Method: "POST", Path: "/local/datasets/{dataset}/revert", Allow: api.ForControl, Scope: api.EachMachine,
+	LocalRevertCall = rpc.Call[api.VolumeRestore, api.VolumeRestored]{Method: "POST", Path: "/local/datasets/{dataset}/revert", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Undo an operation's restore, or keep it from being made"}
 )
 

@@ -4,23 +4,24 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit"
 )
 
 var (
 	// Call is about the caller's own instance of the unit.
-	Call = api.Call[Request, Report]{
+	Call = rpc.Call[Request, Report]{
 		Method: "POST", Path: "/ingress/evidence/{unit}", Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Probe the routes of a watched unit of the calling machine, and count its visitors' failures",
 	}
 	// LocalCall is how a control machine asks an ingress machine.
-	LocalCall = api.Call[Query, Findings]{
+	LocalCall = rpc.Call[Query, Findings]{
 		Method: "POST", Path: "/local/ingress/evidence", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "What this machine's proxy has seen of a watched unit",
 	}
 	// ProxyCall is [LocalCall] on the proxy's control socket.
-	ProxyCall = api.Call[Query, Findings]{Method: "POST", Path: "/evidence"}
+	ProxyCall = rpc.Call[Query, Findings]{Method: "POST", Path: "/evidence"}
 )
 
 // How many probes a route gets.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // Period is how far back the counts go.
@@ -13,17 +14,17 @@ const Period = 5 * time.Minute
 
 // The calls for traffic.
 var (
-	Call = api.Call[api.None, Report]{
+	Call = rpc.Call[api.None, Report]{
 		Method: "GET", Path: "/routes/traffic", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "The requests, errors and latency of each route in the last five minutes",
 	}
 	// LocalCall is how a control machine asks an ingress machine.
-	LocalCall = api.Call[api.None, Counted]{
+	LocalCall = rpc.Call[api.None, Counted]{
 		Method: "GET", Path: "/local/ingress/traffic", Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "What this machine's proxy has counted in the last five minutes",
 	}
 	// ProxyCall is [LocalCall] on the proxy's control socket.
-	ProxyCall = api.Call[api.None, Counted]{Method: "GET", Path: "/traffic"}
+	ProxyCall = rpc.Call[api.None, Counted]{Method: "GET", Path: "/traffic"}
 )
 
 // latencyBounds are the upper bounds of the buckets of [Counts.Latencies]. Machines of two releases add up

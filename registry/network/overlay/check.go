@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -46,8 +47,8 @@ type Paths struct {
 // The calls that probe tunnels.
 var (
 	// CheckCall asks up to [AskedMax] machines of a network, or only the given one.
-	CheckCall = api.Call[api.None, Check]{Method: "GET", Path: "/networks/{network}/check", Query: "machine", Allow: api.ForViewers | api.ForDeployers,
+	CheckCall = rpc.Call[api.None, Check]{Method: "GET", Path: "/networks/{network}/check", Query: "machine", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "Probe the tunnels between the machines of an overlay network"}
-	LocalCheckCall = api.Call[api.None, Paths]{Method: "GET", Path: "/local/networks/{network}/check", Allow: api.ForViewers | api.ForControl, Scope: api.EachMachine,
+	LocalCheckCall = rpc.Call[api.None, Paths]{Method: "GET", Path: "/local/networks/{network}/check", Allow: api.ForViewers | api.ForControl, Scope: api.EachMachine,
 		Summary: "Probe the tunnels from this machine to the others of an overlay network"}
 )

@@ -5,16 +5,17 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // The calls that describe networks to people. A deployer sees those whose units are in its sets.
 var (
 	// ListCall lists all overlay networks, or the named one.
-	ListCall = api.Call[api.None, Networks]{Method: "GET", Path: "/networks", Query: "name", Allow: api.ForViewers | api.ForDeployers,
+	ListCall = rpc.Call[api.None, Networks]{Method: "GET", Path: "/networks", Query: "name", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "Overlay networks with their machines, members and names"}
 	// ProblemsCall reads no unit, and so costs next to nothing.
-	ProblemsCall = api.Call[api.None, Problems]{Method: "GET", Path: "/network-problems", Allow: api.ForViewers | api.ForDeployers,
+	ProblemsCall = rpc.Call[api.None, Problems]{Method: "GET", Path: "/network-problems", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "Problems of overlay networks"}
 )
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -125,7 +126,7 @@ type FollowRequest struct {
 // only the networks in which it has a machine subnet, and gets them once it has one. Nothing is sent for a
 // network that the registry lacks, or whose addresses are not settled after a restore. An empty
 // line is sent at each [api.WatchBeat] without news.
-var FollowCall = api.Call[FollowRequest, View]{Method: "POST", Path: "/networks/follow", Allow: api.ForMachines, Media: api.MediaLines,
+var FollowCall = rpc.Call[FollowRequest, View]{Method: "POST", Path: "/networks/follow", Allow: api.ForMachines, Media: api.MediaLines,
 	Summary: "The overlay networks of a machine, and their changes"}
 
 // Follow yields the views that [FollowCall] sends. It always ends with an error: ctx's, the
@@ -133,7 +134,7 @@ var FollowCall = api.Call[FollowRequest, View]{Method: "POST", Path: "/networks/
 // skips the views that are [View.OlderThan] those it has.
 func Follow(ctx context.Context, c *api.Client, networks []unit.Network) iter.Seq2[View, error] {
 	return func(yield func(View, error) bool) {
-		for v, err := range FollowCall.Lines(ctx, c, FollowRequest{Networks: networks}, "follow networks") {
+		for v, err := range rpc.Lines(ctx, c, FollowCall, FollowRequest{Networks: networks}, "follow networks") {
 			if !yield(v, err) || err != nil {
 				return
 			}

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // Report is the result of one measurement.
@@ -50,8 +51,8 @@ type Called struct {
 
 // The calls.
 var (
-	MeasureCall = api.Call[api.None, Report]{Method: "GET", Path: "/local/paths", Allow: api.ForOperators, Scope: api.EachMachine,
+	MeasureCall = rpc.Call[api.None, Report]{Method: "GET", Path: "/local/paths", Allow: api.ForOperators, Scope: api.EachMachine,
 		Summary: "Send packets along this machine's network paths"}
-	CallbackCall = api.Call[Callback, Called]{Method: "POST", Path: "/local/paths/callback", Allow: api.ForMachines, Scope: api.EachMachine,
+	CallbackCall = rpc.Call[Callback, Called]{Method: "POST", Path: "/local/paths/callback", Allow: api.ForMachines, Scope: api.EachMachine,
 		Summary: "Try ports of the machine that asks"}
 )

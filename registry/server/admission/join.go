@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/worker"
 	"github.com/clusterd/clusterd/registry/network/nat"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -51,10 +52,10 @@ type handlers struct {
 func Routes(remover machines.Remover, keys Keys) []handler.Route {
 	h := handlers{remover, keys}
 	return []handler.Route{
-		handler.JSON(api.CreateTokenCall, h.createToken),
+		handler.JSON(rpc.Of(api.CreateTokenCall), h.createToken),
 		handler.JSON(worker.TokenCall, h.createWorkerToken),
 		handler.JSON(calls.JoinCall, h.join),
-		handler.JSON(api.RenewCall, h.renew),
+		handler.JSON(rpc.Of(api.RenewCall), h.renew),
 		handler.JSON(calls.ControlCredentialsCall, h.controlCredentials),
 		handler.JSON(rekey.FetchCall, h.fetchKeySet),
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/paths"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
@@ -125,6 +126,6 @@ func (h Applier) askForecast(ctx context.Context, p *status.Snapshot, m registry
 	}
 	ctx, cancel := context.WithTimeout(ctx, foreseeMax)
 	defer cancel()
-	answer, _ := paths.LocalForecastCall.Do(ctx, client, paths.NewVolumes{Names: of})
+	answer, _ := rpc.Do(ctx, client, paths.LocalForecastCall, paths.NewVolumes{Names: of})
 	return answer
 }

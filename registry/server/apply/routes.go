@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -38,12 +39,12 @@ type Names interface {
 // Routes are the calls that change units, or check such changes.
 func (h Applier) Routes() []handler.Route {
 	return []handler.Route{
-		handler.JSON(api.ApplyCall, h.Apply),
-		handler.JSON(api.ApplySinceCall, withRevision(h.Apply)),
-		handler.JSON(api.DryRunApplyCall, h.dryRun),
-		handler.JSON(api.DryRunApplySinceCall, withRevision(h.dryRun)),
-		handler.JSON(api.VerifyConfinedCall, h.verifyConfined),
-		handler.Stream(api.VerifyCall, h.verify),
+		handler.JSON(rpc.Of(api.ApplyCall), h.Apply),
+		handler.JSON(rpc.Of(api.ApplySinceCall), withRevision(h.Apply)),
+		handler.JSON(rpc.Of(api.DryRunApplyCall), h.dryRun),
+		handler.JSON(rpc.Of(api.DryRunApplySinceCall), withRevision(h.dryRun)),
+		handler.JSON(rpc.Of(api.VerifyConfinedCall), h.verifyConfined),
+		handler.Stream(rpc.Of(api.VerifyCall), h.verify),
 		handler.Stream(calls.LocalVerifyCall, h.localVerify),
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
 	"github.com/clusterd/clusterd/registry/calls/credential"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
@@ -47,7 +48,7 @@ func (h Handlers) tryRepositoryHere(r *handler.Request, in backuplist.Repository
 	if h.Replicator == nil {
 		return nil, handler.RunsNothing()
 	}
-	result, err := credential.LocalRepositoryCall.Do(r.Context(), h.Replicator, in)
+	result, err := rpc.Do(r.Context(), h.Replicator, credential.LocalRepositoryCall, in)
 	return &result, err
 }
 
@@ -69,7 +70,7 @@ func (h Handlers) tryRepository(r *handler.Request, in credential.Name) (*creden
 			if err != nil {
 				return credential.Result{}, err
 			}
-			return credential.LocalRepositoryCall.Do(ctx, client, backuplist.Repository{Secret: value})
+			return rpc.Do(ctx, client, credential.LocalRepositoryCall, backuplist.Repository{Secret: value})
 		}
 	}), nil
 }

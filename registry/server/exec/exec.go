@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/lazy"
@@ -37,12 +38,12 @@ type handlers struct {
 func Routes(e *handler.Env, remote *handler.Remote, executor Executor) []handler.Route {
 	h := handlers{e, remote, executor}
 	return []handler.Route{
-		handler.Stream(api.LookCall, checkOrder(true, h.unitOrder)),
-		handler.Stream(api.OrderCall, checkOrder(false, h.unitOrder)),
+		handler.Stream(rpc.Of(api.LookCall), checkOrder(true, h.unitOrder)),
+		handler.Stream(rpc.Of(api.OrderCall), checkOrder(false, h.unitOrder)),
 		handler.Stream(calls.LocalLookCall, checkOrder(true, h.localOrder)),
 		handler.Stream(calls.LocalOrderCall, checkOrder(false, h.localOrder)),
-		handler.Stream(api.ExecCall, checkExec(h.unitExec)),
-		handler.Stream(api.ExecOnCall, checkExec(h.machineExec)),
+		handler.Stream(rpc.Of(api.ExecCall), checkExec(h.unitExec)),
+		handler.Stream(rpc.Of(api.ExecOnCall), checkExec(h.machineExec)),
 		handler.Stream(calls.LocalExecCall, checkExec(h.localExec)),
 		handler.Stream(calls.LocalExecOnCall, checkExec(h.localExec)),
 		handler.Stream(calls.LocalExecConfinedCall, checkExec(h.localExecConfined)),

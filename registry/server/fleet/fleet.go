@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/fleetv1"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/status"
@@ -29,25 +30,25 @@ type handlers struct {
 // fleet's had.
 func Routes(e *handler.Env, w *handler.Writer, apply Apply) []handler.Route {
 	h := handlers{e, w, apply}
-	put := handler.Raw(api.Call[fleetv1.Unit, api.None]{Method: "PUT", Path: "/units/{unit}", Allow: api.ForOperators,
+	put := handler.Raw(rpc.Call[fleetv1.Unit, api.None]{Method: "PUT", Path: "/units/{unit}", Allow: api.ForOperators,
 		Summary: "Make a unit (201), or change its state (204)", Audit: "unit changed"}, h.put)
 	put.Statuses = []int{http.StatusCreated, http.StatusNoContent}
 	routes := []handler.Route{
-		handler.Raw(api.Call[api.None, api.None]{Method: "GET", Path: "/discovery", Allow: api.ForViewers, Scope: api.EachMachine, Media: api.MediaJSON,
+		handler.Raw(rpc.Call[api.None, api.None]{Method: "GET", Path: "/discovery", Allow: api.ForViewers, Scope: api.EachMachine, Media: api.MediaJSON,
 			Summary: "Discovery document of fleet's API"}, discovery),
-		handler.JSON(api.Call[api.None, fleetv1.MachinePage]{Method: "GET", Path: "/machines", Query: "nextPageToken", Allow: api.ForViewers,
+		handler.JSON(rpc.Call[api.None, fleetv1.MachinePage]{Method: "GET", Path: "/machines", Query: "nextPageToken", Allow: api.ForViewers,
 			Summary: "Machines, for fleet's clients"}, h.machines),
-		handler.Action(api.Call[[]fleetv1.Patch, api.None]{Method: "PATCH", Path: "/machines", Allow: api.ForOperators,
+		handler.Action(rpc.Call[[]fleetv1.Patch, api.None]{Method: "PATCH", Path: "/machines", Allow: api.ForOperators,
 			Summary: "Change metadata of machines", Audit: "machine settings changed"}, h.patch),
-		handler.JSON(api.Call[api.None, fleetv1.StatePage]{Method: "GET", Path: "/state", Query: "nextPageToken machineID unitName", Allow: api.ForViewers,
+		handler.JSON(rpc.Call[api.None, fleetv1.StatePage]{Method: "GET", Path: "/state", Query: "nextPageToken machineID unitName", Allow: api.ForViewers,
 			Summary: "systemd's state of units"}, h.states),
-		handler.JSON(api.Call[api.None, fleetv1.State]{Method: "GET", Path: "/state/{unit}", Allow: api.ForViewers,
+		handler.JSON(rpc.Call[api.None, fleetv1.State]{Method: "GET", Path: "/state/{unit}", Allow: api.ForViewers,
 			Summary: "systemd's state of a unit"}, h.state),
-		handler.JSON(api.Call[api.None, fleetv1.UnitPage]{Method: "GET", Path: "/units", Query: "nextPageToken", Allow: api.ForViewers,
+		handler.JSON(rpc.Call[api.None, fleetv1.UnitPage]{Method: "GET", Path: "/units", Query: "nextPageToken", Allow: api.ForViewers,
 			Summary: "Units, for fleet's clients"}, h.units),
-		handler.JSON(api.Call[api.None, fleetv1.Unit]{Method: "GET", Path: "/units/{unit}", Allow: api.ForViewers, Summary: "One unit"}, h.unit),
+		handler.JSON(rpc.Call[api.None, fleetv1.Unit]{Method: "GET", Path: "/units/{unit}", Allow: api.ForViewers, Summary: "One unit"}, h.unit),
 		put,
-		handler.Action(api.Call[api.None, api.None]{Method: "DELETE", Path: "/units/{unit}", Allow: api.ForOperators,
+		handler.Action(rpc.Call[api.None, api.None]{Method: "DELETE", Path: "/units/{unit}", Allow: api.ForOperators,
 			Summary: "Stop a unit and remove it", Audit: "unit changed"}, h.destroy),
 	}
 	for i := range routes {

@@ -1,6 +1,6 @@
 // Package handler is what a handler of the API is written against.
 //
-// A [Route] joins a declared [api.Call] with its handler. The handler gets a [Request], and
+// A [Route] joins a declared [rpc.Call] with its handler. The handler gets a [Request], and
 // reads the cluster through an [Env]. A subject that changes the registry is also given a
 // [Writer], and one that asks other machines a [Remote].
 //

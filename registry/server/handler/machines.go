@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -44,15 +45,15 @@ func (r peerLocal) Journal(ctx context.Context, name unit.Name, o api.JournalOpt
 }
 
 func (r peerLocal) Status(ctx context.Context, name unit.Name, w io.Writer) (int, error) {
-	return calls.LocalStatusCall.At(string(name)).Copy(ctx, r.client, api.None{}, w)
+	return rpc.Copy(ctx, r.client, rpc.At(calls.LocalStatusCall, string(name)), api.None{}, w)
 }
 
 func (r peerLocal) Verify(ctx context.Context, v api.VerifyRequest, w io.Writer) (int, error) {
-	return calls.LocalVerifyCall.Copy(ctx, r.client, v, w)
+	return rpc.Copy(ctx, r.client, calls.LocalVerifyCall, v, w)
 }
 
 func (r peerLocal) Text(ctx context.Context, name unit.Name, w io.Writer) error {
-	return api.Download(ctx, r.client, calls.LocalTextCall.At(string(name)), w)
+	return api.Download(ctx, r.client, rpc.Public(rpc.At(calls.LocalTextCall, string(name))), w)
 }
 
 // RunsNothing is the error of a call that needs a part which this machine does not have.

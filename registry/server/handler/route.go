@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -26,7 +27,7 @@ type Route struct {
 }
 
 // JSON is the route of a call that is answered with one value.
-func JSON[In, Out any](call api.Call[In, Out], handle func(*Request, In) (*Out, error)) Route {
+func JSON[In, Out any](call rpc.Call[In, Out], handle func(*Request, In) (*Out, error)) Route {
 	return Stream(call, func(r *Request, in In) error {
 		out, err := handle(r, in)
 		if err != nil {
@@ -37,7 +38,7 @@ func JSON[In, Out any](call api.Call[In, Out], handle func(*Request, In) (*Out, 
 }
 
 // Action is the route of a call whose answer has no content.
-func Action[In any](call api.Call[In, api.None], handle func(*Request, In) error) Route {
+func Action[In any](call rpc.Call[In, api.None], handle func(*Request, In) error) Route {
 	return Stream(call, func(r *Request, in In) error {
 		err := handle(r, in)
 		if err == nil {
@@ -48,7 +49,7 @@ func Action[In any](call api.Call[In, api.None], handle func(*Request, In) error
 }
 
 // Stream is the route of a call whose handler writes the answer, or takes the connection over.
-func Stream[In, Out any](call api.Call[In, Out], handle func(*Request, In) error) Route {
+func Stream[In, Out any](call rpc.Call[In, Out], handle func(*Request, In) error) Route {
 	return Raw(call, func(r *Request) error {
 		var in In
 		if _, none := any(&in).(*api.None); !none {
@@ -61,7 +62,7 @@ func Stream[In, Out any](call api.Call[In, Out], handle func(*Request, In) error
 }
 
 // Raw is the route of a call whose handler also reads the body.
-func Raw[In, Out any](call api.Call[In, Out], handle func(*Request) error) Route {
+func Raw[In, Out any](call rpc.Call[In, Out], handle func(*Request) error) Route {
 	return Route{Spec: api.Spec(call), Prefixes: []string{api.PathPrefix}, In: example[In](), Out: example[Out](), Handle: handle}
 }
 
@@ -74,7 +75,7 @@ func example[T any]() any {
 }
 
 // Status is the route of a call that is answered from a recent snapshot.
-func Status[Out any](e *Env, call api.Call[api.None, Out], answer func(*status.Snapshot, *http.Request) (*Out, error)) Route {
+func Status[Out any](e *Env, call rpc.Call[api.None, Out], answer func(*status.Snapshot, *http.Request) (*Out, error)) Route {
 	return JSON(call, func(r *Request, _ api.None) (*Out, error) {
 		p, err := e.status(r)
 		if err != nil {
@@ -93,7 +94,7 @@ func (e *Env) status(r *Request) (*status.Snapshot, error) {
 }
 
 // UnitList is Status for a list of units, which is sent while it is made.
-func UnitList(e *Env, call api.Call[api.None, api.Units], answer func(*status.Snapshot, *http.Request) (*status.UnitList, error)) Route {
+func UnitList(e *Env, call rpc.Call[api.None, api.Units], answer func(*status.Snapshot, *http.Request) (*status.UnitList, error)) Route {
 	return Raw(call, func(r *Request) error {
 		p, err := e.status(r)
 		if names := r.URL.Query()["name"]; err == nil && (len(names) == 0 || len(names) > smallUnitsMax || slices.ContainsFunc(names, isPattern)) {

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -46,7 +47,7 @@ func (a PublicAsker) IsPublic(ctx context.Context, p *status.Snapshot, image str
 		var access calls.ImageAccess
 		client, err := a.Remote.Peer(p, m)
 		if err == nil {
-			access, err = calls.LocalImageAccessCall.Do(ctx, client, api.ImageName{Image: image})
+			access, err = rpc.Do(ctx, client, calls.LocalImageAccessCall, api.ImageName{Image: image})
 		}
 		if err == nil {
 			return access.Public, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/quota"
@@ -110,7 +111,7 @@ func (h handlers) planPush(r *handler.Request, in api.ImagePush) (*api.ImagePush
 		var client *api.Client
 		if client, failures[i] = h.Peer(p, m); failures[i] == nil {
 			asking.Go(func() {
-				answers[i], failures[i] = calls.LocalLackingLayersCall.Do(ctx, client, api.ImageLayers{Layers: in.Layers})
+				answers[i], failures[i] = rpc.Do(ctx, client, calls.LocalLackingLayersCall, api.ImageLayers{Layers: in.Layers})
 			})
 		}
 	}
@@ -169,7 +170,7 @@ func (h handlers) push(r *handler.Request, in api.ImagePush) error {
 		}()
 		upload := &quota.Upload{From: parcel, Room: spaceFor(p, r.Caller, record)}
 		delivery := calls.ImageDelivery{Image: ref.String(), Sets: record.DeployerSets}
-		if err := api.SendArchive(sending, client, calls.LocalReceiveImageCall, delivery, upload); err != nil {
+		if err := api.SendArchive(sending, client, rpc.Public(calls.LocalReceiveImageCall), delivery, upload); err != nil {
 			if refused := upload.Room.Check(upload.Sent.Load()); refused != nil {
 				return refused
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -41,19 +42,19 @@ type handlers struct {
 func Routes(e, seen *handler.Env, w *handler.Writer, remote *handler.Remote, authority *pki.Authority) []handler.Route {
 	h := handlers{e, w, remote, authority, &spreads{}}
 	return []handler.Route{
-		handler.Status(seen, api.ImagesCall, func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
+		handler.Status(seen, rpc.Of(api.ImagesCall), func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
 			return &api.Images{Images: images.List(p), Stale: p.Stale, Architecture: images.Architecture(e.Cached().View)}, nil
 		}),
-		handler.Status(seen, api.ScarceImagesCall, func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
+		handler.Status(seen, rpc.Of(api.ScarceImagesCall), func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
 			return &api.Images{Images: images.Scarce(p), Stale: p.Stale}, nil
 		}),
-		handler.JSON(api.PlanImagePushCall, h.planPush),
-		handler.Stream(api.PushImageCall, h.push),
-		handler.JSON(api.PullImageCall, h.pullAhead),
-		handler.JSON(api.RemoveImageCall, h.remove),
-		handler.JSON(api.ImageVolumesCall, h.volumes),
-		handler.JSON(api.LookUpTagCall, h.lookUp),
-		handler.Action(api.RecordTagCall, h.recordTag),
+		handler.JSON(rpc.Of(api.PlanImagePushCall), h.planPush),
+		handler.Stream(rpc.Of(api.PushImageCall), h.push),
+		handler.JSON(rpc.Of(api.PullImageCall), h.pullAhead),
+		handler.JSON(rpc.Of(api.RemoveImageCall), h.remove),
+		handler.JSON(rpc.Of(api.ImageVolumesCall), h.volumes),
+		handler.JSON(rpc.Of(api.LookUpTagCall), h.lookUp),
+		handler.Action(rpc.Of(api.RecordTagCall), h.recordTag),
 		handler.JSON(calls.ImageSourcesCall, h.sources),
 		handler.Action(calls.ImageNeedCall, h.checkNeed),
 		handler.JSON(calls.RankImagesCall, h.rank),

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
@@ -63,7 +64,7 @@ func (h handlers) lookUpElsewhere(ctx context.Context, p *status.Snapshot, ref r
 		if client, err := h.Peer(p, m); err == nil {
 			asked = append(asked, m)
 			go func() {
-				found, _ := calls.LocalImageVolumesCall.Do(ctx, client, calls.LocalImageQuery{Image: ref.String()}) // the caller has an error to report
+				found, _ := rpc.Do(ctx, client, calls.LocalImageVolumesCall, calls.LocalImageQuery{Image: ref.String()}) // the caller has an error to report
 				answers <- found.Digest
 			}()
 		}

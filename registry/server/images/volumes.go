@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -101,7 +102,7 @@ func (h handlers) askVolumes(ctx context.Context, p *status.Snapshot, m registry
 	if err != nil {
 		return nil, err
 	}
-	found, err := calls.LocalImageVolumesCall.Do(ctx, client, query)
+	found, err := rpc.Do(ctx, client, calls.LocalImageVolumesCall, query)
 	found.MachineArchitectures = images.Architectures(p.View)
 	return &found, err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -137,7 +138,7 @@ func (q *journalQuery) findCopies(ctx context.Context, p *status.Snapshot, answe
 		if k == q.Machine {
 			lists[i], _ = q.logHost.list()
 		} else if client, err := q.Peer(p, k); err == nil {
-			asking.Go(func() { lists[i], _ = journals.ListCall.Do(ctx, client, api.None{}) })
+			asking.Go(func() { lists[i], _ = rpc.Do(ctx, client, journals.ListCall, api.None{}) })
 		}
 	}
 	asking.Wait()
@@ -247,7 +248,7 @@ func (q *journalQuery) copyOn(p *status.Snapshot, logHost registry.MachineID, c 
 		}
 		client, err := q.Peer(p, logHost)
 		if err == nil {
-			_, err = journals.ReadCall.At(string(c.Machine)).Copy(ctx, client, r, w)
+			_, err = rpc.Copy(ctx, client, rpc.At(journals.ReadCall, string(c.Machine)), r, w)
 		}
 		return err
 	}

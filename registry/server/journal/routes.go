@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -33,10 +34,10 @@ type handlers struct {
 func Routes(e *handler.Env, remote *handler.Remote, reader Reader, copies Copies, memoryBytes int) []handler.Route {
 	h := handlers{e, remote, reader, logHost{copies}, cmp.Or(memoryBytes, lastBytesMax)}
 	return []handler.Route{
-		handler.Stream(api.ReadJournalCall, h.readJournals),
+		handler.Stream(rpc.Of(api.ReadJournalCall), h.readJournals),
 		handler.Stream(calls.LocalEntriesCall, h.localEntries),
-		handler.Stream(api.FailureJournalCall, h.failureJournal),
-		handler.Raw(api.JournalCall, h.unitJournal),
+		handler.Stream(rpc.Of(api.FailureJournalCall), h.failureJournal),
+		handler.Raw(rpc.Of(api.JournalCall), h.unitJournal),
 		handler.Raw(calls.LocalJournalCall, h.localJournal),
 	}
 }

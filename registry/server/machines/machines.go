@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/fleetv1"
 	"github.com/clusterd/clusterd/registry/calls/keepcopy"
 	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/store/membership"
@@ -33,19 +34,19 @@ type handlers struct {
 func Routes(remover Remover, remote *handler.Remote, meter Meter) []handler.Route {
 	h := handlers{remover, remote, meter}
 	return []handler.Route{
-		handler.Status(h.Env, api.MachinesCall, status.AnswerMachines),
-		handler.UnitList(h.Env, api.MachineUnitsCall, status.AnswerMachineUnits),
-		handler.JSON(api.RemoveMachineCall, h.removeMachine),
-		handler.Action(api.SetMachineCall, h.setMachine),
+		handler.Status(h.Env, rpc.Of(api.MachinesCall), status.AnswerMachines),
+		handler.UnitList(h.Env, rpc.Of(api.MachineUnitsCall), status.AnswerMachineUnits),
+		handler.JSON(rpc.Of(api.RemoveMachineCall), h.removeMachine),
+		handler.Action(rpc.Of(api.SetMachineCall), h.setMachine),
 		handler.Action(logins.SetCall, h.setLogin),
-		handler.Action(api.ConfirmDeadCall, h.confirmDead),
-		handler.Action(api.PromoteCall, h.choose(registry.Choice_PROMOTED, false)),
-		handler.Action(api.DemoteCall, h.choose(registry.Choice_DEMOTED, false)),
+		handler.Action(rpc.Of(api.ConfirmDeadCall), h.confirmDead),
+		handler.Action(rpc.Of(api.PromoteCall), h.choose(registry.Choice_PROMOTED, false)),
+		handler.Action(rpc.Of(api.DemoteCall), h.choose(registry.Choice_DEMOTED, false)),
 		handler.Action(keepcopy.DemoteCall, h.choose(registry.Choice_DEMOTED, true)),
-		handler.Action(api.RebootCall, h.orderReboots),
-		handler.Action(api.CancelRebootsCall, h.cancelReboots),
-		handler.Action(api.DryRunRebootCall, h.dryRunReboots),
-		handler.JSON(api.UsageCall, h.usage),
+		handler.Action(rpc.Of(api.RebootCall), h.orderReboots),
+		handler.Action(rpc.Of(api.CancelRebootsCall), h.cancelReboots),
+		handler.Action(rpc.Of(api.DryRunRebootCall), h.dryRunReboots),
+		handler.JSON(rpc.Of(api.UsageCall), h.usage),
 		handler.JSON(calls.LocalUsageCall, h.localUsage),
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -110,7 +111,7 @@ func (h handlers) usageOf(ctx context.Context, p *status.Snapshot, m registry.Ma
 		return api.Usage{}, err
 	}
 	if !withUnits {
-		return calls.LocalUsageCall.With("units", "no").Do(ctx, client, api.None{})
+		return rpc.Do(ctx, client, rpc.With(calls.LocalUsageCall, "units", "no"), api.None{})
 	}
-	return calls.LocalUsageCall.Do(ctx, client, api.None{})
+	return rpc.Do(ctx, client, calls.LocalUsageCall, api.None{})
 }

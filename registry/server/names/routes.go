@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -36,7 +37,7 @@ type handlers struct {
 
 // Routes are the calls for names.
 func Routes(e *handler.Env, d *Directory) []handler.Route {
-	return []handler.Route{handler.Stream(api.NamesCall, handlers{e, d}.names)}
+	return []handler.Route{handler.Stream(rpc.Of(api.NamesCall), handlers{e, d}.names)}
 }
 
 // names answers where names lead.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -88,7 +89,7 @@ func (h handlers) proberOf(p *status.Snapshot, peer overlay.Peer) Prober {
 		if err != nil {
 			return nil, err
 		}
-		answer, err := overlay.LocalCheckCall.At(string(n)).Do(ctx, client, api.None{})
+		answer, err := rpc.Do(ctx, client, rpc.At(overlay.LocalCheckCall, string(n)), api.None{})
 		return answer.Paths, err
 	}
 }

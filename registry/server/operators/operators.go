@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/access"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -39,9 +40,9 @@ type handlers struct {
 func Routes(e *handler.Env, w *handler.Writer, credentials *pki.Credentials, revoked Listeners) []handler.Route {
 	h := handlers{e, w, credentials, revoked}
 	return []handler.Route{
-		handler.Status(e, api.OperatorsCall, status.AnswerOperators),
-		handler.Action(api.NoteOperatorCall, h.noteOperator),
-		handler.JSON(api.RevokeOperatorCall, h.revokeOperator),
+		handler.Status(e, rpc.Of(api.OperatorsCall), status.AnswerOperators),
+		handler.Action(rpc.Of(api.NoteOperatorCall), h.noteOperator),
+		handler.JSON(rpc.Of(api.RevokeOperatorCall), h.revokeOperator),
 		handler.JSON(access.RevokeCall, h.revokeCertificate),
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/access"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -104,5 +105,5 @@ func sudoRulesOf(
 	if err != nil {
 		return access.SudoRules{}, err
 	}
-	return access.LocalSudoRulesCall.Do(ctx, client, api.None{})
+	return rpc.Do(ctx, client, access.LocalSudoRulesCall, api.None{})
 }

@@ -3,6 +3,7 @@ package ports
 import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/ports"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -47,6 +48,6 @@ func (h handlers) ofUnit(r *handler.Request, none api.None) (*ports.PublishedPor
 	if err != nil {
 		return nil, err
 	}
-	answer, err := ports.LocalCall.At(string(u.Name)).Do(r.Context(), client, none)
+	answer, err := rpc.Do(r.Context(), client, rpc.At(ports.LocalCall, string(u.Name)), none)
 	return &answer, handler.MachineError(u.Snapshot, m, err)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/apps/purge"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
@@ -269,9 +270,9 @@ func (a *attempt) deleteCopies(ctx context.Context, volume string, copies []purg
 		var refusal strings.Builder
 		client, err := a.Peer(a.judge.Snapshot, c.Machine)
 		if err == nil && unit.IsDirectory(volume) {
-			_, err = carry.LocalCall.Copy(ctx, client, carry.Request{Step: carry.Discard, Directory: volume}, &refusal)
+			_, err = rpc.Copy(ctx, client, carry.LocalCall, carry.Request{Step: carry.Discard, Directory: volume}, &refusal)
 		} else if err == nil {
-			err = calls.LocalRemoveVolumeCall.At(c.Name).Send(ctx, client, api.None{})
+			err = rpc.Send(ctx, client, rpc.At(calls.LocalRemoveVolumeCall, c.Name), api.None{})
 		}
 		a.did(fmt.Sprintf("delete %s on %s", volume, a.judge.Called(c.Machine)), err)
 		if err == nil && refusal.Len() > 0 {

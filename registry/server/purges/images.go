@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 const discardMax = 20 * time.Second
@@ -40,7 +41,7 @@ func (a *attempt) discardFetched(ctx context.Context, names calls.ImageNames) {
 		client, err := a.Peer(a.judge.Snapshot, m)
 		asking.Go(func() {
 			if err == nil {
-				err = calls.LocalDiscardImagesCall.Send(ctx, client, names)
+				err = rpc.Send(ctx, client, calls.LocalDiscardImagesCall, names)
 			}
 			if err != nil {
 				a.Log.Warn("images of a purged set stay until they expire", "set", a.judge.Set, "machine", m, "error", err)

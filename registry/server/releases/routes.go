@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/apply"
@@ -25,14 +26,14 @@ type handlers struct{ apply.Applier }
 func Routes(a apply.Applier) []handler.Route {
 	h := handlers{a}
 	return []handler.Route{
-		handler.JSON(api.SetsCall, h.list),
-		handler.JSON(api.SetCall, InSet(h.set)),
-		handler.JSON(api.ReleaseUnitsCall, InSet(h.releaseUnits)),
-		handler.JSON(api.ReleaseCall, InSet(h.release)),
-		handler.JSON(api.DryRunReleaseCall, InSet(h.dryRun)),
-		handler.Action(api.StoreFilesCall, h.storeFiles),
-		handler.JSON(api.DestroySetCall, InSet(h.destroy)),
-		handler.JSON(api.DryRunDestroySetCall, InSet(h.dryRunDestroy)),
+		handler.JSON(rpc.Of(api.SetsCall), h.list),
+		handler.JSON(rpc.Of(api.SetCall), InSet(h.set)),
+		handler.JSON(rpc.Of(api.ReleaseUnitsCall), InSet(h.releaseUnits)),
+		handler.JSON(rpc.Of(api.ReleaseCall), InSet(h.release)),
+		handler.JSON(rpc.Of(api.DryRunReleaseCall), InSet(h.dryRun)),
+		handler.Action(rpc.Of(api.StoreFilesCall), h.storeFiles),
+		handler.JSON(rpc.Of(api.DestroySetCall), InSet(h.destroy)),
+		handler.JSON(rpc.Of(api.DryRunDestroySetCall), InSet(h.dryRunDestroy)),
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/dryrun"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -35,13 +36,13 @@ type handlers struct {
 func Routes(e, seen *handler.Env, w *handler.Writer, authority *pki.Authority, writeUnits WriteUnits) []handler.Route {
 	h := handlers{e, w, authority, writeUnits}
 	return []handler.Route{
-		handler.Status(seen, api.SecretsCall, status.AnswerSecrets),
-		handler.JSON(api.SetSecretCall, h.setSecret),
-		handler.JSON(api.SetSecretsCall, h.setSecrets),
+		handler.Status(seen, rpc.Of(api.SecretsCall), status.AnswerSecrets),
+		handler.JSON(rpc.Of(api.SetSecretCall), h.setSecret),
+		handler.JSON(rpc.Of(api.SetSecretsCall), h.setSecrets),
 		handler.JSON(dryrun.SetSecretsCall, h.dryRunSetSecrets),
-		handler.JSON(api.StoreSecretsCall, h.storeSecrets),
-		handler.JSON(api.DryRunStoreSecretsCall, h.dryRunStoreSecrets),
-		handler.Action(api.RemoveSecretCall, h.removeSecret),
+		handler.JSON(rpc.Of(api.StoreSecretsCall), h.storeSecrets),
+		handler.JSON(rpc.Of(api.DryRunStoreSecretsCall), h.dryRunStoreSecrets),
+		handler.Action(rpc.Of(api.RemoveSecretCall), h.removeSecret),
 		handler.JSON(calls.UnitSecretsCall, h.unitSecrets),
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/paths"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -79,7 +80,7 @@ func (h Handlers) find(ctx context.Context, p *status.Snapshot, subjects []strin
 		if client, errs[i] = h.Remote.Peer(p, m.ID); errs[i] == nil {
 			turns <- struct{}{}
 			asking.Go(func() {
-				answers[i], errs[i] = paths.LocalFindCall.Do(ctx, client, paths.Subjects{Subjects: subjects})
+				answers[i], errs[i] = rpc.Do(ctx, client, paths.LocalFindCall, paths.Subjects{Subjects: subjects})
 				<-turns
 			})
 		}

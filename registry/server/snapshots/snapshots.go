@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/paths"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/policy/rotation"
 	"github.com/clusterd/clusterd/registry/server/admission"
@@ -34,9 +35,9 @@ type Handlers struct {
 // Routes are the calls about the cluster's whole state.
 func (h Handlers) Routes() []handler.Route {
 	return []handler.Route{
-		handler.Raw(api.SnapshotCall, h.snapshot),
-		handler.Raw(api.BackupCall, h.backup),
-		handler.JSON(api.SimulateCall, h.simulate),
+		handler.Raw(rpc.Of(api.SnapshotCall), h.snapshot),
+		handler.Raw(rpc.Of(api.BackupCall), h.backup),
+		handler.JSON(rpc.Of(api.SimulateCall), h.simulate),
 		handler.JSON(survival.Call, h.survival),
 		handler.JSON(paths.LocalFindCall, h.findLocal),
 	}

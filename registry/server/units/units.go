@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/journal"
@@ -38,18 +39,18 @@ type handlers struct {
 func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, engine Explainer, newest calls.ImageAsker, tail journal.Tail) []handler.Route {
 	h := handlers{e, w, remote, engine, newest, tail}
 	return []handler.Route{
-		handler.UnitList(e, api.UnitsCall, status.AnswerUnits),
-		handler.Status(e, api.UnitCall, status.AnswerUnit),
-		handler.Status(e, api.HistoryCall, status.AnswerHistory),
-		handler.Raw(api.FileCall, h.getFile),
-		handler.Stream(api.WatchCall, h.watch),
-		handler.JSON(api.MoveCall, h.moveUnit),
-		handler.JSON(api.ExplainCall, h.explain),
-		handler.Raw(api.StatusCall, h.unitStatus),
+		handler.UnitList(e, rpc.Of(api.UnitsCall), status.AnswerUnits),
+		handler.Status(e, rpc.Of(api.UnitCall), status.AnswerUnit),
+		handler.Status(e, rpc.Of(api.HistoryCall), status.AnswerHistory),
+		handler.Raw(rpc.Of(api.FileCall), h.getFile),
+		handler.Stream(rpc.Of(api.WatchCall), h.watch),
+		handler.JSON(rpc.Of(api.MoveCall), h.moveUnit),
+		handler.JSON(rpc.Of(api.ExplainCall), h.explain),
+		handler.Raw(rpc.Of(api.StatusCall), h.unitStatus),
 		handler.Raw(calls.LocalStatusCall, h.localStatus),
-		handler.Raw(api.UnitTextCall, h.unitText),
+		handler.Raw(rpc.Of(api.UnitTextCall), h.unitText),
 		handler.Raw(calls.LocalTextCall, h.localText),
-		handler.JSON(api.UpdatesCall, h.updates),
+		handler.JSON(rpc.Of(api.UpdatesCall), h.updates),
 		handler.JSON(calls.LocalNewestCall, h.localNewest),
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -146,7 +147,7 @@ func (h handlers) asker(p *status.Snapshot, at api.UnitState, name unit.Name, fi
 	client, err := h.Peer(p, at.Machine)
 	return func(ctx context.Context) (found api.ImageAnswer, _ error) {
 		if err == nil {
-			found, err = calls.LocalNewestCall.Do(ctx, client, api.VerifyFile{Name: name, File: file})
+			found, err = rpc.Do(ctx, client, calls.LocalNewestCall, api.VerifyFile{Name: name, File: file})
 		}
 		return found, handler.MachineError(p, at.Machine, err)
 	}

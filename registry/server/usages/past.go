@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -184,7 +185,7 @@ func (h handlers) asker(p *status.Snapshot, m api.Machine) func(context.Context,
 		}
 		ctx, cancel := context.WithTimeout(ctx, machineTimeout)
 		defer cancel()
-		past, err := usage.LocalPastCall.Do(ctx, client, q)
+		past, err := rpc.Do(ctx, client, usage.LocalPastCall, q)
 		if err != nil && ctx.Err() != nil {
 			err = errors.New("no answer in time")
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -31,7 +32,7 @@ func Routes(e *handler.Env, w *handler.Writer, replicator *api.Client) []handler
 		if replicator == nil {
 			return nil, handler.RunsNothing()
 		}
-		result, err := verification.LocalCall.Do(r.Context(), replicator, in)
+		result, err := rpc.Do(r.Context(), replicator, verification.LocalCall, in)
 		return &result, err
 	}
 	return []handler.Route{

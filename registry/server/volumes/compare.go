@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/paths"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/volume/edits"
 )
@@ -30,7 +31,7 @@ func (h handlers) compare(r *handler.Request, q edits.Query) (*edits.Answer, err
 	if err != nil {
 		return nil, err
 	}
-	answer, err := paths.LocalCompareCall.At(v.Name).Do(r.Context(), client, q)
+	answer, err := rpc.Do(r.Context(), client, rpc.At(paths.LocalCompareCall, v.Name), q)
 	return &answer, err
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/edits"
@@ -40,7 +41,7 @@ func (h handlers) exportVolume(r *handler.Request, _ api.None) error {
 	}
 	r.Audit.AddNow("volume", v.Name, "machine", v.Machine)
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
-		_, err := calls.LocalExportVolumeCall.At(v.Name).Copy(ctx, client, api.None{}, out)
+		_, err := rpc.Copy(ctx, client, rpc.At(calls.LocalExportVolumeCall, v.Name), api.None{}, out)
 		return 0, primaryError(v, err)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
@@ -52,7 +53,7 @@ func (h handlers) checkedImport(ctx context.Context, name string,
 		client, err = h.primaryOf(p, v)
 	}
 	if err == nil {
-		err = primaryError(v, calls.LocalCheckVolumeImportCall.At(v.Name).Send(ctx, client, in))
+		err = primaryError(v, rpc.Send(ctx, client, rpc.At(calls.LocalCheckVolumeImportCall, v.Name), in))
 	}
 	if err != nil {
 		return plan, err
@@ -70,7 +71,7 @@ func (h handlers) planImport(r *handler.Request, in api.VolumeImport) (*api.Volu
 }
 
 func (h handlers) sendArchive(ctx context.Context, client *api.Client, v api.Volume, in api.VolumeImport, archive io.Reader, pooled bool) error {
-	if err := api.SendArchive(ctx, client, calls.LocalImportVolumeCall.At(v.Name), in, archive); err != nil {
+	if err := api.SendArchive(ctx, client, rpc.Public(rpc.At(calls.LocalImportVolumeCall, v.Name)), in, archive); err != nil {
 		return primaryError(v, err)
 	}
 	// A unit that is started next would otherwise be placed without regard to a new volume.

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/paths"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 	"github.com/clusterd/clusterd/unit/run"
@@ -152,12 +153,12 @@ func (h handlers) volumeSpace(r *handler.Request, in api.VolumeRoomRequest) erro
 func fetchVolume(ctx context.Context, from *api.Client, name string, have []api.VolumeFile,
 	bodyMax int, w io.Writer) error {
 	// An empty list discards the files that an earlier attempt has sent ahead.
-	if err := calls.LocalHaveVolumeCall.At(name).Send(ctx, from, api.VolumeHave{}); err != nil {
+	if err := rpc.Send(ctx, from, rpc.At(calls.LocalHaveVolumeCall, name), api.VolumeHave{}); err != nil {
 		return err
 	}
 	for len(have) > 0 {
 		part := fitting(have, bodyMax/16)
-		if err := calls.LocalHaveVolumeCall.At(name).Send(ctx, from, api.VolumeHave{Have: part}); err != nil {
+		if err := rpc.Send(ctx, from, rpc.At(calls.LocalHaveVolumeCall, name), api.VolumeHave{Have: part}); err != nil {
 			return err
 		}
 		have = have[len(part):]

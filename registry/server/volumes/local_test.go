@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
@@ -85,11 +86,11 @@ func TestListOfArrivedFilesMayExceedARequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	have := slices.Repeat([]api.VolumeFile{{Path: strings.Repeat("d", bodyMax/1024)}}, 1100)
-	if err := calls.LocalOfferVolumeCall.At("mail").Send(t.Context(), from, api.VolumeOffer{To: machineA}); err != nil {
+	if err := rpc.Send(t.Context(), from, rpc.At(calls.LocalOfferVolumeCall, "mail"), api.VolumeOffer{To: machineA}); err != nil {
 		t.Fatal(err)
 	}
 	// Of an earlier attempt.
-	if err := calls.LocalHaveVolumeCall.At("mail").Send(t.Context(), from, api.VolumeHave{Have: have[:1]}); err != nil {
+	if err := rpc.Send(t.Context(), from, rpc.At(calls.LocalHaveVolumeCall, "mail"), api.VolumeHave{Have: have[:1]}); err != nil {
 		t.Fatal(err)
 	}
 	var got strings.Builder

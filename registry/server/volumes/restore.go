@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
@@ -126,7 +127,7 @@ func draftBackup(p *status.Snapshot, o *registry.Operation, in volumeop.Request)
 // download has the part's backups unpacked. The lock under the operation's own name stops no
 // container; the machine keeps the download for as long as it lasts.
 func (j *job) download(ctx context.Context, progress func(operation.Result)) error {
-	err := volumeop.LocalLockCall.Send(ctx, j.client, volumeop.Lock{Operation: j.o.Id, Volumes: []string{j.o.Id}})
+	err := rpc.Send(ctx, j.client, volumeop.LocalLockCall, volumeop.Lock{Operation: j.o.Id, Volumes: []string{j.o.Id}})
 	if err != nil {
 		return err
 	}
@@ -134,7 +135,7 @@ func (j *job) download(ctx context.Context, progress func(operation.Result)) err
 }
 
 // askForBackups sends the secrets along: the machine may have no unit that brings them.
-func (j *job) askForBackups(ctx context.Context, call api.Call[volumeop.Download, volumeop.Downloaded], progress func(operation.Result)) (err error) {
+func (j *job) askForBackups(ctx context.Context, call rpc.Call[volumeop.Download, volumeop.Downloaded], progress func(operation.Result)) (err error) {
 	in := volumeop.Download{Attempt: j.attempt(), Backups: status.BackupsOfPart(j.part), Replace: j.o.Replace, Secrets: map[string][]byte{}}
 	for _, b := range j.part.Backups {
 		if in.Secrets[b.Volume], err = secrets.Current(j.p, j.backups.Authority, b.Secret); err != nil {
@@ -142,7 +143,7 @@ func (j *job) askForBackups(ctx context.Context, call api.Call[volumeop.Download
 		}
 	}
 	for {
-		now, err := call.At(j.task.Dataset).Do(ctx, j.client, in)
+		now, err := rpc.Do(ctx, j.client, rpc.At(call, j.task.Dataset), in)
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
@@ -81,7 +82,7 @@ func (j *job) named(err error) error {
 }
 
 func (j *job) lock(ctx context.Context, sync bool) error {
-	return volumeop.LocalLockCall.Send(ctx, j.client, volumeop.Lock{Operation: j.o.Id, Volumes: j.o.Volumes(), Sync: sync})
+	return rpc.Send(ctx, j.client, volumeop.LocalLockCall, volumeop.Lock{Operation: j.o.Id, Volumes: j.o.Volumes(), Sync: sync})
 }
 
 // transfer is the copying of those parts that have not arrived.
@@ -132,7 +133,7 @@ func (j *job) discard(ctx context.Context) error {
 		in.Stamp = j.part.Source
 	}
 	names := []string{".coming." + volume, volume} // in this order, since the first becomes the second
-	answer, err := volumeop.LocalDiscardCall.Do(ctx, j.client, in)
+	answer, err := rpc.Do(ctx, j.client, volumeop.LocalDiscardCall, in)
 	if answer.Changed {
 		j.result.Notes = []string{fmt.Sprintf("volume %s has changed on %s since it was copied, so that copy stays; see clusterctl volume problems", volume, j.p.Called(j.on))}
 	}
@@ -154,11 +155,10 @@ func (j *job) restore(ctx context.Context) error {
 	return j.askForBackups(ctx, volumeop.LocalSwapCall, func(operation.Result) {})
 }
 
-func (j *job) replace(ctx context.Context, call api.Call[api.VolumeRestore, api.VolumeRestored],
+func (j *job) replace(ctx context.Context, call rpc.Call[api.VolumeRestore, api.VolumeRestored],
 	snapshot string) error {
 	for {
-		state, err := call.At(j.task.Dataset).Do(ctx, j.client,
-			api.VolumeRestore{ID: j.attempt(), Volumes: j.part.Volumes, Snapshot: snapshot})
+		state, err := rpc.Do(ctx, j.client, rpc.At(call, j.task.Dataset), api.VolumeRestore{ID: j.attempt(), Volumes: j.part.Volumes, Snapshot: snapshot})
 		if err != nil || state.Done {
 			j.result.Kept = state.Kept
 			return err

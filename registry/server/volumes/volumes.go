@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/dryrun"
 	"github.com/clusterd/clusterd/registry/calls/paths"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
@@ -46,13 +47,13 @@ type handlers struct {
 func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, store Store, engine MovePlanner, rollbacks Rollbacks, backups replica.Lister) []handler.Route {
 	h := handlers{e, w, remote, store, engine, &offers{made: map[string]*offer{}}, rollbacks, backups, whole}
 	return []handler.Route{
-		handler.Status(e, api.VolumesCall, status.AnswerVolumes),
-		handler.Status(e, api.DataProblemsCall, answerDataProblems(e)),
-		handler.JSON(api.AcknowledgeDataCall, h.acknowledgeData),
-		handler.Action(api.RemoveVolumeCall, h.removeVolume),
+		handler.Status(e, rpc.Of(api.VolumesCall), status.AnswerVolumes),
+		handler.Status(e, rpc.Of(api.DataProblemsCall), answerDataProblems(e)),
+		handler.JSON(rpc.Of(api.AcknowledgeDataCall), h.acknowledgeData),
+		handler.Action(rpc.Of(api.RemoveVolumeCall), h.removeVolume),
 		handler.Action(dryrun.RemoveVolumeCall, h.dryRunRemoval),
-		handler.Stream(api.PlanVolumeMoveCall, h.planVolumeMove),
-		handler.Stream(api.MoveVolumeCall, h.moveVolume),
+		handler.Stream(rpc.Of(api.PlanVolumeMoveCall), h.planVolumeMove),
+		handler.Stream(rpc.Of(api.MoveVolumeCall), h.moveVolume),
 		handler.Action(calls.LocalRemoveVolumeCall, h.dropVolume),
 		handler.Action(calls.LocalOfferVolumeCall, h.offerVolume),
 		handler.Raw(calls.LocalSurveyVolumeCall, h.surveyVolume),
@@ -66,15 +67,15 @@ func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, st
 		handler.Stream(volumeop.FeedCall, h.feed),
 		handler.Action(volumeop.LocalLockCall, h.lockVolumes),
 		handler.JSON(volumeop.LocalDiscardCall, h.discardCopy),
-		handler.Stream(api.ExportVolumeCall, h.exportVolume),
+		handler.Stream(rpc.Of(api.ExportVolumeCall), h.exportVolume),
 		handler.JSON(volumeop.PlanExportCall, h.planExport),
 		handler.JSON(paths.CompareCall, h.compare),
 		handler.JSON(paths.LocalCompareCall, h.compareLocal),
 		handler.JSON(paths.LocalForecastCall, h.diskForecast),
-		handler.JSON(api.PlanVolumeImportCall, h.planImport),
-		handler.Stream(api.ImportVolumeCall, h.importVolume),
-		handler.JSON(api.RestoreVolumeCall, h.restoreSnapshot),
-		handler.JSON(api.RestoreBackupCall, h.restoreBackup),
+		handler.JSON(rpc.Of(api.PlanVolumeImportCall), h.planImport),
+		handler.Stream(rpc.Of(api.ImportVolumeCall), h.importVolume),
+		handler.JSON(rpc.Of(api.RestoreVolumeCall), h.restoreSnapshot),
+		handler.JSON(rpc.Of(api.RestoreBackupCall), h.restoreBackup),
 		handler.Stream(calls.LocalExportVolumeCall, h.exportLocalVolume),
 		handler.Stream(calls.LocalExportSnapshotCall, h.exportLocalSnapshot),
 		handler.Action(calls.LocalCheckVolumeImportCall, h.checkLocalImport),
@@ -219,7 +220,7 @@ func (h handlers) removeFrom(ctx context.Context, p *status.Snapshot, v api.Volu
 	if err != nil {
 		return err
 	}
-	if err := calls.LocalRemoveVolumeCall.At(v.Name).Send(ctx, client, api.None{}); err != nil {
+	if err := rpc.Send(ctx, client, rpc.At(calls.LocalRemoveVolumeCall, v.Name), api.None{}); err != nil {
 		return fmt.Errorf("machine %s: %w", v.Called(), err)
 	}
 	// A machine that lacks the volume's disk has removed nothing, and would keep its record.
@@ -303,7 +304,7 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		survey, err := api.DoSlowly(ctx, from, calls.LocalSurveyVolumeCall.At(v.Name), api.None{})
+		survey, err := api.DoSlowly(ctx, from, rpc.Public(rpc.At(calls.LocalSurveyVolumeCall, v.Name)), api.None{})
 		if err != nil {
 			return nil, fmt.Errorf("machine %s: %w", v.Called(), err)
 		}
@@ -314,7 +315,7 @@ func (t *transfer) check(ctx context.Context) (notes []string, err error) {
 			continue
 		}
 		ask := api.VolumeRoomRequest{Attributes: slices.Sorted(maps.Keys(survey.Attributes))}
-		room, err := api.DoSlowly(ctx, taker, calls.LocalVolumeSpaceCall.At(v.Name), ask)
+		room, err := api.DoSlowly(ctx, taker, rpc.Public(rpc.At(calls.LocalVolumeSpaceCall, v.Name)), ask)
 		if err != nil {
 			return nil, t.targetError(v, err)
 		}
@@ -329,7 +330,7 @@ func (t *transfer) hasArrived(ctx context.Context, taker *api.Client, v api.Volu
 	if _, has := t.otherCopy(v); !has && !t.resumes {
 		return false
 	}
-	there, err := api.DoSlowly(ctx, taker, calls.LocalSurveyVolumeCall.At(v.Name), api.None{})
+	there, err := api.DoSlowly(ctx, taker, rpc.Public(rpc.At(calls.LocalSurveyVolumeCall, v.Name)), api.None{})
 	hasFiles := there.Files > 1                                             // besides its own directory; an empty one is simply replaced
 	same := there.Origin == t.stamps[v.Name] || t.resumes && t.request.Keep // then it has no origin
 	return err == nil && hasFiles && same
@@ -366,7 +367,7 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 		return err
 	}
 	offer := api.VolumeOffer{To: t.to}
-	if err := calls.LocalOfferVolumeCall.At(v.Name).Send(ctx, from, offer); err != nil {
+	if err := rpc.Send(ctx, from, rpc.At(calls.LocalOfferVolumeCall, v.Name), offer); err != nil {
 		return fmt.Errorf("machine %s: %w", v.Called(), err)
 	}
 	// The target reads its partial copy before it asks for the rest, which may take longer
@@ -377,7 +378,7 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 	defer begun()
 	renewing.Go(func() {
 		for backoff.Sleep(waiting, offerLasts/4) {
-			_ = calls.LocalOfferVolumeCall.At(v.Name).Send(waiting, from, offer) // if it ends, the target says so
+			_ = rpc.Send(waiting, from, rpc.At(calls.LocalOfferVolumeCall, v.Name), offer) // if it ends, the target says so
 		}
 	})
 	take := api.VolumeTake{From: v.Machine, Address: t.p.Machine(v.Machine).Record.GetApi(), DropAttributes: t.request.DropAttributes}
@@ -387,7 +388,7 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 	for _, u := range v.Units {
 		take.Units = append(take.Units, string(u))
 	}
-	err = api.FollowCopy(ctx, taker, calls.LocalTakeVolumeCall.At(v.Name), take, func(now api.VolumeProgress) {
+	err = api.FollowCopy(ctx, taker, rpc.Public(rpc.At(calls.LocalTakeVolumeCall, v.Name)), take, func(now api.VolumeProgress) {
 		if now.Bytes > 0 {
 			begun()
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -64,7 +65,7 @@ func Mark(ctx context.Context, client *api.Client, all []Problem) []Problem {
 	if len(all) == 0 {
 		return all
 	}
-	acknowledged, _ := problems.ListCall.Do(ctx, client, api.None{}) // without an answer, every problem counts
+	acknowledged, _ := rpc.Do(ctx, client, problems.ListCall, api.None{}) // without an answer, every problem counts
 	for i, p := range all {
 		all[i] = p.Marked(acknowledged)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/receiver"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"
@@ -123,7 +124,7 @@ func (d *DataLookup) List(ctx context.Context, client *api.Client, of unit.Name)
 
 // OfNetworks asks the cluster for the problems of its overlay networks.
 func OfNetworks(ctx context.Context, client *api.Client) (all []Problem) {
-	list, err := overlay.ProblemsCall.Do(ctx, client, api.None{})
+	list, err := rpc.Do(ctx, client, overlay.ProblemsCall, api.None{})
 	if hidesProblems(err) {
 		return []Problem{unknown("networks", err, "clusterctl network list")}
 	}
@@ -162,7 +163,7 @@ func OfImages(ctx context.Context, client *api.Client) (all []Problem) {
 
 // OfRoutes asks the cluster for the problems of its routes and their certificates, and for the sites that lack something.
 func OfRoutes(ctx context.Context, client *api.Client) (all []Problem, list ingress.Problems) {
-	list, err := ingress.ProblemsCall.Do(ctx, client, api.None{})
+	list, err := rpc.Do(ctx, client, ingress.ProblemsCall, api.None{})
 	if hidesProblems(err) {
 		return []Problem{unknown("routes", err, "clusterctl routes")}, ingress.Problems{}
 	}
@@ -217,7 +218,7 @@ func ReceiverSubject(name string) string { return "receiver " + name }
 
 // OfReceivers asks the cluster for the receivers that get no notifications.
 func OfReceivers(ctx context.Context, client *api.Client) (all []Problem) {
-	list, err := receiver.ListCall.Do(ctx, client, api.None{})
+	list, err := rpc.Do(ctx, client, receiver.ListCall, api.None{})
 	if hidesProblems(err) {
 		return []Problem{unknown("receivers", err, "clusterctl notify list")}
 	}

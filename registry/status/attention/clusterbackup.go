@@ -5,11 +5,12 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/clusterbackup"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // OfClusterBackup asks the cluster whether its scheduled backup is made.
 func OfClusterBackup(ctx context.Context, client *api.Client) []Problem {
-	state, err := clusterbackup.ShowCall.Do(ctx, client, api.None{})
+	state, err := rpc.Do(ctx, client, clusterbackup.ShowCall, api.None{})
 	if hidesProblems(err) {
 		return []Problem{unknown("cluster backups", err, "clusterctl backup --status")}
 	}

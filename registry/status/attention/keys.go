@@ -6,12 +6,13 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // OfKeys asks the cluster for the problems with its keys. A machine that has missed a rotation is
 // among the known problems as an absent one, which gets the cause and the cure instead.
 func OfKeys(ctx context.Context, client *api.Client, known []Problem) (all []Problem) {
-	list, err := rekey.ProblemsCall.Do(ctx, client, api.None{})
+	list, err := rpc.Do(ctx, client, rekey.ProblemsCall, api.None{})
 	if hidesProblems(err) {
 		return []Problem{unknown("keys", err, "clusterctl status")}
 	}

@@ -8,10 +8,11 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // Call lists the cluster's problems. A deployer gets those of its sets.
-var Call = api.Call[api.None, Report]{
+var Call = rpc.Call[api.None, Report]{
 	Method: "GET", Path: "/problems", Allow: api.ForViewers | api.ForDeployers,
 	Summary: "All problems, the worst first, as clusterctl status and notifications have them",
 }
@@ -28,7 +29,7 @@ type Report struct {
 
 // Ask returns the cluster's problems.
 func Ask(ctx context.Context, client *api.Client) (Report, error) {
-	report, err := Call.Do(ctx, client, api.None{})
+	report, err := rpc.Do(ctx, client, Call, api.None{})
 	if err != nil && api.IDOf(err) == api.OlderClusterd {
 		return askPrevious(ctx, client)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -13,7 +14,7 @@ const verifyNow = "clusterctl backup --verify"
 
 // OfRepositories asks the cluster for the backup repositories that are damaged, unread, or beside their data.
 func OfRepositories(ctx context.Context, client *api.Client) (all []Problem) {
-	list, err := verification.ListCall.Do(ctx, client, api.None{})
+	list, err := rpc.Do(ctx, client, verification.ListCall, api.None{})
 	if hidesProblems(err) {
 		return []Problem{unknown("backup repositories", err, "clusterctl status")}
 	}

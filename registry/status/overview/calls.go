@@ -3,16 +3,17 @@ package overview
 import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
 // The calls.
 var (
-	Call = api.Call[api.None, Overview]{Method: "GET", Path: "/overview", Allow: api.ForViewers | api.ForDeployers,
+	Call = rpc.Call[api.None, Overview]{Method: "GET", Path: "/overview", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "Problems, machines and sets, with their units counted by state"}
-	ChangesCall = api.Call[api.None, Change]{Method: "GET", Path: "/changes", Allow: api.ForViewers | api.ForDeployers, Media: api.MediaLines,
+	ChangesCall = rpc.Call[api.None, Change]{Method: "GET", Path: "/changes", Allow: api.ForViewers | api.ForDeployers, Media: api.MediaLines,
 		Summary: "A line now, and another whenever the registry has changed"}
-	CallerCall = api.Call[api.None, Caller]{Method: "GET", Path: "/caller", Allow: api.ForViewers | api.ForDeployers,
+	CallerCall = rpc.Call[api.None, Caller]{Method: "GET", Path: "/caller", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "The caller's name and role"}
 )
 

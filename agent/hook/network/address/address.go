@@ -17,6 +17,7 @@ import (
 	sockets "github.com/clusterd/clusterd/agent/ingress"
 	"github.com/clusterd/clusterd/agent/network/own"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
@@ -73,7 +74,7 @@ func New(unitDir, nsrun, fenced string, cutOff own.CutOffFile) *Hook {
 	program := filepath.Join(filepath.Dir(nsrun), "nsrun-network")
 	return &Hook{
 		file: filepath.Join(unitDir, string(Template)), list: own.List, kill: killHolders, given: map[unit.Name][]claim{},
-		text: fmt.Appendf(nil, templateText, program, sockets.ControlSocket, api.PathPrefix+ingress.ShedCall.At("").Path,
+		text: fmt.Appendf(nil, templateText, program, sockets.ControlSocket, api.PathPrefix+rpc.At(ingress.ShedCall, "").Path,
 			fenced, own.CutOffVariable, cutOff),
 
 		assigner: assigner{claims: map[netip.Addr]claim{}},

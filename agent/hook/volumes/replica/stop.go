@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/volume/history"
 )
 
@@ -49,6 +50,6 @@ func takeSnapshot(ctx context.Context, dataset string, request api.SnapshotReque
 		return err
 	}
 	defer service.Close()
-	_, err = calls.LocalTakeSnapshotCall.At(dataset).Do(ctx, service, request)
+	_, err = rpc.Do(ctx, service, rpc.At(calls.LocalTakeSnapshotCall, dataset), request)
 	return err
 }

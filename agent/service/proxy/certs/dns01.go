@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/service/proxy/dns01"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -20,14 +21,14 @@ func (o *orderer) obtainByDNS(ctx context.Context, issuer *issuer, a attempt) in
 	ctx, cancel := context.WithTimeout(ctx, dnsOrderWait)
 	defer cancel()
 	failed := ingress.Outcome{Directory: issuer.settings.Directory, DNS: a.access}
-	order, err := call(ctx, o.Manager, ingress.DNSOrderCall.At(string(a.host)), api.None{})
+	order, err := call(ctx, o.Manager, rpc.At(ingress.DNSOrderCall, string(a.host)), api.None{})
 	if err != nil {
 		failed.Problem = "the order did not finish: " + err.Error()
 		return failed
 	}
 	failed.DNS = order.Access
 	remember := func(ctx context.Context, records []ingress.TXTRecord) error {
-		_, err := call(ctx, o.Manager, ingress.TXTRecordsCall.At(string(a.host)), ingress.TXTRecords{Records: records})
+		_, err := call(ctx, o.Manager, rpc.At(ingress.TXTRecordsCall, string(a.host)), ingress.TXTRecords{Records: records})
 		return err
 	}
 	solver, err := dns01.Begin(ctx, o.config.dns01,

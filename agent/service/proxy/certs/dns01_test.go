@@ -13,6 +13,7 @@ import (
 
 	"github.com/clusterd/clusterd/functional/testutil/needs"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -136,7 +137,7 @@ func TestDNS01_CredentialsAreOnlyForAnOrderUnderWay(t *testing.T) {
 	d.route("www.example.test", "www.ports.test")
 	holder := d.relay("m1", &proxy{})
 	for _, host := range []string{"www.example.test", "www.ports.test"} {
-		d.must(ingress.LockCall.At(host).Send(t.Context(), holder, ingress.Lock{}))
+		d.must(rpc.Send(t.Context(), holder, rpc.At(ingress.LockCall, host), ingress.Lock{}))
 	}
 	for _, tt := range []struct {
 		name, host string
@@ -147,7 +148,7 @@ func TestDNS01_CredentialsAreOnlyForAnOrderUnderWay(t *testing.T) {
 		{"another machine", "www.example.test", d.relay("m2", &proxy{}), ""},
 		{"an order by HTTP-01", "www.ports.test", holder, ""},
 	} {
-		order, err := ingress.DNSOrderCall.At(tt.host).Do(t.Context(), tt.caller, api.None{})
+		order, err := rpc.Do(t.Context(), tt.caller, rpc.At(ingress.DNSOrderCall, tt.host), api.None{})
 		if string(order.Credentials) != tt.want {
 			t.Errorf("%s gets %q, %v", tt.name, order.Credentials, err)
 		}

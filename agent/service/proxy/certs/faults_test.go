@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/functional/harness/pebble"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/version"
@@ -79,7 +80,7 @@ func TestFailingServerIsNotAskedAgainAtOnce(t *testing.T) {
 			r.route(ingress.ACME{Directory: server.URL + "/dir", Roots: string(pki.EncodeCertificate(server.Certificate()))}, shop)
 			p := r.proxy(t.TempDir())
 			r.eventually("the order has failed", func() bool { return p.Problems()[shop] != "" })
-			answer, err := ingress.FetchCall.Do(t.Context(), r.operator, ingress.HostNames{Hosts: []route.Host{shop}})
+			answer, err := rpc.Do(t.Context(), r.operator, ingress.FetchCall, ingress.HostNames{Hosts: []route.Host{shop}})
 			r.must(err)
 			if s := answer.States[0]; !strings.Contains(s.Problem, c.says) || strings.ContainsAny(s.Problem, "\n\x1b") || s.In < c.least || s.In > c.most {
 				t.Errorf("the next attempt is in %v: %q", s.In, s.Problem)
@@ -95,8 +96,8 @@ func TestClockThatWasAheadLeavesNoCertificateOfTheFuture(t *testing.T) {
 	good := r.agreed(shop, own, first)
 	first.stop()
 	r.ahead.Store(int64(400 * day))
-	r.must(ingress.SignCall.Send(t.Context(), r.operator, ingress.HostNames{Hosts: []route.Host{shop}}))
-	answer, err := ingress.FetchCall.Do(t.Context(), r.operator, ingress.HostNames{Hosts: []route.Host{shop}})
+	r.must(rpc.Send(t.Context(), r.operator, ingress.SignCall, ingress.HostNames{Hosts: []route.Host{shop}}))
+	answer, err := rpc.Do(t.Context(), r.operator, ingress.FetchCall, ingress.HostNames{Hosts: []route.Host{shop}})
 	r.must(err)
 	if first.accept(answer.States[0]); !answer.States[0].Expires.After(good.NotAfter) || !good.Equal(first.leaf(shop)) {
 		t.Errorf("a certificate that lasts until %v has replaced the valid one", answer.States[0].Expires)

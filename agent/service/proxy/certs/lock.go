@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -20,7 +21,7 @@ type lock struct {
 
 // tryLock returns nil if the lock is not to be had now.
 func (m *Manager) tryLock(ctx context.Context, name string) (*lock, error) {
-	held, err := call(ctx, m, ingress.LockCall.At(name), ingress.Lock{})
+	held, err := call(ctx, m, rpc.At(ingress.LockCall, name), ingress.Lock{})
 	if err != nil || held.ID == 0 {
 		return nil, err
 	}
@@ -31,14 +32,14 @@ func (m *Manager) tryLock(ctx context.Context, name string) (*lock, error) {
 		<-stopped
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseWait)
 		defer cancel()
-		_, _ = call(ctx, m, ingress.UnlockCall.At(name), held)
+		_, _ = call(ctx, m, rpc.At(ingress.UnlockCall, name), held)
 	}}
 	go func() {
 		defer close(stopped)
 		const pause = ingress.LockTime / 5
 		for !l.lost.Load() && backoff.Sleep(renewing, pause) {
 			limited, cancel := context.WithTimeout(renewing, pause)
-			still, err := call(limited, m, ingress.LockCall.At(name), held)
+			still, err := call(limited, m, rpc.At(ingress.LockCall, name), held)
 			cancel()
 			l.lost.Store(err == nil && still.ID == 0)
 		}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -37,7 +38,7 @@ func TestOwnAuthoritySignsEachRoutedHostOnce(t *testing.T) {
 	r.route(ingress.ACME{}, names...)
 	a, b := r.proxy(t.TempDir()), r.proxy(t.TempDir())
 	r.eventually("both have all", func() bool { return len(a.Expiries()) == len(names) && len(b.Expiries()) == len(names) })
-	root, err := ingress.AuthorityCall.Do(t.Context(), r.operator, api.None{})
+	root, err := rpc.Do(t.Context(), r.operator, ingress.AuthorityCall, api.None{})
 	r.must(err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(root.PEM))
@@ -45,7 +46,7 @@ func TestOwnAuthoritySignsEachRoutedHostOnce(t *testing.T) {
 		_, err := r.agreed(name, own, a, b).Verify(x509.VerifyOptions{Roots: roots, DNSName: string(name)})
 		r.must(err)
 	}
-	r.must(ingress.SignCall.Send(t.Context(), r.operator, ingress.HostNames{Hosts: []route.Host{shop, "bank.example.com"}}))
+	r.must(rpc.Send(t.Context(), r.operator, ingress.SignCall, ingress.HostNames{Hosts: []route.Host{shop, "bank.example.com"}}))
 	p, err := r.Fresh(t.Context())
 	r.must(err)
 	for rec := range p.View.Range(registry.Prefix(registry.CertificatesPrefix)) {
@@ -148,7 +149,7 @@ func TestFailedOrderWaitsWhileTheOldCertificateServes(t *testing.T) {
 	}
 	r.http01.Store(late)
 	r.alpn01.Store(late)
-	r.must(ingress.RetryCall.Send(t.Context(), r.operator, ingress.HostNames{}))
+	r.must(rpc.Send(t.Context(), r.operator, ingress.RetryCall, ingress.HostNames{}))
 	ordered := r.agreed(shop, "Pebble", a, b, late)
 	r.route(ingress.ACME{}, shop)
 	r.agreed(shop, own, a, b)
@@ -184,7 +185,7 @@ func TestLockOfADeadHolderEnds(t *testing.T) {
 	r := newRig(t)
 	server, settings := r.pebble(month)
 	r.route(settings, shop)
-	held, err := ingress.LockCall.At(string(shop)).Do(t.Context(), r.operator, ingress.Lock{})
+	held, err := rpc.Do(t.Context(), r.operator, rpc.At(ingress.LockCall, string(shop)), ingress.Lock{})
 	r.must(err)
 	p := r.proxy(t.TempDir())
 	for _, name := range []route.Host{shop, "unrouted.example.org"} {
@@ -192,7 +193,7 @@ func TestLockOfADeadHolderEnds(t *testing.T) {
 			t.Fatalf("lock of %s: %v, %v", name, l, err)
 		}
 	}
-	if renewed, err := call(t.Context(), p.Manager, ingress.LockCall.At(string(shop)), held); renewed.ID != 0 || err != nil {
+	if renewed, err := call(t.Context(), p.Manager, rpc.At(ingress.LockCall, string(shop)), held); renewed.ID != 0 || err != nil {
 		t.Errorf("another machine has renewed the lock: %v", err)
 	}
 	r.http01.Store(p)

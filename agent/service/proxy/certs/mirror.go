@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -29,17 +30,17 @@ const (
 )
 
 // call makes a call on the relay.
-func call[In, Out any](ctx context.Context, m *Manager, c api.Call[In, Out], in In) (Out, error) {
+func call[In, Out any](ctx context.Context, m *Manager, c rpc.Call[In, Out], in In) (Out, error) {
 	ctx, cancel := context.WithTimeout(ctx, callWait)
 	defer cancel()
-	return c.Do(ctx, m.config.Client, in)
+	return rpc.Do(ctx, m.config.Client, c, in)
 }
 
 // followChanges marks the hosts whose states change, and all of them at each new connection.
 func (m *Manager) followChanges(ctx context.Context) {
 	var pauses backoff.Backoff
 	for ; ctx.Err() == nil; pauses.Wait(ctx) {
-		for news, err := range ingress.ChangesCall.Lines(ctx, m.config.Client, api.None{}, "follow certificates") {
+		for news, err := range rpc.Lines(ctx, m.config.Client, ingress.ChangesCall, api.None{}, "follow certificates") {
 			if err != nil {
 				m.config.Log.Debug("certificates not followed", "error", err)
 				break

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -105,7 +106,7 @@ func (o *orderer) order(ctx context.Context, issuer *issuer, a attempt, lock *lo
 	var pauses backoff.Backoff
 	for {
 		// A proxy that is stopping still makes one try.
-		_, err := call(context.WithoutCancel(ctx), o.Manager, ingress.OutcomeCall.At(string(name)), outcome)
+		_, err := call(context.WithoutCancel(ctx), o.Manager, rpc.At(ingress.OutcomeCall, string(name)), outcome)
 		if err == nil {
 			return
 		}
@@ -155,7 +156,7 @@ func (o *orderer) askWindows(ctx context.Context) (time.Duration, error) {
 			o.config.Log.Debug("renewal window not known", "host", name, "error", err)
 			continue
 		}
-		if _, err := call(ctx, o.Manager, ingress.WindowCall.At(string(name)), window); err != nil {
+		if _, err := call(ctx, o.Manager, rpc.At(ingress.WindowCall, string(name)), window); err != nil {
 			return 0, err
 		}
 		o.edit(name, func(h *host) {

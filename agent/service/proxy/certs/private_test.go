@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -49,15 +50,15 @@ func TestRouteSwitchesItsAuthorityWithoutAGap(t *testing.T) {
 
 func TestHostOutsideTheLimitIsSignedOnceItsDomainIsAdded(t *testing.T) {
 	r := newRig(t)
-	r.must(ingress.LimitAuthorityCall.Send(t.Context(), r.operator, ingress.Domains{Domains: []string{"internal"}}))
+	r.must(rpc.Send(t.Context(), r.operator, ingress.LimitAuthorityCall, ingress.Domains{Domains: []string{"internal"}}))
 	r.route(ingress.ACME{}, shop, private)
-	r.must(ingress.SignCall.Send(t.Context(), r.operator, ingress.HostNames{Hosts: []route.Host{shop}}))
+	r.must(rpc.Send(t.Context(), r.operator, ingress.SignCall, ingress.HostNames{Hosts: []route.Host{shop}}))
 	a := r.proxy(t.TempDir())
 	r.agreed(private, own, a)
 	r.eventually("the reason is given", func() bool { return strings.Contains(a.Problems()[shop], "outside the domains") })
 	if len(a.Expiries()) != 1 {
 		t.Errorf("there are certificates for %v", a.Expiries())
 	}
-	r.must(ingress.LimitAuthorityCall.Send(t.Context(), r.operator, ingress.Domains{Domains: []string{"internal", "example.org"}}))
+	r.must(rpc.Send(t.Context(), r.operator, ingress.LimitAuthorityCall, ingress.Domains{Domains: []string{"internal", "example.org"}}))
 	r.agreed(shop, own, a)
 }

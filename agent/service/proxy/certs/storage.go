@@ -12,6 +12,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -43,14 +44,14 @@ func (s *sharedStorage) Store(ctx context.Context, key string, value []byte) (er
 	}
 	var c acme.Challenge
 	if err = json.Unmarshal(value, &c); err == nil {
-		_, err = call(ctx, s.m, ingress.ChallengeCall.At(c.Identifier.Value), ingress.Challenge{Type: c.Type, Token: c.Token, KeyAuthorization: c.KeyAuthorization})
+		_, err = call(ctx, s.m, rpc.At(ingress.ChallengeCall, c.Identifier.Value), ingress.Challenge{Type: c.Type, Token: c.Token, KeyAuthorization: c.KeyAuthorization})
 	}
 	return err
 }
 
 // Load returns fs.ErrNotExist only if a control machine has said so.
 func (s *sharedStorage) Load(ctx context.Context, key string) ([]byte, error) {
-	file, err := call(ctx, s.m, ingress.LoadAccountCall.With("key", key), api.None{})
+	file, err := call(ctx, s.m, rpc.With(ingress.LoadAccountCall, "key", key), api.None{})
 	if err == nil && len(file.Value) == 0 {
 		err = fs.ErrNotExist
 	}

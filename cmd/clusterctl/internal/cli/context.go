@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // Contexts returns the user's contexts.
@@ -160,7 +161,7 @@ func (p *Program) Logins(ctx context.Context) (map[registry.MachineID][]logins.L
 	if err != nil {
 		return nil, err
 	}
-	list, err := logins.ListCall.With("all", "yes").Do(ctx, client, api.None{})
+	list, err := rpc.Do(ctx, client, rpc.With(logins.ListCall, "all", "yes"), api.None{})
 	if err != nil || p.tracker == nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/credential"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
@@ -31,9 +32,9 @@ func (p *Program) TryLogin(ctx context.Context, client *api.Client, host string)
 }
 
 func tryCredential(
-	ctx context.Context, client *api.Client, call api.Call[credential.Name, credential.Findings], kind, name string,
+	ctx context.Context, client *api.Client, call rpc.Call[credential.Name, credential.Findings], kind, name string,
 ) (warnings []string) {
-	found, err := call.Do(ctx, client, credential.Name{Name: name})
+	found, err := rpc.Do(ctx, client, call, credential.Name{Name: name})
 	if err != nil {
 		found.Warnings = []string{"could not be tried: " + err.Error()}
 	}

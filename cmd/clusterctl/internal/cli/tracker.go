@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // learnWait is the longest that a command's end waits for the list of control machines.
@@ -115,7 +116,7 @@ func (t *tracker) learn(client *api.Client) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), learnWait)
 	defer cancel()
-	list, err := logins.ListCall.Do(ctx, client, api.None{})
+	list, err := rpc.Do(ctx, client, logins.ListCall, api.None{})
 	machines := logins.Candidates(list.Machines)
 	if err != nil || len(machines) == 0 {
 		return

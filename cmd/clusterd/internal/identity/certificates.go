@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -162,7 +163,7 @@ func (c *Certificates) askForRenewal(ctx context.Context, _ time.Time) error {
 	if err != nil {
 		return err
 	}
-	got, err := CallControl(ctx, c, api.RenewCall, api.RenewRequest{CSR: csr})
+	got, err := CallControl(ctx, c, rpc.Of(api.RenewCall), api.RenewRequest{CSR: csr})
 	if err != nil {
 		return err
 	}
@@ -193,7 +194,7 @@ func (c *Certificates) DialAnyControl() (*api.Client, error) {
 }
 
 // CallControl makes one call to the API of whichever control machine answers.
-func CallControl[In, Out any](ctx context.Context, c *Certificates, call api.Call[In, Out],
+func CallControl[In, Out any](ctx context.Context, c *Certificates, call rpc.Call[In, Out],
 	in In) (out Out, err error) {
 	apis, err := c.ControlAPIs()
 	if err != nil {
@@ -206,7 +207,7 @@ func CallControl[In, Out any](ctx context.Context, c *Certificates, call api.Cal
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, controlAnswerMax)
 	defer cancel()
-	return call.Do(ctx, client, in)
+	return rpc.Do(ctx, client, call, in)
 }
 
 // SigningRequest asks for a certificate for this machine's key.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // DescribeSets says how the sets of a new deployer are restricted, and where they can't be.
@@ -17,7 +18,7 @@ func DescribeSets(ctx context.Context, socket string, sets []string) (notes []st
 	var list grant.List
 	// RegisterOperator has reported a cluster that doesn't answer.
 	_ = askLocal(ctx, socket, func(ctx context.Context, client *api.Client) (err error) {
-		list, err = grant.ListCall.Do(ctx, client, api.None{})
+		list, err = rpc.Do(ctx, client, grant.ListCall, api.None{})
 		return err
 	})
 	for _, g := range list.Grants {

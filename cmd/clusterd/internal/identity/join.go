@@ -22,6 +22,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/store/etcd"
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
@@ -223,7 +224,7 @@ func askToJoin(ctx context.Context, token pki.Token, key *ecdsa.PrivateKey, requ
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	request.Secret, request.CSR = token.Secret, csr
-	return calls.JoinCall.Do(ctx, client, request)
+	return rpc.Do(ctx, client, calls.JoinCall, request)
 }
 
 // isCopy says whether the identity in a data directory is another machine's.

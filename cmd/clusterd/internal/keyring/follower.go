@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -208,7 +209,7 @@ func roleIn(set pki.KeySet) pki.Role {
 // ask makes a call to one control machine after the other: not all may have the new keys yet. A machine
 // that was off while the others dropped the old keys is only admitted with its unused certificate.
 func ask[In, Out any](
-	ctx context.Context, f *Follower, ring pki.Ring, call api.Call[In, Out], in In,
+	ctx context.Context, f *Follower, ring pki.Ring, call rpc.Call[In, Out], in In,
 ) (out Out, _ error) {
 	self := f.Certificates.Self
 	apis, err := f.Certificates.ControlAPIs()
@@ -234,7 +235,7 @@ func ask[In, Out any](
 }
 
 func askOne[In, Out any](
-	ctx context.Context, address string, credentials *pki.Credentials, call api.Call[In, Out], in In,
+	ctx context.Context, address string, credentials *pki.Credentials, call rpc.Call[In, Out], in In,
 ) (out Out, _ error) {
 	client, err := api.Dial("https://"+address, credentials.ClientTLS(pki.Control))
 	if err != nil {
@@ -243,5 +244,5 @@ func askOne[In, Out any](
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()
-	return call.Do(ctx, client, in)
+	return rpc.Do(ctx, client, call, in)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/release"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/policy/rotation"
 	"github.com/clusterd/clusterd/registry/server"
 	"github.com/clusterd/clusterd/registry/server/secrets"
@@ -158,7 +159,7 @@ func (o backupOrder) run(ctx context.Context) (outcome offsite.Outcome, err erro
 	}
 	err = repo.Open(ctx, restic.Opening{Machine: string(o.Machine), Program: BackupVerb, Replace: o.Job.NewRepository,
 		Ask: func(ctx context.Context, s repository.Sighting) (repository.Answer, error) {
-			return repository.SightCall.Do(ctx, own, s)
+			return rpc.Do(ctx, own, repository.SightCall, s)
 		}})
 	if err != nil {
 		return outcome, err

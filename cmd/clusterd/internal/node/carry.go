@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
 	calls "github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 func (d *daemon) carryHook(env hook.Env) *carry.Hook {
@@ -24,6 +25,6 @@ func (d *daemon) askCarry(ctx context.Context, in calls.Request, w io.Writer) er
 		return err
 	}
 	defer client.Close()
-	_, err = calls.Call.Copy(ctx, client, in, w)
+	_, err = rpc.Copy(ctx, client, calls.Call, in, w)
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress/evidence"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
@@ -22,5 +23,5 @@ func (d *daemon) askForEvidence(ctx context.Context, u unit.Name, r evidence.Req
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, evidenceMax)
 	defer cancel()
-	return withPreviousRelease(evidence.Call.At(string(u)).Do(ctx, client, r))
+	return withPreviousRelease(rpc.Do(ctx, client, rpc.At(evidence.Call, string(u)), r))
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	calls "github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/provider"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -194,6 +195,6 @@ func (d *daemon) drainAt(ctx context.Context, endpoint string, u unit.Name) iter
 			return
 		}
 		defer client.Close()
-		calls.DrainCall.At(string(u)).Lines(ctx, client, api.None{}, "drain "+string(u))(yield)
+		rpc.Lines(ctx, client, rpc.At(calls.DrainCall, string(u)), api.None{}, "drain "+string(u))(yield)
 	}
 }

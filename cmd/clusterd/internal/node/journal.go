@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/fences"
 	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -37,7 +38,7 @@ func (d *daemon) copyJournal(ctx context.Context) {
 			if err != nil {
 				return journals.Receipt{}, err
 			}
-			return journals.KeepCall.Do(ctx, client, batch)
+			return rpc.Do(ctx, client, journals.KeepCall, batch)
 		},
 	}}
 	sender.Run(ctx)

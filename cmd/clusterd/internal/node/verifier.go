@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/backupverifier"
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
@@ -30,5 +31,5 @@ func (c *controller) askToVerify(
 	if err != nil {
 		return verification.Result{}, err
 	}
-	return verification.LocalCall.Do(ctx, client, order)
+	return rpc.Do(ctx, client, verification.LocalCall, order)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/run"
@@ -52,7 +53,7 @@ func FetchWith(peer func(m registry.MachineID, hostPort string) (*api.Client, er
 		if err != nil {
 			return nil, err
 		}
-		offer, err := calls.LocalImageOfferCall.Do(ctx, client, api.ImageName{Image: i.Name})
+		offer, err := rpc.Do(ctx, client, calls.LocalImageOfferCall, api.ImageName{Image: i.Name})
 		if err != nil {
 			return nil, err
 		}
@@ -68,7 +69,7 @@ func FetchWith(peer func(m registry.MachineID, hostPort string) (*api.Client, er
 		for _, id := range contents.DiffIDs {
 			wanted.Layers = append(wanted.Layers, id.String())
 		}
-		answer, err := calls.LocalImageParcelCall.Open(ctx, client, wanted)
+		answer, err := rpc.Open(ctx, client, calls.LocalImageParcelCall, wanted)
 		if err != nil {
 			return nil, err
 		}

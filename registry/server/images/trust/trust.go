@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/run"
@@ -33,8 +34,8 @@ type handlers struct {
 func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, try calls.TrustTrier) []handler.Route {
 	h := handlers{e, w, remote, try}
 	return []handler.Route{
-		handler.JSON(api.TrustRulesCall, h.list),
-		handler.JSON(api.ChangeTrustCall, h.change),
+		handler.JSON(rpc.Of(api.TrustRulesCall), h.list),
+		handler.JSON(rpc.Of(api.ChangeTrustCall), h.change),
 		handler.JSON(calls.LocalTryTrustCall, func(r *handler.Request, in api.TrustRules) (*api.TrustFindings, error) {
 			refused, err := h.tryHere(r.Context(), in.Rules)
 			return &api.TrustFindings{Refused: refused}, err
@@ -142,7 +143,7 @@ func (h handlers) trier(p *status.Snapshot, m registry.MachineID) calls.TrustTri
 		if err != nil {
 			return nil, err
 		}
-		found, err := calls.LocalTryTrustCall.Do(ctx, client, api.TrustRules{Rules: rules})
+		found, err := rpc.Do(ctx, client, calls.LocalTryTrustCall, api.TrustRules{Rules: rules})
 		return found.Refused, err
 	}
 }

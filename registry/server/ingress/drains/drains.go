@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -61,7 +62,7 @@ func (h handlers) sources(p *status.Snapshot, c ingress.InstanceID) (all []sourc
 			case err != nil:
 				return func(yield func(ingress.Draining, error) bool) { yield(ingress.Draining{}, err) }
 			}
-			return ingress.LocalDrainCall.At(string(c.Machine)).At(string(c.Unit)).Lines(ctx, client, api.None{}, "drain "+string(c.Unit))
+			return rpc.Lines(ctx, client, rpc.At(ingress.LocalDrainCall, string(c.Machine), string(c.Unit)), api.None{}, "drain "+string(c.Unit))
 		}})
 	}
 	return all

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -30,7 +31,7 @@ func askProxy(ctx context.Context, proxy *api.Client, c ingress.InstanceID) iter
 			yield(ingress.Draining{}, handler.RunsNothing())
 			return
 		}
-		if err := ingress.WithdrawnCall.Send(ctx, proxy, c); err != nil {
+		if err := rpc.Send(ctx, proxy, ingress.WithdrawnCall, c); err != nil {
 			yield(ingress.Draining{}, err)
 			return
 		}
@@ -41,7 +42,7 @@ func askProxy(ctx context.Context, proxy *api.Client, c ingress.InstanceID) iter
 		var result error
 		asking.Go(func() {
 			defer cancel()
-			result = ingress.DrainedCall.Send(ctx, proxy, c)
+			result = rpc.Send(ctx, proxy, ingress.DrainedCall, c)
 		})
 		for answers := true; ; {
 			if answers && !yield(ingress.Draining{}, nil) {
@@ -50,7 +51,7 @@ func askProxy(ctx context.Context, proxy *api.Client, c ingress.InstanceID) iter
 			if !backoff.Sleep(ctx, ingress.DrainBeat) {
 				break
 			}
-			_, err := ingress.StatusCall.Do(ctx, proxy, api.None{})
+			_, err := rpc.Do(ctx, proxy, ingress.StatusCall, api.None{})
 			answers = err == nil
 		}
 		asking.Wait()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/records"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -112,7 +113,7 @@ func (h handlers) askFor(
 ) []answer {
 	call := ingress.LocalProxyCall
 	if ports.IsLocal() {
-		call = call.With("ports", fmt.Sprintf(portsQuery, ports[0], ports[1]))
+		call = rpc.With(call, "ports", fmt.Sprintf(portsQuery, ports[0], ports[1]))
 	}
 	ctx, cancel := context.WithTimeout(ctx, askWait)
 	defer cancel()
@@ -129,7 +130,7 @@ func (h handlers) askFor(
 			case m.Machine == h.Machine:
 				a.Proxy, a.err = h.proxyHere(ctx, ports)
 			case err == nil:
-				a.Proxy, a.err = call.Do(ctx, client, api.None{})
+				a.Proxy, a.err = rpc.Do(ctx, client, call, api.None{})
 			default:
 				a.err = err
 			}

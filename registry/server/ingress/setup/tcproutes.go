@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/tcpports"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -68,7 +69,7 @@ func (in PortInspector) ask(
 				machines[i].Ports = in.Local.InspectPorts(ctx, ports)
 				answered[i] = true
 			} else if isReachable {
-				machines[i].Ports, err = ingress.LocalPortsCall.Do(ctx, client, ports)
+				machines[i].Ports, err = rpc.Do(ctx, client, ingress.LocalPortsCall, ports)
 				answered[i] = err == nil
 			}
 			return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress/traffic"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -41,7 +42,7 @@ func (h handlers) askProxy(ctx context.Context) (traffic.Counted, error) {
 	if h.proxy == nil {
 		return traffic.Counted{}, handler.RunsNothing()
 	}
-	return traffic.ProxyCall.Do(ctx, h.proxy, api.None{})
+	return rpc.Do(ctx, h.proxy, traffic.ProxyCall, api.None{})
 }
 
 // report needs no quorum: the proxies serve without one.
@@ -102,6 +103,6 @@ func (h handlers) sourceOf(p *status.Snapshot, m registry.MachineID) source {
 		return nil
 	}
 	return func(ctx context.Context) (traffic.Counted, error) {
-		return traffic.LocalCall.Do(ctx, client, api.None{})
+		return rpc.Do(ctx, client, traffic.LocalCall, api.None{})
 	}
 }

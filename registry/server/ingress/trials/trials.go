@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/evidence"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -45,7 +46,7 @@ func (h handlers) askProxy(ctx context.Context, q evidence.Query) (evidence.Find
 	if h.proxy == nil {
 		return evidence.Findings{}, handler.RunsNothing()
 	}
-	return evidence.ProxyCall.Do(ctx, h.proxy, q)
+	return rpc.Do(ctx, h.proxy, evidence.ProxyCall, q)
 }
 
 func (h handlers) report(r *handler.Request, in evidence.Request) (*evidence.Report, error) {
@@ -96,7 +97,7 @@ func (h handlers) sources(p *status.Snapshot) (all []source) {
 				if err != nil {
 					return evidence.Findings{}, err
 				}
-				return evidence.LocalCall.Do(ctx, client, q)
+				return rpc.Do(ctx, client, evidence.LocalCall, q)
 			})
 		}
 	}

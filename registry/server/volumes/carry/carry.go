@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -52,7 +53,7 @@ func (h handlers) relay(r *handler.Request, in carry.Request) error {
 		return err
 	}
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
-		_, err := carry.LocalCall.Copy(ctx, client, in, out)
+		_, err := rpc.Copy(ctx, client, carry.LocalCall, in, out)
 		return 0, handler.MachineError(p, in.From, err)
 	})
 }

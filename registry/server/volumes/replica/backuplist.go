@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setbackup"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -64,7 +65,7 @@ func (l Lister) Routes(e *handler.Env, replicator *api.Client) []handler.Route {
 			if replicator == nil {
 				return nil, handler.RunsNothing()
 			}
-			list, err := backuplist.LocalCall.Do(r.Context(), replicator, in)
+			list, err := rpc.Do(r.Context(), replicator, backuplist.LocalCall, in)
 			return &list, err
 		}),
 	}
@@ -102,7 +103,7 @@ func (l Lister) listOn(ctx context.Context, p *status.Snapshot, m registry.Machi
 	if err != nil {
 		return nil, err
 	}
-	list, err := backuplist.LocalCall.Do(ctx, client, backuplist.Repository{Secret: secret})
+	list, err := rpc.Do(ctx, client, backuplist.LocalCall, backuplist.Repository{Secret: secret})
 	return list.Backups, err
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setbackup"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -24,12 +25,12 @@ type handlers struct {
 func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, replicator *api.Client) []handler.Route {
 	h := handlers{e, w, remote}
 	return []handler.Route{
-		handler.Action(api.PromoteVolumeCall, h.promote),
-		handler.Action(api.HandOverVolumeCall, h.handOver),
-		handler.JSON(api.VolumeLagCall, h.lag),
+		handler.Action(rpc.Of(api.PromoteVolumeCall), h.promote),
+		handler.Action(rpc.Of(api.HandOverVolumeCall), h.handOver),
+		handler.JSON(rpc.Of(api.VolumeLagCall), h.lag),
 		Relay(replicator, calls.LocalVolumeLagCall),
-		handler.JSON(api.BackUpVolumeCall, h.backUp),
-		handler.JSON(api.CheckBackupCall, h.checkBackup),
+		handler.JSON(rpc.Of(api.BackUpVolumeCall), h.backUp),
+		handler.JSON(rpc.Of(api.CheckBackupCall), h.checkBackup),
 		Relay(replicator, calls.LocalCheckBackupCall),
 		Relay(replicator, calls.LocalBackUpCall),
 		restoreBackupRoute(replicator),
@@ -41,12 +42,12 @@ func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, replicato
 }
 
 // Relay passes a call about a {dataset} to this machine's service.
-func Relay[In, Out any](replicator *api.Client, call api.Call[In, Out]) handler.Route {
+func Relay[In, Out any](replicator *api.Client, call rpc.Call[In, Out]) handler.Route {
 	return handler.JSON(call, func(r *handler.Request, in In) (*Out, error) {
 		if replicator == nil {
 			return nil, handler.RunsNothing()
 		}
-		out, err := call.At(r.PathValue("dataset")).Do(r.Context(), replicator, in)
+		out, err := rpc.Do(r.Context(), replicator, rpc.At(call, r.PathValue("dataset")), in)
 		return &out, err
 	})
 }
@@ -73,7 +74,7 @@ func FindToChange(p *status.Snapshot, volume string) (status.Dataset, error) {
 }
 
 // AskPrimary makes a call about a {dataset} on the machine that holds it.
-func AskPrimary[In, Out any](ctx context.Context, remote *handler.Remote, p *status.Snapshot, d status.Dataset, call api.Call[In, Out], in In) (*Out, error) {
+func AskPrimary[In, Out any](ctx context.Context, remote *handler.Remote, p *status.Snapshot, d status.Dataset, call rpc.Call[In, Out], in In) (*Out, error) {
 	primary := registry.MachineID(d.Primary)
 	if m := p.Machine(primary); !m.Reachable() {
 		return nil, api.Conflict("volume %s: it is on %s, which is %s; try again once it has a holder", d.Volumes[0], p.Called(primary), m.State)
@@ -82,7 +83,7 @@ func AskPrimary[In, Out any](ctx context.Context, remote *handler.Remote, p *sta
 	if err != nil {
 		return nil, err
 	}
-	out, err := call.At(d.Name).Do(ctx, client, in)
+	out, err := rpc.Do(ctx, client, rpc.At(call, d.Name), in)
 	if err != nil {
 		return nil, fmt.Errorf("machine %s: %w", p.Called(primary), err)
 	}

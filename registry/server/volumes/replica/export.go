@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
@@ -35,7 +36,7 @@ func (h handlers) exportSnapshot(r *handler.Request, _ api.None) error {
 	}
 	r.Audit.AddNow("volume", volume, "snapshot", s.Name, "machine", m)
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
-		_, err := calls.LocalExportSnapshotCall.At(d.Name).At(volume).Copy(ctx, client, calls.SnapshotName{Name: s.Name}, out)
+		_, err := rpc.Copy(ctx, client, rpc.At(calls.LocalExportSnapshotCall, d.Name, volume), calls.SnapshotName{Name: s.Name}, out)
 		return 0, handler.MachineError(p, m, err)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -21,15 +22,15 @@ import (
 func HistoryRoutes(e *handler.Env, remote *handler.Remote, replicator *api.Client) []handler.Route {
 	h := handlers{Env: e, Remote: remote}
 	return []handler.Route{
-		handler.JSON(api.VolumeSnapshotsCall, ofVolume(h, h.listSnapshots)),
-		handler.JSON(api.SnapshotVolumeCall, ofVolume(h, h.takeSnapshot)),
-		handler.JSON(api.DeleteVolumeSnapshotCall, ofVolume(h, h.deleteSnapshot)),
-		handler.JSON(api.PlanVolumeRestoreCall, ofVolume(h, h.planRestore)),
-		handler.Stream(api.ExportVolumeSnapshotCall, h.exportSnapshot),
-		handler.JSON(api.ScrubVolumeCall, ofVolume(h, h.scrub)),
+		handler.JSON(rpc.Of(api.VolumeSnapshotsCall), ofVolume(h, h.listSnapshots)),
+		handler.JSON(rpc.Of(api.SnapshotVolumeCall), ofVolume(h, h.takeSnapshot)),
+		handler.JSON(rpc.Of(api.DeleteVolumeSnapshotCall), ofVolume(h, h.deleteSnapshot)),
+		handler.JSON(rpc.Of(api.PlanVolumeRestoreCall), ofVolume(h, h.planRestore)),
+		handler.Stream(rpc.Of(api.ExportVolumeSnapshotCall), h.exportSnapshot),
+		handler.JSON(rpc.Of(api.ScrubVolumeCall), ofVolume(h, h.scrub)),
 		Relay(replicator, calls.LocalScrubCall),
 		Relay(replicator, calls.LocalDeleteKeptCall),
-		handler.JSON(api.VolumeSizesCall, ofVolume(h, h.sizes)),
+		handler.JSON(rpc.Of(api.VolumeSizesCall), ofVolume(h, h.sizes)),
 		Relay(replicator, calls.LocalSizesCall),
 		Relay(replicator, calls.LocalSnapshotsCall),
 		Relay(replicator, calls.LocalTakeSnapshotCall),
@@ -57,13 +58,13 @@ func ofVolume[In, Out any](h handlers, handle func(*handler.Request, *status.Sna
 }
 
 // askMachine is AskPrimary for any machine of a dataset.
-func askMachine[In, Out any](ctx context.Context, remote *handler.Remote, p *status.Snapshot, d status.Dataset, m registry.MachineID, call api.Call[In, Out], in In) (out Out, err error) {
+func askMachine[In, Out any](ctx context.Context, remote *handler.Remote, p *status.Snapshot, d status.Dataset, m registry.MachineID, call rpc.Call[In, Out], in In) (out Out, err error) {
 	if info := p.Machine(m); !info.Reachable() {
 		return out, api.Conflict("machine %s is %s", p.Called(m), info.State)
 	}
 	client, err := remote.Peer(p, m)
 	if err == nil {
-		out, err = call.At(d.Name).Do(ctx, client, in)
+		out, err = rpc.Do(ctx, client, rpc.At(call, d.Name), in)
 	}
 	return out, handler.MachineError(p, m, err)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/worker"
 	"github.com/clusterd/clusterd/registry/status/expiry"
 )
@@ -156,11 +157,11 @@ func NewToken(p *cli.Program) *cobra.Command {
 	ttl := create.Flags().Duration("ttl", time.Hour, "how long the token can be used")
 	forWorker := create.Flags().Bool("worker", false, "admit a machine that never becomes a control machine, and never replaces another")
 	create.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		call := api.CreateTokenCall
+		call := rpc.Of(api.CreateTokenCall)
 		if *forWorker {
 			call = worker.TokenCall
 		}
-		reply, err := call.Do(cmd.Context(), client, api.TokenRequest{TTL: *ttl})
+		reply, err := rpc.Do(cmd.Context(), client, call, api.TokenRequest{TTL: *ttl})
 		if err != nil {
 			return fmt.Errorf("token create: %w", err)
 		}

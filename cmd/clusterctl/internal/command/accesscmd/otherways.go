@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/keptbackup"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/access"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
@@ -19,7 +20,7 @@ func noteOtherWays(ctx context.Context, p *cli.Program, client *api.Client) {
 	if p.IsSaved() {
 		return
 	}
-	found, err := access.SudoRulesCall.Do(ctx, client, api.None{})
+	found, err := rpc.Do(ctx, client, access.SudoRulesCall, api.None{})
 	if api.ExitCode(err) != api.ExitRefused { // only admins see them
 		p.NoteAll(sudoNotes(found, err))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -32,7 +33,7 @@ func (c Change) Purge(ctx context.Context) error {
 	if err := c.Wait.Check("destroy"); err != nil {
 		return err
 	}
-	shown, err := setpurge.DryRunCall.At(c.Set).Do(ctx, c.Client, api.None{})
+	shown, err := rpc.Do(ctx, c.Client, rpc.At(setpurge.DryRunCall, c.Set), api.None{})
 	if err != nil {
 		return fmt.Errorf("destroy: %w", err)
 	}
@@ -43,12 +44,12 @@ func (c Change) Purge(ctx context.Context) error {
 		c.reportPurge(shown)
 		return nil
 	}
-	call := lastbackup.Waiving(setpurge.BeginCall.At(c.Set), c.AllowNoBackup)
+	call := lastbackup.Waiving(rpc.At(setpurge.BeginCall, c.Set), c.AllowNoBackup)
 	if !c.Yes && !shown.UnderWay {
 		if err := c.Confirm(ctx, "destroy", "Delete the set "+c.Set+" with all this, permanently?"); err != nil {
 			return err
 		}
-		call = call.With("shown", shown.Digest())
+		call = rpc.With(call, "shown", shown.Digest())
 	}
 	if err := c.AgreeTo(ctx, shown.Unprotects); err != nil {
 		return fmt.Errorf("destroy: %w", err)
@@ -58,7 +59,7 @@ func (c Change) Purge(ctx context.Context) error {
 			return err
 		}
 	}
-	plan, err := call.Do(api.WithReason(ctx, c.Why), c.Client, api.None{})
+	plan, err := rpc.Do(api.WithReason(ctx, c.Why), c.Client, call, api.None{})
 	if shown.UnderWay && api.ExitCode(err) == api.ExitUnknown { // it has ended meanwhile
 		plan = shown
 	} else if err != nil {
@@ -149,7 +150,7 @@ func (c Change) awaitPurge(ctx context.Context) (hasEnded bool, _ error) {
 // conclude looks at what is left after a purge: it spares what others have begun to use, and ends early
 // if the set is applied again. The result is the plan as it was carried out.
 func (c Change) conclude(ctx context.Context, plan setpurge.Plan) (setpurge.Plan, error) {
-	left, err := setpurge.DryRunCall.At(c.Set).Do(ctx, c.Client, api.None{})
+	left, err := rpc.Do(ctx, c.Client, rpc.At(setpurge.DryRunCall, c.Set), api.None{})
 	if err != nil && api.ExitCode(err) != api.ExitUnknown {
 		return plan, fmt.Errorf("destroy: the purge has ended, but what it has left is not known: %w", err)
 	}

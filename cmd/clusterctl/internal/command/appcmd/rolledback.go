@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -46,7 +47,7 @@ func (c Change) acceptRollback(ctx context.Context, set api.Set) error {
 		repair.Units[u.Name] = u.Rollout.Generation
 	}
 	if err == nil {
-		err = problems.RepairCall.Send(api.WithReason(ctx, c.Why), c.Client, repair)
+		err = rpc.Send(api.WithReason(ctx, c.Why), c.Client, problems.RepairCall, repair)
 	}
 	if err != nil {
 		return fmt.Errorf("rollback: end the problem of release %d: %w", failed.Number, err)

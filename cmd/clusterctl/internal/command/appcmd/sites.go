@@ -6,12 +6,13 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
 // planSitesDown names the sites that go down with the set, for a dry run.
 func (c Change) planSitesDown(ctx context.Context) {
-	list, err := ingress.ListCall.Do(ctx, c.Client, api.None{})
+	list, err := rpc.Do(ctx, c.Client, ingress.ListCall, api.None{})
 	if err != nil {
 		c.Warn("it is not known which sites would go down: " + err.Error())
 	}

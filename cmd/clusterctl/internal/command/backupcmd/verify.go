@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -21,7 +22,7 @@ type verifyResult struct {
 
 // verify has the repositories read now. It fails unless all that was read is sound.
 func verify(ctx context.Context, p *cli.Program, client *api.Client, wait bool) error {
-	if err := verification.RequestCall.Send(ctx, client, api.None{}); err != nil {
+	if err := rpc.Send(ctx, client, verification.RequestCall, api.None{}); err != nil {
 		return err
 	}
 	p.Report.Changed(cli.Change{Kind: "cluster", Action: "verify-backups"})
@@ -30,7 +31,7 @@ func verify(ctx context.Context, p *cli.Program, client *api.Client, wait bool) 
 	}
 	p.Note("Reading the backups; that goes on without this command")
 	for backoff.Sleep(ctx, time.Second) {
-		list, err := verification.ListCall.Do(ctx, client, api.None{})
+		list, err := rpc.Do(ctx, client, verification.ListCall, api.None{})
 		if err != nil {
 			return err
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
@@ -196,8 +197,8 @@ func (c *command) removeVolumes(
 	return d.eachOwnVolume(ctx, services, stays, func(v api.Volume) error {
 		done := "would be removed"
 		if !dry {
-			call := api.RemoveVolumeCall.At(v.Name).With("machine", string(v.Machine))
-			if err := lastbackup.Waiving(call, removal.allowNoBackup).Send(ctx, d.client, api.None{}); err != nil {
+			call := rpc.Of(api.RemoveVolumeCall.At(v.Name).With("machine", string(v.Machine)))
+			if err := rpc.Send(ctx, d.client, lastbackup.Waiving(call, removal.allowNoBackup), api.None{}); err != nil {
 				return err
 			}
 			done = "removed"

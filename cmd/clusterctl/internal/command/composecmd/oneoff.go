@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/calls/oneoff"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -111,13 +112,13 @@ func untilMachineIsLost(ctx context.Context, client *api.Client, name unit.Name)
 // keepLease takes a unit's lease, and renews it until end is called.
 func keepLease(ctx context.Context, client *api.Client, set string, name unit.Name) (end func(), err error) {
 	const interval = oneoff.TTL / 6
-	if err := oneoff.RenewCall.At(set).At(string(name)).Send(ctx, client, api.None{}); err != nil {
+	if err := rpc.Send(ctx, client, rpc.At(oneoff.RenewCall, set, string(name)), api.None{}); err != nil {
 		return nil, err
 	}
-	try := func(ctx context.Context, call api.Call[api.None, api.None]) {
+	try := func(ctx context.Context, call rpc.Call[api.None, api.None]) {
 		ctx, cancel := context.WithTimeout(ctx, interval)
 		defer cancel()
-		_ = call.At(set).At(string(name)).Send(ctx, client, api.None{}) // another renewal follows, or the lease expires
+		_ = rpc.Send(ctx, client, rpc.At(call, set, string(name)), api.None{}) // another renewal follows, or the lease expires
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var renewer sync.WaitGroup

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/ports"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/publish"
@@ -99,7 +100,7 @@ func (d *deployed) publishers(ctx context.Context, r replica, file *unit.File) (
 	if fixed {
 		return all, nil
 	}
-	answer, err := ports.Call.At(string(r.Name)).With("machine", string(r.on.Machine)).Do(ctx, d.client, api.None{})
+	answer, err := rpc.Do(ctx, d.client, rpc.With(rpc.At(ports.Call, string(r.Name)), "machine", string(r.on.Machine)), api.None{})
 	if err != nil {
 		return all, fmt.Errorf("%sthe ports that were chosen for %s are not known: %w", d.prefix, r.service, err)
 	}

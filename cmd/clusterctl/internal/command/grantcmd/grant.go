@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -59,7 +60,7 @@ The other flags say what its deployers may do with data, guards and storage; see
 		if err := checkFlags(cmd, asked.Policy); err != nil {
 			return err
 		}
-		done, err := grant.AddCall.Do(cmd.Context(), client, asked)
+		done, err := rpc.Do(cmd.Context(), client, grant.AddCall, asked)
 		if err != nil {
 			return fmt.Errorf("grant: %w", err)
 		}
@@ -121,7 +122,7 @@ No unit is stopped, and no volume or secret is deleted. The units that still use
 		if err := checkFlags(cmd, asked.Policy); err != nil {
 			return err
 		}
-		done, err := grant.RemoveCall.Do(cmd.Context(), client, asked)
+		done, err := rpc.Do(cmd.Context(), client, grant.RemoveCall, asked)
 		if err != nil {
 			return fmt.Errorf("grant remove: %w", err)
 		}
@@ -185,7 +186,7 @@ func newList(p *cli.Program) *cobra.Command {
 	flags := output.AddTableFlags(cmd, columns, "set", "ports", "volumes", "secrets", "memory", "cpus", "hosts", "addresses")
 	set := cmd.Flags().String("set", "", "list only this set")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		list, err := grant.ListCall.Do(cmd.Context(), client, api.None{})
+		list, err := rpc.Do(cmd.Context(), client, grant.ListCall, api.None{})
 		if err != nil {
 			return fmt.Errorf("grant list: %w", err)
 		}

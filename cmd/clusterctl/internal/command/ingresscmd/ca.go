@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -35,16 +36,16 @@ an admin then gives it a new key. Clients that have only the old root reject the
 	domains := cmd.Flags().StringSlice("domains", nil, "make a new root for only these domains, such as internal,example.org; empty: for all")
 	replace := cmd.Flags().Bool("replace", false, "give the root a new key, after clusterctl machine rotate-keys")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		before, err := ingress.AuthorityCall.Do(cmd.Context(), client, api.None{})
+		before, err := rpc.Do(cmd.Context(), client, ingress.AuthorityCall, api.None{})
 		authority := before
 		if err == nil && *replace {
-			authority, err = ingress.ReplaceAuthorityCall.Do(cmd.Context(), client, api.None{})
+			authority, err = rpc.Do(cmd.Context(), client, ingress.ReplaceAuthorityCall, api.None{})
 		}
 		if err == nil && *replace && authority.PEM == before.PEM {
 			p.Note("the root stays: its key follows from the cluster's present keys; to replace those: clusterctl machine rotate-keys")
 		}
 		if err == nil && cmd.Flags().Changed("domains") {
-			authority, err = ingress.LimitAuthorityCall.Do(cmd.Context(), client, ingress.Domains{Domains: *domains})
+			authority, err = rpc.Do(cmd.Context(), client, ingress.LimitAuthorityCall, ingress.Domains{Domains: *domains})
 		}
 		isChosen := cmd.Flags().Changed("domains") || *replace
 		if err == nil && !isChosen && len(authority.Domains) == 0 {
@@ -84,7 +85,7 @@ server's rate limits. clusterctl routes shows the result.`,
 				}
 				names.Hosts = append(names.Hosts, host)
 			}
-			retried, err := ingress.RetryCall.Do(cmd.Context(), client, names)
+			retried, err := rpc.Do(cmd.Context(), client, ingress.RetryCall, names)
 			if err != nil {
 				return fmt.Errorf("ingress retry: %w", err)
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/declare"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 const appliesLater = "clusterctl: note: deployed projects keep their routes and guards until you apply them again; clusterctl routes shows what they have now"
@@ -36,7 +37,7 @@ A project gets the change with its next apply. Only admins may do this. See clus
 			} else if d.Meaning == "" {
 				return cli.UsageError("ingress declare %s: no meaning given; see clusterctl ingress declare --help", d.Subject())
 			}
-			previous, err := declare.ChangeCall.Do(cmd.Context(), client, d)
+			previous, err := rpc.Do(cmd.Context(), client, declare.ChangeCall, d)
 			if err != nil {
 				return fmt.Errorf("ingress declare %s: %w", d.Subject(), err)
 			}
@@ -105,7 +106,7 @@ func newUndeclare(p *cli.Program) *cobra.Command {
 			} else if d.Meaning != "" {
 				return cli.UsageError("ingress undeclare %s: it takes no meaning; leave out %s", d.Subject(), d.Meaning)
 			}
-			previous, err := declare.ChangeCall.Do(cmd.Context(), client, d)
+			previous, err := rpc.Do(cmd.Context(), client, declare.ChangeCall, d)
 			if err != nil {
 				return fmt.Errorf("ingress undeclare %s: %w", d.Subject(), err)
 			}
@@ -134,7 +135,7 @@ func newDeclarations(p *cli.Program) *cobra.Command {
 	}
 	flags := output.AddTableFlags(cmd, declarationColumns, "kind", "name", "meaning")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		list, err := declare.ListCall.Do(cmd.Context(), client, api.None{})
+		list, err := rpc.Do(cmd.Context(), client, declare.ListCall, api.None{})
 		if err != nil {
 			return fmt.Errorf("ingress declarations: %w", err)
 		}

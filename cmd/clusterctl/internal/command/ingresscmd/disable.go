@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -35,11 +36,11 @@ Units keep running. The registry keeps the certificates for the next enable. Onl
 }
 
 func disable(ctx context.Context, p *cli.Program, client *api.Client) error {
-	was, err := ingress.ShowCall.Do(ctx, client, api.None{})
+	was, err := rpc.Do(ctx, client, ingress.ShowCall, api.None{})
 	if err != nil {
 		return err
 	}
-	if err := ingress.DisableCall.Send(ctx, client, api.None{}); err != nil {
+	if err := rpc.Send(ctx, client, ingress.DisableCall, api.None{}); err != nil {
 		return err
 	}
 	reportDisabling(p, was)
@@ -54,7 +55,7 @@ func disable(ctx context.Context, p *cli.Program, client *api.Client) error {
 
 // planDisable names the routes and the settings that would end.
 func planDisable(ctx context.Context, p *cli.Program, client *api.Client) error {
-	was, err := ingress.ShowCall.Do(ctx, client, api.None{})
+	was, err := rpc.Do(ctx, client, ingress.ShowCall, api.None{})
 	if err != nil {
 		return err
 	}
@@ -68,7 +69,7 @@ func planDisable(ctx context.Context, p *cli.Program, client *api.Client) error 
 		fmt.Fprintln(p.Stdout, "Ingress is disabled already")
 		return nil
 	}
-	list, err := ingress.ListCall.Do(ctx, client, api.None{})
+	list, err := rpc.Do(ctx, client, ingress.ListCall, api.None{})
 	if err != nil {
 		return err
 	}

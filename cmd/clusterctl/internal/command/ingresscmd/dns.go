@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/records"
 )
@@ -27,7 +28,7 @@ addresses, or else those of the ingress machines that serve. Create them at your
 	}
 	flags := output.AddTableFlags(cmd, recordColumns, "name", "type", "address", "machine")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		state, err := ingress.ShowCall.With("probe", "yes").Do(cmd.Context(), client, api.None{})
+		state, err := rpc.Do(cmd.Context(), client, rpc.With(ingress.ShowCall, "probe", "yes"), api.None{})
 		var list records.List
 		if err == nil {
 			list, err = recordsOf(cmd.Context(), client, state)
@@ -57,7 +58,7 @@ func recordColumns(bool) []output.Column[records.Record] {
 }
 
 func recordsOf(ctx context.Context, client *api.Client, state ingress.State) (records.List, error) {
-	routed, err := ingress.ListCall.Do(ctx, client, api.None{})
+	routed, err := rpc.Do(ctx, client, ingress.ListCall, api.None{})
 	var hosts []string
 	for _, r := range routed.Routes {
 		if !r.Host.IsTCP() {
@@ -88,7 +89,7 @@ type recordsResult struct {
 
 // PrintRecords prints the records of a cluster that has moved; nothing if it has no ingress.
 func PrintRecords(ctx context.Context, p *cli.Program, client *api.Client) error {
-	state, err := ingress.ShowCall.With("probe", "yes").Do(ctx, client, api.None{})
+	state, err := rpc.Do(ctx, client, rpc.With(ingress.ShowCall, "probe", "yes"), api.None{})
 	state.Machines = slices.DeleteFunc(state.Machines, func(m ingress.Machine) bool { return m.State != api.StateAlive })
 	var list records.List
 	if err == nil && state.Enabled {

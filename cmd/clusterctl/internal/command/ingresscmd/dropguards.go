@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -21,7 +22,7 @@ After this command, a route has only the guards of its units' files, and may be 
 		Example: "  clusterctl ingress drop-guards shop.example.org/admin",
 		Args:    cli.CheckArgs(cobra.MinimumNArgs(1)),
 		RunE: p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
-			dropped, err := ingress.DropAccessRulesCall.Do(cmd.Context(), client, ingress.RouteNames{Routes: args})
+			dropped, err := rpc.Do(cmd.Context(), client, ingress.DropAccessRulesCall, ingress.RouteNames{Routes: args})
 			if err != nil {
 				return fmt.Errorf("ingress drop-guards: %w", err)
 			}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 	"github.com/clusterd/clusterd/unit/lib/textfile"
@@ -73,12 +74,12 @@ one, such as --address=, clears it.`,
 	flags.StringSliceVar(&typed.trustedProxies, "trusted-proxy", nil, "address or network of a proxy in front, whose forwarding headers count; may be repeated")
 	flags.StringSliceVar(&typed.localPorts, "local-ports", nil, "HTTP and HTTPS ports on 127.0.0.1, such as 7080,7443, for a web server in front that keeps ports 80 and 443")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		state, err := ingress.ShowCall.Do(cmd.Context(), client, api.None{})
+		state, err := rpc.Do(cmd.Context(), client, ingress.ShowCall, api.None{})
 		if err == nil {
 			err = typed.applyTo(&state.Settings, flags)
 		}
 		if err == nil {
-			state, err = ingress.EnableCall.Do(cmd.Context(), client, state.Settings)
+			state, err = rpc.Do(cmd.Context(), client, ingress.EnableCall, state.Settings)
 		}
 		if err != nil {
 			return fmt.Errorf("ingress enable: %w", err)
@@ -107,7 +108,7 @@ func awaitStart(ctx context.Context, client *api.Client) (warnings []string, sta
 	ctx, cancel := context.WithTimeout(ctx, startWait)
 	defer cancel()
 	for {
-		state, err := ingress.ShowCall.With("probe", "yes").Do(ctx, client, api.None{})
+		state, err := rpc.Do(ctx, client, rpc.With(ingress.ShowCall, "probe", "yes"), api.None{})
 		if err == nil {
 			warnings = state.Warnings
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -47,7 +48,7 @@ func newShow(p *cli.Program) *cobra.Command {
 	}
 	flags := output.AddTableFlags(cmd, machineColumns, "machine", "state", "proxy")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		state, err := ingress.ShowCall.With("probe", "yes").Do(cmd.Context(), client, api.None{})
+		state, err := rpc.Do(cmd.Context(), client, rpc.With(ingress.ShowCall, "probe", "yes"), api.None{})
 		if err != nil {
 			return fmt.Errorf("ingress show: %w", err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -38,7 +39,7 @@ Likewise, CONFIRM has the confirm= in force, which may be inherited; +get stands
 	}
 	flags := output.AddTableFlags(cmd, rowColumns, "name", "unit", "ready", "certificate", "expires")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		list, err := ingress.ListCall.Do(cmd.Context(), client, api.None{})
+		list, err := rpc.Do(cmd.Context(), client, ingress.ListCall, api.None{})
 		if err != nil {
 			return fmt.Errorf("routes: %w", err)
 		}

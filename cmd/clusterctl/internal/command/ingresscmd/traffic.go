@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/traffic"
 )
@@ -26,7 +27,7 @@ func askTraffic(ctx context.Context, client *api.Client, list ingress.List) (row
 	var report traffic.Report
 	if list.Enabled && len(list.Routes) > 0 {
 		var err error
-		report, err = traffic.Call.Do(ctx, client, api.None{})
+		report, err = rpc.Do(ctx, client, traffic.Call, api.None{})
 		note = report.Gap()
 		if err != nil {
 			note = "the traffic is not known: " + err.Error()

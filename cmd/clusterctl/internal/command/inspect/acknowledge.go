@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -53,7 +54,7 @@ func addAcknowledging(p *cli.Program, cmd *cobra.Command) {
 }
 
 func acknowledge(ctx context.Context, p *cli.Program, client *api.Client, names []string) error {
-	all, err := attention.Current(attention.Call.Do(ctx, client, api.None{}))
+	all, err := attention.Current(rpc.Do(ctx, client, attention.Call, api.None{}))
 	if err != nil {
 		return err
 	}
@@ -66,7 +67,7 @@ func acknowledge(ctx context.Context, p *cli.Program, client *api.Client, names 
 		a := problems.Acknowledgement{
 			Code: string(t.Code), Subject: t.Subject, About: t.About, Machine: t.Machine, Bad: t.Bad,
 		}
-		if err := problems.AcknowledgeCall.At(string(t.ID)).Send(ctx, client, a); err != nil {
+		if err := rpc.Send(ctx, client, rpc.At(problems.AcknowledgeCall, string(t.ID)), a); err != nil {
 			return err
 		}
 		p.Report.Changed(cli.Change{Kind: "problem", Name: string(t.ID), Action: "acknowledge"})
@@ -76,7 +77,7 @@ func acknowledge(ctx context.Context, p *cli.Program, client *api.Client, names 
 }
 
 func unacknowledge(ctx context.Context, p *cli.Program, client *api.Client, names []string) error {
-	all, err := attention.Current(attention.Call.Do(ctx, client, api.None{}))
+	all, err := attention.Current(rpc.Do(ctx, client, attention.Call, api.None{}))
 	if err != nil {
 		return err
 	}
@@ -86,7 +87,7 @@ func unacknowledge(ctx context.Context, p *cli.Program, client *api.Client, name
 		return err
 	}
 	for _, t := range chosen {
-		if err := problems.TakeBackCall.At(string(t.ID)).Send(ctx, client, api.None{}); err != nil {
+		if err := rpc.Send(ctx, client, rpc.At(problems.TakeBackCall, string(t.ID)), api.None{}); err != nil {
 			return err
 		}
 		p.Report.Changed(cli.Change{Kind: "problem", Name: string(t.ID), Action: "unacknowledge"})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -30,7 +31,7 @@ func askSurvives(ctx context.Context, client *api.Client, machines api.Machines,
 		ctx, cancel = context.WithTimeout(ctx, survivalWait)
 		defer cancel()
 	}
-	report, err := survival.Call.Do(ctx, client, survival.Request{Full: full})
+	report, err := rpc.Do(ctx, client, survival.Call, survival.Request{Full: full})
 	if err != nil {
 		return survives{Text: "not known: " + strings.Map(phrase.Printable, err.Error())}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -57,7 +58,7 @@ func printPast(cmd *cobra.Command, p *cli.Program, flags *output.TableFlags, glo
 	if err != nil {
 		return err
 	}
-	past, err := usage.PastCall.With("since", period.String()).With("samples", "1").With("name", globs...).Do(cmd.Context(), client, api.None{})
+	past, err := rpc.Do(cmd.Context(), client, rpc.With(rpc.With(rpc.With(usage.PastCall, "since", period.String()), "samples", "1"), "name", globs...), api.None{})
 	if err != nil {
 		return fmt.Errorf("top: %w", err)
 	}

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/status/attention"
 )
 
 // askRepositories returns none after a failure, which is among the cluster's problems.
 func askRepositories(ctx context.Context, client *api.Client) []verification.Repository {
-	list, _ := verification.ListCall.Do(ctx, client, api.None{})
+	list, _ := rpc.Do(ctx, client, verification.ListCall, api.None{})
 	return list.Repositories
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/worker"
 )
 
@@ -116,7 +117,7 @@ func (c *addedCluster) Connect(
 // record tells the cluster how its machines are reached, for other clients.
 func (c *addedCluster) record(ctx context.Context, all map[registry.MachineID]logins.Login) {
 	for id, login := range all {
-		err := logins.SetCall.At(string(id)).Send(ctx, c.client, login)
+		err := rpc.Send(ctx, c.client, rpc.At(logins.SetCall, string(id)), login)
 		if err != nil && ctx.Err() == nil {
 			c.p.Warn(fmt.Sprintf("other clients won't learn the login %s: %v", login.Endpoint(), err))
 		}
@@ -132,11 +133,11 @@ func (c *addedCluster) Machines(ctx context.Context) ([]api.Machine, error) {
 }
 
 func (c *addedCluster) Token(ctx context.Context, ttl time.Duration, forWorker bool) (string, error) {
-	call := api.CreateTokenCall
+	call := rpc.Of(api.CreateTokenCall)
 	if forWorker {
 		call = worker.TokenCall
 	}
-	reply, err := call.Do(ctx, c.client, api.TokenRequest{TTL: ttl})
+	reply, err := rpc.Do(ctx, c.client, call, api.TokenRequest{TTL: ttl})
 	return reply.Token, err
 }
 

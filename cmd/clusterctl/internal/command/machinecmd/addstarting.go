@@ -7,13 +7,14 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 )
 
 // Starting asks for the proxy first, since the ingress brings networks to a machine.
 func (c *addedCluster) Starting(ctx context.Context, on registry.MachineID) error {
-	state, err := ingress.ShowCall.With("probe", "yes").Do(ctx, c.client, api.None{})
+	state, err := rpc.Do(ctx, c.client, rpc.With(ingress.ShowCall, "probe", "yes"), api.None{})
 	if err != nil {
 		return err
 	}
@@ -32,7 +33,7 @@ func (c *addedCluster) Starting(ctx context.Context, on registry.MachineID) erro
 	}
 	for _, u := range slices.DeleteFunc(units.Units, func(u api.Unit) bool { return !u.Overlay }) {
 		network, _ := u.Name.Network()
-		check, err := overlay.CheckCall.At(string(network)).With("machine", string(on)).Do(ctx, c.client, api.None{})
+		check, err := rpc.Do(ctx, c.client, rpc.With(rpc.At(overlay.CheckCall, string(network)), "machine", string(on)), api.None{})
 		if err != nil {
 			return err
 		}

@@ -7,13 +7,14 @@ import (
 
 	"github.com/clusterd/clusterd/agent/network/firewall"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
 // leftoversOf returns what the user still has to do after the removal of a machine. It is called before
 // the removal, while the cluster knows the machine. Advice is no reason to fail, so errors are dropped.
 func leftoversOf(ctx context.Context, client *api.Client, m api.Machine) []string {
-	state, _ := ingress.ShowCall.Do(ctx, client, api.None{})
+	state, _ := rpc.Do(ctx, client, ingress.ShowCall, api.None{})
 	list, _ := client.MachinesUncounted(ctx)
 	return leftovers(m, list.Machines, state)
 }

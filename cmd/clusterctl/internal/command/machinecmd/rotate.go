@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -64,7 +65,7 @@ type rotator struct {
 }
 
 func (r *rotator) rotate(ctx context.Context) error {
-	plan, err := rekey.BeginCall.Do(ctx, r.client, rekey.Begin{DryRun: true})
+	plan, err := rpc.Do(ctx, r.client, rekey.BeginCall, rekey.Begin{DryRun: true})
 	if err != nil {
 		return fmt.Errorf("%s: %w", rotateVerb, err)
 	}
@@ -84,7 +85,7 @@ func (r *rotator) rotate(ctx context.Context) error {
 			return err
 		}
 	}
-	begun, err := rekey.BeginCall.Do(ctx, r.client, rekey.Begin{})
+	begun, err := rpc.Do(ctx, r.client, rekey.BeginCall, rekey.Begin{})
 	if err != nil {
 		return fmt.Errorf("%s: %w", rotateVerb, err)
 	}
@@ -103,7 +104,7 @@ func (r *rotator) rotate(ctx context.Context) error {
 }
 
 func (r *rotator) undo(ctx context.Context) error {
-	begun, err := rekey.UndoCall.Do(ctx, r.client, api.None{})
+	begun, err := rpc.Do(ctx, r.client, rekey.UndoCall, api.None{})
 	if err != nil {
 		return fmt.Errorf("%s: %w", rotateVerb, err)
 	}
@@ -158,7 +159,7 @@ func (r *rotator) look(ctx context.Context) (rekey.State, error) {
 	if err := r.followOrder(ctx); err != nil {
 		return rekey.State{}, err
 	}
-	return rekey.StateCall.Do(ctx, r.client, api.None{})
+	return rpc.Do(ctx, r.client, rekey.StateCall, api.None{})
 }
 
 func (r *rotator) followOrder(ctx context.Context) error {
@@ -244,7 +245,7 @@ func (r *rotator) printList(heading string, names []string) {
 
 // noteExposedKeys advises a rotation after a removal, if the cluster's keys have left with a machine.
 func noteExposedKeys(ctx context.Context, p *cli.Program, client *api.Client) {
-	list, _ := rekey.ProblemsCall.Do(ctx, client, api.None{}) // status says it, too
+	list, _ := rpc.Do(ctx, client, rekey.ProblemsCall, api.None{}) // status says it, too
 	for _, problem := range list.Problems {
 		if problem.Kind == rekey.KindExposed {
 			p.Note("clusterctl: warning: the cluster's keys %s; unless you wipe it, replace them: %s", problem.What, problem.Next)

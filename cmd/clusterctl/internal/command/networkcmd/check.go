@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -29,11 +30,11 @@ Of more than %[1]d machines, %[1]d are chosen at random, and each of them probes
 	flags := output.AddTableFlags(cmd, pairColumns, "from", "to", "handshake", "rtt", "mtu", "result")
 	machine := cmd.Flags().String("machine", "", "probe only from this machine")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
-		call := overlay.CheckCall.At(string(networkOf(args[0])))
+		call := rpc.At(overlay.CheckCall, string(networkOf(args[0])))
 		if *machine != "" {
-			call = call.With("machine", *machine)
+			call = rpc.With(call, "machine", *machine)
 		}
-		check, err := call.Do(cmd.Context(), client, api.None{})
+		check, err := rpc.Do(cmd.Context(), client, call, api.None{})
 		if err != nil {
 			return fmt.Errorf("network check: %w", err)
 		}

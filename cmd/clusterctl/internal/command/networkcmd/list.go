@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -36,9 +37,9 @@ A deployer sees the networks of its own sets.`,
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		call := overlay.ListCall
 		if len(args) > 0 {
-			call = call.With("name", string(networkOf(args[0])))
+			call = rpc.With(call, "name", string(networkOf(args[0])))
 		}
-		list, err := call.Do(cmd.Context(), client, api.None{})
+		list, err := rpc.Do(cmd.Context(), client, call, api.None{})
 		if err != nil {
 			return fmt.Errorf("network list: %w", err)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/receiver"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -51,7 +52,7 @@ func mute(cmd *cobra.Command, p *cli.Program, client *api.Client, args []string,
 	if len(args) > 0 {
 		request.Name = args[0]
 	}
-	muted, err := receiver.MuteCall.Do(cmd.Context(), client, request)
+	muted, err := rpc.Do(cmd.Context(), client, receiver.MuteCall, request)
 	if err != nil {
 		return fmt.Errorf("notify %s: %w", cmd.Name(), err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/receiver"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // NewNotify builds the command notify.
@@ -76,7 +77,7 @@ minute, so that an outside monitor can tell you when the requests stop.`,
 		if err != nil {
 			return fmt.Errorf("notify add %s: %w", name, err)
 		}
-		added, err := receiver.AddCall.At(name).Do(cmd.Context(), client, receiver.Addition{URL: strings.TrimSpace(url), Heartbeat: *heartbeat})
+		added, err := rpc.Do(cmd.Context(), client, rpc.At(receiver.AddCall, name), receiver.Addition{URL: strings.TrimSpace(url), Heartbeat: *heartbeat})
 		if err != nil {
 			return fmt.Errorf("notify add %s: %w", name, err)
 		}
@@ -115,7 +116,7 @@ func newTest(p *cli.Program) *cobra.Command {
 	}
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, names []string) error {
 		if len(names) == 0 {
-			list, err := receiver.ListCall.Do(cmd.Context(), client, api.None{})
+			list, err := rpc.Do(cmd.Context(), client, receiver.ListCall, api.None{})
 			if err != nil {
 				return fmt.Errorf("notify test: %w", err)
 			}
@@ -127,7 +128,7 @@ func newTest(p *cli.Program) *cobra.Command {
 		p.Report.Set(result)
 		var errs []error
 		for _, name := range names {
-			if err := receiver.TestCall.At(name).Send(cmd.Context(), client, api.None{}); err != nil {
+			if err := rpc.Send(cmd.Context(), client, rpc.At(receiver.TestCall, name), api.None{}); err != nil {
 				errs = append(errs, fmt.Errorf("notify test: %w", err))
 			} else {
 				result.Sent = append(result.Sent, name)
@@ -149,7 +150,7 @@ func newRemove(p *cli.Program) *cobra.Command {
 		Args:    counted(1, 1),
 	}
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
-		if err := receiver.RemoveCall.At(args[0]).Send(cmd.Context(), client, api.None{}); err != nil {
+		if err := rpc.Send(cmd.Context(), client, rpc.At(receiver.RemoveCall, args[0]), api.None{}); err != nil {
 			return fmt.Errorf("notify rm: %w", err)
 		}
 		p.Report.Changed(cli.Change{Kind: "receiver", Name: args[0], Action: "remove"})
@@ -195,7 +196,7 @@ func newList(p *cli.Program) *cobra.Command {
 	}
 	flags := output.AddTableFlags(cmd, columns, "name", "kind", "sent", "state")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		list, err := receiver.ListCall.Do(cmd.Context(), client, api.None{})
+		list, err := rpc.Do(cmd.Context(), client, receiver.ListCall, api.None{})
 		if err != nil {
 			return fmt.Errorf("notify list: %w", err)
 		}

@@ -30,6 +30,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/escape"
 )
@@ -192,7 +193,7 @@ func TestLostImageIsBuiltAgain(t *testing.T) {
 	if err := a.planBuilds(t.Context(), builds, set, deploy.Cluster{}); err != nil || len(a.due) != 0 {
 		t.Fatalf("with its keepers, %d builds are due: %v", len(a.due), err)
 	}
-	if _, err := (api.Call[api.None, api.None]{Method: "POST", Path: "/lose"}).Do(t.Context(), a.client, api.None{}); err != nil {
+	if _, err := rpc.Do(t.Context(), a.client, rpc.Call[api.None, api.None]{Method: "POST", Path: "/lose"}, api.None{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.planBuilds(t.Context(), builds, set, deploy.Cluster{}); err != nil || len(a.due) != 1 {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -71,7 +72,7 @@ func (a *application) declareData(ctx context.Context) error {
 			declaration = a.externalData()
 		}
 	}
-	err := setpurge.DeclareCall.At(a.set.Name).Send(ctx, a.client, declaration)
+	err := rpc.Send(ctx, a.client, rpc.At(setpurge.DeclareCall, a.set.Name), declaration)
 	if err != nil && !a.toleratesUndeclared(err) {
 		return fmt.Errorf("apply: %w; no unit of the set was changed", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/declare"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -19,7 +20,7 @@ import (
 // readWithDeployed converts a project, and again if its units depend on what the cluster has. Only a
 // first conversion tells which set that is.
 func readWithDeployed(ctx context.Context, client *api.Client, c *unitfile.Compose) error {
-	declared, err := declare.ListCall.Do(ctx, client, api.None{})
+	declared, err := rpc.Do(ctx, client, declare.ListCall, api.None{})
 	if err != nil {
 		return fmt.Errorf("read the declarations for labels: %w", err)
 	}

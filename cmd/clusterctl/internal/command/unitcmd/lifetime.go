@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/appcmd"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -99,7 +100,7 @@ func (a *application) planLifetime(ctx context.Context) error {
 	if a.lifetime.action == "" && a.set.Purge == nil {
 		return nil
 	}
-	err := setpurge.DryRunLifetimeCall.At(a.set.Name).Send(ctx, a.client, a.lifetime.change)
+	err := rpc.Send(ctx, a.client, rpc.At(setpurge.DryRunLifetimeCall, a.set.Name), a.lifetime.change)
 	if err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}
@@ -112,7 +113,7 @@ func (a *application) sendLifetime(ctx context.Context) error {
 		return nil
 	}
 	ctx = api.WithReason(ctx, a.request.Why)
-	if err := setpurge.LifetimeCall.At(a.set.Name).Send(ctx, a.client, a.lifetime.change); err != nil {
+	if err := rpc.Send(ctx, a.client, rpc.At(setpurge.LifetimeCall, a.set.Name), a.lifetime.change); err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -58,7 +59,7 @@ func (a *application) recordRepair(ctx context.Context) {
 	if a.repair.Release == "" && len(a.repair.Units) == 0 {
 		return
 	}
-	if err := problems.RepairCall.Send(api.WithReason(ctx, a.request.Why), a.client, a.repair); err != nil {
+	if err := rpc.Send(api.WithReason(ctx, a.request.Why), a.client, problems.RepairCall, a.repair); err != nil {
 		a.p.Warn("the earlier rollback stays a problem: " + err.Error())
 	}
 }

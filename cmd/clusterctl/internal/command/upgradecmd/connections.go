@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // connections are the logins of an upgrade. They stay open, so that nobody is asked for a password halfway.
@@ -124,12 +125,12 @@ func (c *connections) record(ctx context.Context, client *api.Client) error {
 	if len(c.given) == 0 {
 		return nil
 	}
-	list, err := logins.ListCall.With("all", "yes").Do(ctx, client, api.None{})
+	list, err := rpc.Do(ctx, client, rpc.With(logins.ListCall, "all", "yes"), api.None{})
 	for _, m := range list.Machines {
 		login, hasWorked := c.worked[m.ID]
 		_, isGiven := c.given[m.ID]
 		if hasWorked && (isGiven || m.Login == "") {
-			err = cmp.Or(err, logins.SetCall.At(string(m.ID)).Send(ctx, client, login))
+			err = cmp.Or(err, rpc.Send(ctx, client, rpc.At(logins.SetCall, string(m.ID)), login))
 		}
 	}
 	return err

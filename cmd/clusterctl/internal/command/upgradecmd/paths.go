@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/remote"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/portcheck"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -23,7 +24,7 @@ func tryIngressPaths(ctx context.Context, client *api.Client, all []api.Machine,
 	if len(all) < 2 || len(p.steps) == 0 {
 		return nil
 	}
-	state, err := ingress.ShowCall.Do(ctx, client, api.None{})
+	state, err := rpc.Do(ctx, client, ingress.ShowCall, api.None{})
 	if err != nil || !state.Enabled {
 		return err
 	}

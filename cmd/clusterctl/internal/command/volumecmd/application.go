@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -100,7 +101,7 @@ func planRestore(ctx context.Context, p *cli.Program, client *api.Client, verb s
 	line := p.Live()
 	defer line.Clear()
 	line.Show("Reading the list of backups")
-	plan, err := volumeop.PlanRestoreCall.Do(ctx, client, query)
+	plan, err := rpc.Do(ctx, client, volumeop.PlanRestoreCall, query)
 	if err != nil {
 		return plan, fmt.Errorf("%s: %w", verb, err)
 	}

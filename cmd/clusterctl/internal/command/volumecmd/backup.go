@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
@@ -83,8 +84,8 @@ func backUp(
 	ctx context.Context, p *cli.Program, client *api.Client, volume string, request api.BackupRequest,
 ) ([]api.VolumeBackup, error) {
 	request.Attempt = rand.Text()
-	call := api.BackUpVolumeCall.At(volume)
-	made, err := awaitBackups(p, func() (api.VolumeBackups, error) { return call.Do(ctx, client, request) })
+	call := rpc.Of(api.BackUpVolumeCall.At(volume))
+	made, err := awaitBackups(p, func() (api.VolumeBackups, error) { return rpc.Do(ctx, client, call, request) })
 	if err != nil {
 		return nil, fmt.Errorf("volume backup %s: %w", volume, err)
 	}

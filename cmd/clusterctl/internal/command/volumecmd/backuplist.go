@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
@@ -55,7 +56,7 @@ if a repository can't be read.`,
 	flags := output.AddTableFlags(cmd, backupColumns, "id", "volume", "time", "age", "size")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		volume := cmp.Or(args...)
-		list, err := backuplist.Call.With("volume", volume).With("secret", *secret).With("machine", *machine).Do(cmd.Context(), client, api.None{})
+		list, err := rpc.Do(cmd.Context(), client, rpc.With(rpc.With(rpc.With(backuplist.Call, "volume", volume), "secret", *secret), "machine", *machine), api.None{})
 		if err != nil {
 			return fmt.Errorf("volume backups: %w", err)
 		}

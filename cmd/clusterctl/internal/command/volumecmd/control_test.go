@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // control is a control machine that knows only the calls that a test gives it.
@@ -27,7 +28,7 @@ func newControl(t *testing.T) *control {
 }
 
 // answer serves a call. It passes on the volume in the call's path.
-func answer[In, Out any](c *control, call api.Call[In, Out], f func(volume string, in In) Out) {
+func answer[In, Out any](c *control, call rpc.Call[In, Out], f func(volume string, in In) Out) {
 	c.mux.HandleFunc(call.Method+" /clusterd/v1"+call.Path, func(w http.ResponseWriter, r *http.Request) {
 		var in In
 		if r.Body != nil {
@@ -40,6 +41,6 @@ func answer[In, Out any](c *control, call api.Call[In, Out], f func(volume strin
 
 // has lists the volumes as they are at each call.
 func (c *control) has(volumes []api.Volume) {
-	answer(c, api.VolumesCall, func(string, api.None) api.Volumes { return api.Volumes{Volumes: volumes} })
-	answer(c, api.PlanVolumeRestoreCall, func(string, api.VolumeRestore) api.VolumePlan { return api.VolumePlan{} })
+	answer(c, rpc.Of(api.VolumesCall), func(string, api.None) api.Volumes { return api.Volumes{Volumes: volumes} })
+	answer(c, rpc.Of(api.PlanVolumeRestoreCall), func(string, api.VolumeRestore) api.VolumePlan { return api.VolumePlan{} })
 }

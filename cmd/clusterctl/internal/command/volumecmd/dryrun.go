@@ -10,12 +10,13 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backuplist"
 	"github.com/clusterd/clusterd/registry/calls/dryrun"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
 // plan is the dry run of an import or a restore. The cluster drafts the operation, and stores nothing.
 func (w *watcher) plan(ctx context.Context, request volumeop.Request) error {
-	draft, err := dryrun.OperationCall.Do(ctx, w.client, request)
+	draft, err := rpc.Do(ctx, w.client, dryrun.OperationCall, request)
 	if err != nil {
 		return fmt.Errorf("%s: %w", w.verb, err)
 	}
@@ -58,7 +59,7 @@ func (w *watcher) findBackups(ctx context.Context, parts []volumeop.Part) error 
 }
 
 func (w *watcher) findBackup(ctx context.Context, wanted *volumeop.Backup) error {
-	list, err := backuplist.Call.With("volume", wanted.Of).Do(ctx, w.client, api.None{})
+	list, err := rpc.Do(ctx, w.client, rpc.With(backuplist.Call, "volume", wanted.Of), api.None{})
 	if err != nil {
 		return err
 	}

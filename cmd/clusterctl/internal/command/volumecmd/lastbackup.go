@@ -10,12 +10,13 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/dryrun"
 	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // BackUpLast makes one backup of volumes that are about to be deleted, and waits for it.
 func BackUpLast(ctx context.Context, p *cli.Program, client *api.Client, volumes []string) error {
 	request := lastbackup.Request{Attempt: rand.Text(), Volumes: volumes}
-	_, err := awaitBackups(p, func() (api.VolumeBackups, error) { return lastbackup.Call.Do(ctx, client, request) })
+	_, err := awaitBackups(p, func() (api.VolumeBackups, error) { return rpc.Do(ctx, client, lastbackup.Call, request) })
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("%w; no volume was deleted; correct that, or add --%s", err, lastbackup.AllowNone)
 	}
@@ -57,13 +58,13 @@ func (r *removal) findBackedUp(all []api.Volume) {
 }
 
 // call fills in the real call or that of the dry run.
-func (r *removal) call(call api.Call[api.None, api.None]) api.Call[api.None, api.None] {
-	return call.At(r.names[0]).With("machine", string(r.first.Machine)).With("with", r.names[1:]...)
+func (r *removal) call(call rpc.Call[api.None, api.None]) rpc.Call[api.None, api.None] {
+	return rpc.With(rpc.With(rpc.At(call, r.names[0]), "machine", string(r.first.Machine)), "with", r.names[1:]...)
 }
 
 // check makes the checks of the removal, and changes nothing.
 func (r *removal) check(ctx context.Context) error {
-	return r.call(dryrun.RemoveVolumeCall).Send(ctx, r.client, api.None{})
+	return rpc.Send(ctx, r.client, r.call(dryrun.RemoveVolumeCall), api.None{})
 }
 
 func (r *removal) run(ctx context.Context) error {
@@ -75,5 +76,5 @@ func (r *removal) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return lastbackup.Waiving(r.call(api.RemoveVolumeCall), r.allowNoBackup).Send(ctx, r.client, api.None{})
+	return rpc.Send(ctx, r.client, lastbackup.Waiving(r.call(rpc.Of(api.RemoveVolumeCall)), r.allowNoBackup), api.None{})
 }

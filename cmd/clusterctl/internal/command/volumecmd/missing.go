@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -81,7 +82,7 @@ func planAll(
 // awaitOperations waits for the restores that an interrupted command has begun, and returns the volumes
 // of all that have succeeded. One that fails leaves its volumes missing, and so is repeated.
 func awaitOperations(ctx context.Context, p *cli.Program, client *api.Client) (restored []string, _ error) {
-	list, err := volumeop.ListCall.Do(ctx, client, api.None{})
+	list, err := rpc.Do(ctx, client, volumeop.ListCall, api.None{})
 	if err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
 	}

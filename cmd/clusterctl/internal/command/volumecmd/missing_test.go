@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
@@ -13,7 +14,7 @@ import (
 func planning(t *testing.T, a volumeop.Application) *control {
 	c := newControl(t)
 	answer(c, volumeop.ListCall, func(string, api.None) volumeop.List { return volumeop.List{} })
-	answer(c, api.DataProblemsCall, func(string, api.None) api.DataProblems {
+	answer(c, rpc.Of(api.DataProblemsCall), func(string, api.None) api.DataProblems {
 		return api.DataProblems{Backups: []api.BackupStatus{{Volume: "rows"}}}
 	})
 	answer(c, volumeop.PlanRestoreCall, func(string, volumeop.RestoreQuery) volumeop.RestorePlan {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
@@ -26,7 +27,7 @@ func TestRestoreMissingNeverReplacesDataThatIsBack(t *testing.T) {
 		answer(c, volumeop.ListCall, func(string, api.None) volumeop.List { return volumeop.List{Operations: tt.operations} })
 		answer(c, volumeop.GetCall, func(string, api.None) volumeop.Operation { return done })
 		staleReports := 2
-		answer(c, api.DataProblemsCall, func(string, api.None) api.DataProblems {
+		answer(c, rpc.Of(api.DataProblemsCall), func(string, api.None) api.DataProblems {
 			staleReports--
 			return api.DataProblems{Backups: []api.BackupStatus{{Volume: "rows", Held: staleReports >= 0}}}
 		})

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -92,7 +93,7 @@ func (m *volumeMove) run(ctx context.Context, names []string, machine string) er
 
 func (m *volumeMove) printPlan(ctx context.Context) error {
 	// The cluster makes no plan for a busy volume.
-	list, _ := volumeop.ListCall.Do(ctx, m.client, api.None{}) // without the list, the plan's error is the answer
+	list, _ := rpc.Do(ctx, m.client, volumeop.ListCall, api.None{}) // without the list, the plan's error is the answer
 	for _, o := range list.Operations {
 		if o.Fulfils(m.names, m.request.VolumeMove) {
 			m.p.Report.Set(operationResult{Operation: o.ID})

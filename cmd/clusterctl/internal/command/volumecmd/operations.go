@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
@@ -46,7 +47,7 @@ have ended. The phases are prepare, stop, act and start. After a failure, undo c
 	}
 	flags := output.AddTableFlags(cmd, operationColumns, "begun", "who", "operation", "phase", "detail")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		list, err := volumeop.ListCall.Do(cmd.Context(), client, api.None{})
+		list, err := rpc.Do(cmd.Context(), client, volumeop.ListCall, api.None{})
 		if err != nil {
 			return fmt.Errorf("volume operations: %w", err)
 		}
@@ -82,7 +83,7 @@ func (w *watcher) cancel(ctx context.Context, volume string, in volumeop.Cancell
 		ctx, stop = context.WithTimeout(ctx, w.wait.Timeout)
 		defer stop()
 	}
-	list, err := volumeop.ListCall.Do(ctx, w.client, api.None{})
+	list, err := rpc.Do(ctx, w.client, volumeop.ListCall, api.None{})
 	if err != nil {
 		return fmt.Errorf("%s: %w", w.verb, err)
 	}
@@ -93,7 +94,7 @@ func (w *watcher) cancel(ctx context.Context, volume string, in volumeop.Cancell
 		return cli.Failure(api.ExitUnknown, "%s: no operation on %s is under way; see clusterctl volume operations", w.verb, volume)
 	}
 	w.now = list.Operations[i]
-	if err := volumeop.CancelCall.At(w.now.ID).Send(ctx, w.client, in); err != nil {
+	if err := rpc.Send(ctx, w.client, rpc.At(volumeop.CancelCall, w.now.ID), in); err != nil {
 		return fmt.Errorf("%s: %w", w.verb, err)
 	}
 	w.p.Report.Set(operationResult{Operation: w.now.ID})

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/whatif"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -44,8 +45,8 @@ func TestMoveAndDrainWarnOfAPrimaryOnTheSecondMachine(t *testing.T) {
 		c.has(volumes)
 		text := []byte("[Container]\nImage=busybox\nVolume=rows:/d\n" +
 			"[X-Cluster]\nCopies=2\nMaxLoss=1min\n" + test.option + "\n")
-		answer(c, api.MachinesCall, func(string, api.None) api.Machines { return api.Machines{Machines: machines} })
-		answer(c, api.UnitCall, func(string, api.None) api.Unit { return api.Unit{Hash: unit.HashOf(text)} })
+		answer(c, rpc.Of(api.MachinesCall), func(string, api.None) api.Machines { return api.Machines{Machines: machines} })
+		answer(c, rpc.Of(api.UnitCall), func(string, api.None) api.Unit { return api.Unit{Hash: unit.HashOf(text)} })
 		c.mux.HandleFunc("/clusterd/v1"+api.FileCall.Path, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(text) })
 		check := func(verb string, warns bool) {
 			said := c.printed.String()

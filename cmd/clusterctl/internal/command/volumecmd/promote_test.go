@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 func TestPromotionWaitsForTheNewPrimary(t *testing.T) {
@@ -28,7 +29,7 @@ func TestPromotionWaitsForTheNewPrimary(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			states := tt.states
 			c := newControl(t)
-			answer(c, api.VolumesCall, func(string, api.None) api.Volumes {
+			answer(c, rpc.Of(api.VolumesCall), func(string, api.None) api.Volumes {
 				now := states[:1]
 				if len(states) > 1 {
 					states = states[1:]

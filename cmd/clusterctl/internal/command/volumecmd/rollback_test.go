@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/appcmd"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/volume/history"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -42,7 +43,7 @@ func TestWhichVolumesARollbackRestores(t *testing.T) {
 			{Name: "rows", Units: own, Replication: &api.Replication{Dataset: "rows"}},
 			{Name: "wal", Units: tt.units, Replication: &api.Replication{Dataset: tt.dataset}},
 		})
-		answer(c, api.VolumeSnapshotsCall, func(volume string, _ api.None) api.VolumeSnapshots {
+		answer(c, rpc.Of(api.VolumeSnapshotsCall), func(volume string, _ api.None) api.VolumeSnapshots {
 			return map[string]api.VolumeSnapshots{"rows": taken("s", "next"), "wal": tt.snapshots}[volume]
 		})
 		m := dataRollback{DataRollback: appcmd.DataRollback{Change: appcmd.Change{Program: c.program, Client: c.client}, Next: "next", Units: own}}
@@ -71,7 +72,7 @@ func TestRollbackLeavesAVolumeThatAnotherSetOwns(t *testing.T) {
 		{Name: "rows", Owner: "shop", Units: []unit.Name{"db.service", "pr-web.service"}, Replication: group},
 		{Name: "fixtures", Sets: []string{"pr", "qa"}, Units: units, Replication: group},
 	})
-	answer(c, api.VolumeSnapshotsCall, func(string, api.None) api.VolumeSnapshots {
+	answer(c, rpc.Of(api.VolumeSnapshotsCall), func(string, api.None) api.VolumeSnapshots {
 		taken := api.VolumeSnapshot{Name: "s", Snapshot: history.Snapshot{Release: "next"}}
 		return api.VolumeSnapshots{Snapshots: []api.VolumeSnapshot{taken}}
 	})

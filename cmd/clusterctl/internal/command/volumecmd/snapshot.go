@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/volume/history"
 )
 
@@ -27,20 +28,20 @@ that are replicated together with it, is sent to the standbys, and stays until y
 	unwanted := cmd.Flags().String("delete", "", "delete the snapshot of this name instead, with all its volumes")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		const verb = "volume snapshot"
-		call, done := api.SnapshotVolumeCall.At(args[0]), "taken on"
+		call, done := rpc.Of(api.SnapshotVolumeCall.At(args[0])), "taken on"
 		action := "create"
 		if cmd.Flags().Changed("delete") {
 			if err := checkSnapshotName(verb, args[0], *unwanted); err != nil {
 				return err
 			}
-			call, done = api.DeleteVolumeSnapshotCall.At(args[0]).At(*unwanted), "deleted from"
+			call, done = rpc.Of(api.DeleteVolumeSnapshotCall.At(args[0]).At(*unwanted)), "deleted from"
 			action = "remove"
 		}
 		all, err := currentVolumes(cmd.Context(), client, verb, args)
 		if err != nil {
 			return err
 		}
-		s, err := call.Do(cmd.Context(), client, api.None{})
+		s, err := rpc.Do(cmd.Context(), client, call, api.None{})
 		if err != nil {
 			return fmt.Errorf("%s: %w", verb, err)
 		}

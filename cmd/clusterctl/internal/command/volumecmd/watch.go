@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -56,7 +57,7 @@ func (w *watcher) run(ctx context.Context, request volumeop.Request) error {
 
 func (w *watcher) begin(ctx context.Context, request volumeop.Request) (err error) {
 	request.Timeout = cmp.Or(w.wait.Timeout, request.Timeout)
-	w.now, err = volumeop.BeginCall.At(registry.OperationIDPrefix+strings.ToLower(rand.Text()[:10])).Do(ctx, w.client, request)
+	w.now, err = rpc.Do(ctx, w.client, rpc.At(volumeop.BeginCall, registry.OperationIDPrefix+strings.ToLower(rand.Text()[:10])), request)
 	switch {
 	case err == nil:
 		w.p.Report.Set(operationResult{Operation: w.now.ID})
@@ -84,7 +85,7 @@ func (w *watcher) follow(ctx context.Context) error {
 		return err
 	}
 	if w.archive != nil && w.now.Phase == volumeop.Act {
-		unsent = api.SendArchive(ctx, w.client, volumeop.FeedCall.At(w.now.ID), api.None{}, w.archive)
+		unsent = api.SendArchive(ctx, w.client, rpc.Public(rpc.At(volumeop.FeedCall, w.now.ID)), api.None{}, w.archive)
 	}
 	if err := w.until(ctx, func(o volumeop.Operation) bool { return o.Launched || o.Released != nil }); err != nil {
 		return err
@@ -153,7 +154,7 @@ func (w *watcher) until(ctx context.Context, reached func(volumeop.Operation) bo
 				return heard, nil
 			}
 			w.showProgress(line)
-			next, err := volumeop.GetCall.At(w.now.ID).With("revision", strconv.FormatInt(w.now.Revision, 10)).Do(ctx, w.client, api.None{})
+			next, err := rpc.Do(ctx, w.client, rpc.With(rpc.At(volumeop.GetCall, w.now.ID), "revision", strconv.FormatInt(w.now.Revision, 10)), api.None{})
 			if err != nil {
 				return heard, err
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumeop"
 )
 
@@ -71,7 +72,7 @@ func TestMoveToThePrimaryCallsOffAMove(t *testing.T) {
 	} {
 		c := newControl(t)
 		var asked []string
-		answer(c, api.HandOverVolumeCall, func(volume string, in api.VolumeHandOver) api.None {
+		answer(c, rpc.Of(api.HandOverVolumeCall), func(volume string, in api.VolumeHandOver) api.None {
 			asked = append(asked, volume+" stays on "+in.Machine)
 			return api.None{}
 		})

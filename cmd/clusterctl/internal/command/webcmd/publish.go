@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/web"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/session"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status/overview"
@@ -65,12 +66,12 @@ func publish(ctx context.Context, p *cli.Program, client *api.Client, name strin
 	if err != nil {
 		return cli.UsageError("--route %s: %v", name, err)
 	}
-	if who, err := overview.CallerCall.Do(ctx, client, api.None{}); err != nil {
+	if who, err := rpc.Do(ctx, client, overview.CallerCall, api.None{}); err != nil {
 		return err
 	} else if !who.May(api.ForOperators) {
 		return api.Refused("publish the page: refused to %s with role %s; it requires role %s", who.Name, who.Role, api.ForOperators)
 	}
-	if state, err := ingress.ShowCall.Do(ctx, client, api.None{}); err != nil {
+	if state, err := rpc.Do(ctx, client, ingress.ShowCall, api.None{}); err != nil {
 		return err
 	} else if !state.Enabled {
 		return api.Conflict("publish the page: the ingress is not enabled; run clusterctl ingress enable")
@@ -120,7 +121,7 @@ func runAside(ctx context.Context, p *cli.Program, client *api.Client, run web.R
 var errNotPublished = errors.New("the page is not published; see clusterctl help dashboard")
 
 func linkToPublished(ctx context.Context, p *cli.Program, client *api.Client, open bool) error {
-	link, err := session.LinkCall.Do(ctx, client, api.None{})
+	link, err := rpc.Do(ctx, client, session.LinkCall, api.None{})
 	switch {
 	case err == nil && link.Host == "":
 		return errNotPublished

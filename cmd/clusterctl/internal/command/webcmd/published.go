@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/web"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/session"
 )
 
@@ -25,7 +26,7 @@ func servePublished(ctx context.Context, client *api.Client, host string, run we
 type clusterSessions struct{ client *api.Client }
 
 func (s clusterSessions) Redeem(ctx context.Context, code string) (string, error) {
-	begun, err := session.BeginCall.Do(ctx, s.client.WithToken(code), api.None{})
+	begun, err := rpc.Do(ctx, s.client.WithToken(code), session.BeginCall, api.None{})
 	return begun.Token, err
 }
 
@@ -34,5 +35,5 @@ func (s clusterSessions) Client(token string) (*api.Client, error) {
 }
 
 func (s clusterSessions) End(ctx context.Context, token string) error {
-	return session.EndCall.Send(ctx, s.client.WithToken(token), api.None{})
+	return rpc.Send(ctx, s.client.WithToken(token), session.EndCall, api.None{})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/web"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status/overview"
 )
 
@@ -77,7 +78,7 @@ func serveLocally(ctx context.Context, p *cli.Program, client *api.Client, port 
 	if p.PrintsReport() {
 		return cli.UsageError("a page that is served on this computer has no JSON, since the command does not end; leave out --output")
 	}
-	if _, err := overview.CallerCall.Do(ctx, client, api.None{}); err != nil {
+	if _, err := rpc.Do(ctx, client, overview.CallerCall, api.None{}); err != nil {
 		return err
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(int(port)))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -19,7 +20,7 @@ func (w *Flags) Guards(ctx context.Context, p *cli.Program, client *api.Client, 
 	}
 	bounded, cancel := context.WithTimeout(ctx, 3*ingress.ConfirmMax)
 	defer cancel()
-	answer, err := ingress.ConfirmCall.With("secret", secrets...).Do(bounded, client, api.None{})
+	answer, err := rpc.Do(bounded, client, rpc.With(ingress.ConfirmCall, "secret", secrets...), api.None{})
 	var doubt string
 	switch {
 	case len(answer.Missing) > 0:

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -98,17 +99,17 @@ func followSet(ctx context.Context, client *api.Client, name string) <-chan setU
 	}
 	go func() {
 		defer close(updates)
-		call := api.SetCall.At(name)
+		call := rpc.Of(api.SetCall.At(name))
 		err := cli.Reconnecting(ctx, func() (heard bool, err error) {
 			for next := call; ; heard = true {
-				set, err := next.Do(ctx, client, api.None{})
+				set, err := rpc.Do(ctx, client, next, api.None{})
 				if err != nil {
 					return heard, err
 				}
 				if set.Stale == 0 { // an old copy may not have the release yet
 					send(setUpdate{Set: set})
 				}
-				next = call.With("revision", strconv.FormatInt(int64(set.Revision), 10))
+				next = rpc.With(call, "revision", strconv.FormatInt(int64(set.Revision), 10))
 			}
 		})
 		send(setUpdate{err: err})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit"
@@ -33,7 +34,7 @@ func (f *Flags) Sites(ctx context.Context, p *cli.Program, client *api.Client, v
 	}
 	end := time.Now().Add(min(outageGrace, cmp.Or(f.Timeout, outageGrace)))
 	for {
-		list, err := ingress.ProblemsCall.Do(ctx, client, api.None{})
+		list, err := rpc.Do(ctx, client, ingress.ProblemsCall, api.None{})
 		if err != nil {
 			p.Warn("it is not known whether the routes work: " + err.Error())
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -24,7 +25,7 @@ func (f *Flags) Writes(ctx context.Context, p *cli.Program, client *api.Client, 
 		return true
 	}
 	return f.awaitWrites(ctx, p, func() ([]ingress.RouteState, error) {
-		list, err := ingress.ListCall.Do(ctx, client, api.None{})
+		list, err := rpc.Do(ctx, client, ingress.ListCall, api.None{})
 		isOwn := func(name unit.Name) bool { return slices.Contains(units, name) }
 		isForeign := func(r ingress.RouteState) bool { return !slices.ContainsFunc(r.Units, isOwn) }
 		return slices.DeleteFunc(list.Routes, isForeign), err

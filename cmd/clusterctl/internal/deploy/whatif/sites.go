@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit"
@@ -37,11 +38,11 @@ func PrintSites(ctx context.Context, p *cli.Program, client *api.Client, loss su
 
 // AskSites returns the routes that would suffer if machines were lost, with the given prospect.
 func AskSites(ctx context.Context, client *api.Client, loss survival.Loss, prospect api.Prospect) ([]Site, error) {
-	list, err := ingress.ListCall.Do(ctx, client, api.None{})
+	list, err := rpc.Do(ctx, client, ingress.ListCall, api.None{})
 	if err != nil || !list.Enabled {
 		return nil, err
 	}
-	state, err := ingress.ShowCall.Do(ctx, client, api.None{})
+	state, err := rpc.Do(ctx, client, ingress.ShowCall, api.None{})
 	return Sites(list.Routes, state, loss, prospect), err
 }
 

@@ -8,13 +8,14 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // AskLoss asks what would follow if machines were lost together.
 func AskLoss(ctx context.Context, client *api.Client, lost []registry.MachineID) (survival.Loss, error) {
-	report, err := survival.Call.Do(ctx, client, survival.Request{Lose: lost, Full: true})
+	report, err := rpc.Do(ctx, client, survival.Call, survival.Request{Lose: lost, Full: true})
 	if err != nil {
 		return survival.Loss{}, err
 	}
