@@ -25,11 +25,17 @@ type Change struct {
 // Map is records by key. It is not safe for use while it is changed. The zero
 // value is not usable; see New.
 type Map struct {
-	runs *btree.BTreeG[run]
+	runs interface{ Len() int } // see treeOf
 	size int
 }
 
+// treeOf returns the runs of a map. Each package that saw the generic type, in a field or in an
+// inlined function, would compile all its methods again.
+func treeOf(m *Map) *btree.BTreeG[run] { return m.runs.(*btree.BTreeG[run]) }
+
 // New makes an empty map.
+//
+//go:noinline
 func New() *Map {
 	return &Map{runs: btree.NewG(32, func(a, b run) bool { return a.first < b.first })}
 }
@@ -39,12 +45,14 @@ func (m *Map) Len() int { return m.size }
 
 // Clone returns a copy; later changes of either don't affect the other. Both
 // may be used by different goroutines.
-func (m *Map) Clone() *Map { return &Map{runs: m.runs.Clone(), size: m.size} }
+//
+//go:noinline
+func (m *Map) Clone() *Map { return &Map{runs: treeOf(m).Clone(), size: m.size} }
 
 // Get returns one record; its value is the caller's.
 func (m *Map) Get(key string) (Entry, bool) {
 	at := run{first: key}
-	m.runs.DescendLessOrEqual(at, func(r run) bool { at = r; return false })
+	treeOf(m).DescendLessOrEqual(at, func(r run) bool { at = r; return false })
 	n, found := at.find(key)
 	if !found {
 		return Entry{}, false
@@ -57,8 +65,8 @@ func (m *Map) Get(key string) (Entry, bool) {
 func (m *Map) Range(from, to string) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
 		start := run{first: from}
-		m.runs.DescendLessOrEqual(start, func(r run) bool { start = r; return false })
-		m.runs.AscendGreaterOrEqual(start, func(r run) bool {
+		treeOf(m).DescendLessOrEqual(start, func(r run) bool { start = r; return false })
+		treeOf(m).AscendGreaterOrEqual(start, func(r run) bool {
 			if r.first >= to {
 				return false
 			}
@@ -91,11 +99,11 @@ func (m *Map) Apply(changes []Change) {
 		}
 		runs := merge(old, changes[:n])
 		if found {
-			m.runs.Delete(old)
+			treeOf(m).Delete(old)
 			m.size -= old.n
 		}
 		for _, r := range runs {
-			m.runs.ReplaceOrInsert(r)
+			treeOf(m).ReplaceOrInsert(r)
 			m.size += r.n
 		}
 		changes = changes[n:]
@@ -106,9 +114,9 @@ func byKey(a, b Change) int { return strings.Compare(a.Key, b.Key) }
 
 // runFor is the run that has key, or would have it.
 func (m *Map) runFor(key string) (r run, found bool) {
-	m.runs.DescendLessOrEqual(run{first: key}, func(at run) bool { r, found = at, true; return false })
+	treeOf(m).DescendLessOrEqual(run{first: key}, func(at run) bool { r, found = at, true; return false })
 	if !found {
-		r, found = m.runs.Min()
+		r, found = treeOf(m).Min()
 	}
 	return r, found
 }
@@ -119,7 +127,7 @@ func (m *Map) runAfter(key string) (first string, found bool) {
 	if !ok {
 		return "", false
 	}
-	m.runs.AscendGreaterOrEqual(run{first: of.first + "\x00"}, func(r run) bool { first, found = r.first, true; return false })
+	treeOf(m).AscendGreaterOrEqual(run{first: of.first + "\x00"}, func(r run) bool { first, found = r.first, true; return false })
 	return first, found
 }
 
