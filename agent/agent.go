@@ -17,7 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/machine/fence"
 	"github.com/clusterd/clusterd/agent/machine/schedule"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/fences"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -72,7 +72,7 @@ type Config struct {
 	// Halt is End that also keeps the units from restarting, and removes their floating addresses.
 	Halt func(context.Context, []unit.Name) error
 	// Fenced is told of each fence when it is over, and must not block; nil: nobody is.
-	Fenced func(fences.Fence)
+	Fenced func(calls.Fence)
 	// Stopping says whether the whole machine is going down; nil means no.
 	Stopping func(ctx context.Context) bool
 	// Faults returns the facts of the machine that come and go; nil: it has none.

@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/machine/fence"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/fences"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -26,7 +26,7 @@ type fencing struct {
 	ledger  *ledger
 	cluster string // the file of the clusterCheck
 	end     fence.Kill
-	fenced  func(fences.Fence)
+	fenced  func(calls.Fence)
 	manager Manager
 	hooks   hook.List
 	replan  func([]unit.Name) // called with units whose ledger entries were reopened

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/oneoff"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 )
 
 // oneOffWorld has a one-off unit of the set shop on m1, with its lease, beside an ordinary unit.
@@ -22,7 +22,7 @@ func oneOffWorld(t *testing.T) *world {
 	u := w.lookUp("run.service")
 	u.OneOff = true
 	w.put(registry.UnitKey("run.service"), u)
-	w.commit(registry.Op{Key: oneoff.Key("shop", "run.service")})
+	w.commit(registry.Op{Key: unitcalls.OneOffKey("shop", "run.service")})
 	return w
 }
 
@@ -48,7 +48,7 @@ func TestOneOffUnitsEnd(t *testing.T) {
 				w.carryOut(x.decided(start))
 				w.say(test.event)
 				if test.leaseOf != "shop" {
-					w.commit(registry.Op{Delete: registry.Single(oneoff.Key("shop", "run.service"))}, registry.Op{Key: oneoff.Key(test.leaseOf, "run.service")})
+					w.commit(registry.Op{Delete: registry.Single(unitcalls.OneOffKey("shop", "run.service"))}, registry.Op{Key: unitcalls.OneOffKey(test.leaseOf, "run.service")})
 				}
 				if leader == "a new leader" {
 					x = w.index(nil)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/functional/harness/customers"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 // confirmOperation is an operator's command for a round's target, which a fault interrupts.
@@ -120,13 +120,15 @@ func (r *confirmRound) restoreCommand() []string {
 
 // endRestore asks the cluster for the outcome, which a command that was cut off does not know.
 func (r *confirmRound) endRestore() {
-	hasRestored := func(o volumeop.Operation) bool { return o.Begun.After(r.restore.Asked) && o.Phase == volumeop.Done }
+	hasRestored := func(o volumecalls.Operation) bool {
+		return o.Begun.After(r.restore.Asked) && o.Phase == volumecalls.PhaseDone
+	}
 	r.restore.Succeeded = slices.ContainsFunc(r.awaitOperations(), hasRestored)
 	r.restore.Ended = time.Now()
 }
 
 // awaitOperations returns the operations on volumes once all have ended.
-func (c *cluster) awaitOperations() (all []volumeop.Operation) {
+func (c *cluster) awaitOperations() (all []volumecalls.Operation) {
 	c.eventually("all operations have ended", recoveryLimit, func() (string, bool) {
 		seen := c.try("volume", "operations", "-o", "json")
 		if seen.code != 0 {
@@ -134,7 +136,7 @@ func (c *cluster) awaitOperations() (all []volumeop.Operation) {
 		}
 		all = nil
 		c.check(json.Unmarshal([]byte(seen.stdout), &all))
-		isUnderWay := func(o volumeop.Operation) bool { return !o.Ended() }
+		isUnderWay := func(o volumecalls.Operation) bool { return !o.Ended() }
 		return seen.stdout, !slices.ContainsFunc(all, isUnderWay)
 	})
 	return all

@@ -14,7 +14,7 @@ import (
 	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	calls "github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
@@ -24,7 +24,7 @@ func (s *Store) giveDirectory(ctx context.Context, volume string, r request, w i
 	if implicit.Is(volume) {
 		return s.giveImageVolume(ctx, volume, r.Step, w)
 	}
-	if r.Step == calls.Discard {
+	if r.Step == calls.CarryDiscard {
 		return s.discardDirectory(volume, w)
 	}
 	if err := s.StateDirs.CheckLeft(volume); err != nil {
@@ -34,9 +34,9 @@ func (s *Store) giveDirectory(ctx context.Context, volume string, r request, w i
 	switch {
 	case err != nil:
 		return err
-	case r.Step == calls.Measure:
+	case r.Step == calls.CarryMeasure:
 		return json.NewEncoder(w).Encode(s.surveyDirectory(dir, r.Within))
-	case r.Step == calls.Send:
+	case r.Step == calls.CarrySend:
 		return exportDir(ctx, dir, w)
 	}
 	return fmt.Errorf("the step %q is not known", r.Step)
@@ -44,13 +44,13 @@ func (s *Store) giveDirectory(ctx context.Context, volume string, r request, w i
 
 // surveyDirectory finds nothing to fetch in a directory that has been sent as a part of another. A directory
 // is no such part if a link leads to it, as with DynamicUser=.
-func (s *Store) surveyDirectory(dir, within string) calls.Survey {
+func (s *Store) surveyDirectory(dir, within string) calls.CarrySurvey {
 	outer, _ := s.StateDirs.Resolve(unit.StateVolume(within)) // without it, dir is sent by itself
 	isSent := outer != "" && strings.HasPrefix(dir, outer+"/")
 	if dir == "" || isSent {
-		return calls.Survey{}
+		return calls.CarrySurvey{}
 	}
-	return calls.Survey{Exists: true, Bytes: store.DiskBytes(dir), IsPrivate: s.StateDirs.IsPrivate(dir)}
+	return calls.CarrySurvey{Exists: true, Bytes: store.DiskBytes(dir), IsPrivate: s.StateDirs.IsPrivate(dir)}
 }
 
 // discardDirectory deletes a directory that only the departed unit has had. Otherwise it writes the reason to w.
@@ -113,7 +113,7 @@ func receiptOf(ctx context.Context, kept []string, err error) (carry.Receipt, er
 }
 
 // GiveDirectory carries out a step on the machine that a unit has left.
-func (o Outside) GiveDirectory(ctx context.Context, in calls.Request, w io.Writer) error {
+func (o Outside) GiveDirectory(ctx context.Context, in calls.CarryRequest, w io.Writer) error {
 	volume := in.Volume()
 	dir, _ := unit.StateDirectoryOf(volume)
 	if dir != in.Directory && !implicit.Is(in.Directory) || !store.ValidName(volume) {
@@ -128,8 +128,8 @@ func (o Outside) GiveDirectory(ctx context.Context, in calls.Request, w io.Write
 
 // checkDisk refuses to measure data whose disk is not mounted. The unit's new machine would find nothing
 // to fetch, and start it empty.
-func (s *Store) checkDisk(in calls.Request) error {
-	if in.Step != calls.Measure || in.Disk == 0 {
+func (s *Store) checkDisk(in calls.CarryRequest) error {
+	if in.Step != calls.CarryMeasure || in.Disk == 0 {
 		return nil
 	}
 	var found volumehook.Directory

@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/volume/statedir"
-	calls "github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/calls"
 )
 
 // machineWith returns a machine that has these files, given as a path and a text each.
@@ -39,7 +39,7 @@ func (s *Store) writeFiles(t *testing.T, files ...string) {
 func carriedShop(t *testing.T, from *Store) *Store {
 	t.Helper()
 	var archive bytes.Buffer
-	if err := from.giveDirectory(t.Context(), "state.shop", request{Step: calls.Send}, &archive); err != nil {
+	if err := from.giveDirectory(t.Context(), "state.shop", request{Step: calls.CarrySend}, &archive); err != nil {
 		t.Fatal(err)
 	}
 	to := machineWith(t)
@@ -53,7 +53,7 @@ func carriedShop(t *testing.T, from *Store) *Store {
 // keepsShop asks a machine to discard /var/lib/shop, and says whether the orders are still there.
 func (s *Store) keepsShop(t *testing.T) bool {
 	t.Helper()
-	if err := s.giveDirectory(t.Context(), "state.shop", request{Step: calls.Discard}, io.Discard); err != nil {
+	if err := s.giveDirectory(t.Context(), "state.shop", request{Step: calls.CarryDiscard}, io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	_, err := os.Stat(filepath.Join(s.StateDirs.Root, shopOrders))
@@ -188,7 +188,7 @@ func TestInnerDirectoryIsNotSentTwice(t *testing.T) {
 		{"state.par..dynamic", "/var/lib/par", `"private":true`},
 	} {
 		var answer strings.Builder
-		err := s.giveDirectory(t.Context(), row.volume, request{Step: calls.Measure, Within: row.within}, &answer)
+		err := s.giveDirectory(t.Context(), row.volume, request{Step: calls.CarryMeasure, Within: row.within}, &answer)
 		if err != nil || !strings.Contains(answer.String(), row.want) {
 			t.Errorf("%s within %q: %s, %v", row.volume, row.within, &answer, err)
 		}
@@ -214,7 +214,7 @@ func TestDataOfAnUnmountedDiskIsNotMeasured(t *testing.T) {
 		{"a directory that has never had files", empty, 0, false},
 		{"files that were copied to this disk", full, present + 1, false},
 	} {
-		err := s.checkDisk(calls.Request{Step: calls.Measure, Directory: row.place, Disk: row.disk})
+		err := s.checkDisk(calls.CarryRequest{Step: calls.CarryMeasure, Directory: row.place, Disk: row.disk})
 		if (err != nil) != row.isRefused {
 			t.Errorf("%s: got %v", row.name, err)
 		}

@@ -13,26 +13,26 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry/api"
-	calls "github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/calls"
 )
 
 // giveImageVolume is giveDirectory for the volume of an image's VOLUME. One that has only the image's
 // files is dropped: the new machine fills its own, which later images may then renew.
-func (s *Store) giveImageVolume(ctx context.Context, name string, step calls.Step, w io.Writer) error {
+func (s *Store) giveImageVolume(ctx context.Context, name string, step calls.CarryStep, w io.Writer) error {
 	dir := s.dir.VolumeDir(name)
 	switch step {
-	case calls.Measure:
-		var survey calls.Survey
+	case calls.CarryMeasure:
+		var survey calls.CarrySurvey
 		_, err := os.Stat(dir)
 		if err == nil && s.dir.IsAsShipped(name) {
 			err = s.Remove(name) // or it would go on counting as the unit's data
 		} else if err == nil {
-			survey = calls.Survey{Exists: true, Bytes: store.DiskBytes(dir)}
+			survey = calls.CarrySurvey{Exists: true, Bytes: store.DiskBytes(dir)}
 		}
 		return errors.Join(ignore(err, fs.ErrNotExist), json.NewEncoder(w).Encode(survey))
-	case calls.Send:
+	case calls.CarrySend:
 		return exportDir(ctx, dir, w)
-	case calls.Discard:
+	case calls.CarryDiscard:
 		return s.Remove(name)
 	}
 	return fmt.Errorf("the step %q is not known", step)

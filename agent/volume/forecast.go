@@ -7,12 +7,12 @@ import (
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/volume/pool"
-	"github.com/clusterd/clusterd/registry/calls/paths"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
-// Forecast answers [paths.LocalForecastCall].
-func (s *Store) Forecast(names []string) paths.DiskForecast {
-	out := paths.DiskForecast{Docker: dockerVolumes("/", names)}
+// Forecast answers [volumecalls.LocalForecastCall].
+func (s *Store) Forecast(names []string) volumecalls.DiskForecast {
+	out := volumecalls.DiskForecast{Docker: dockerVolumes("/", names)}
 	if room, err := pool.Foresee(s.dir.PoolDir(), s.PoolDisk, s.dir.Path("volumes")); err == nil {
 		out.FreeSpace = &room
 	}

@@ -10,12 +10,12 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // Lock keeps containers from starting with an operation's volumes.
-func (s *Store) Lock(_ context.Context, in volumeop.Lock) error {
+func (s *Store) Lock(_ context.Context, in volumecalls.Lock) error {
 	defer hook.Signal(s.locked)
 	if err := s.dir.LockVolumes(in.Operation, in.Volumes); err != nil || !in.Sync {
 		return err
@@ -36,7 +36,7 @@ func (s *Store) Unlock(_ context.Context, operation string) error {
 
 // Discard deletes the spare copies of a move. Without the move's lock it deletes nothing: the call
 // may be a former leader's, and the volume a later move's.
-func (s *Store) Discard(ctx context.Context, in volumeop.Lock) (out volumeop.Discarded, err error) {
+func (s *Store) Discard(ctx context.Context, in volumecalls.Lock) (out volumecalls.Discarded, err error) {
 	for _, name := range in.Volumes {
 		if !s.dir.LockedBy(in.Operation, name) {
 			return out, nil
@@ -49,14 +49,14 @@ func (s *Store) Discard(ctx context.Context, in volumeop.Lock) (out volumeop.Dis
 		}
 		if in.Stamp != "" {
 			if now, err := survey(ctx, s.dir.VolumeDir(name)); err == nil && now.Files > 0 && now.Stamp != in.Stamp {
-				return volumeop.Discarded{Changed: true}, nil
+				return volumecalls.Discarded{Changed: true}, nil
 			}
 		}
 		if err := s.Remove(name); err != nil {
 			return out, err
 		}
 	}
-	return volumeop.Discarded{Deleted: true}, nil
+	return volumecalls.Discarded{Deleted: true}, nil
 }
 
 // linkLocks makes dir the place of the locks. Two operations may do that at once.
@@ -74,7 +74,7 @@ func (s *Store) linkLocks(dir string) error {
 }
 
 // Lock is Store's.
-func (o Outside) Lock(ctx context.Context, in volumeop.Lock) error {
+func (o Outside) Lock(ctx context.Context, in volumecalls.Lock) error {
 	dir, err := filepath.Abs(o.LockDir)
 	if err := errors.Join(err, os.MkdirAll(dir, 0o700), atomicfile.SyncDir(filepath.Dir(dir))); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (o Outside) Lock(ctx context.Context, in volumeop.Lock) error {
 }
 
 // Discard is Store's.
-func (o Outside) Discard(ctx context.Context, in volumeop.Lock) (volumeop.Discarded, error) {
+func (o Outside) Discard(ctx context.Context, in volumecalls.Lock) (volumecalls.Discarded, error) {
 	defer o.tell()
-	return ask[volumeop.Discarded](ctx, o, "discard", in.Operation, request{Lock: in})
+	return ask[volumecalls.Discarded](ctx, o, "discard", in.Operation, request{Lock: in})
 }

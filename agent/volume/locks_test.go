@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/agent/hook/volumes/locks"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/store/mem"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -24,7 +24,7 @@ func TestLockLastsWhileTheRegistryListsIt(t *testing.T) {
 		key := registry.VolumeLocksOf("m1") + "op-1"
 		_, err := records.Commit(ctx, nil, []registry.Op{{Key: key, Value: []byte("x")}})
 		must(t, err)
-		must(t, New(store.New(data, t.TempDir())).Lock(ctx, volumeop.Lock{Operation: "op-1", Volumes: []string{"rows"}}))
+		must(t, New(store.New(data, t.TempDir())).Lock(ctx, volumecalls.Lock{Operation: "op-1", Volumes: []string{"rows"}}))
 
 		s := New(store.New(data, t.TempDir())) // after a reboot
 		h := locks.New(hook.Env{Store: records, Machine: "m1", Log: slog.New(slog.DiscardHandler)}, s)
@@ -70,7 +70,7 @@ func TestLockLastsWhileTheRegistryListsIt(t *testing.T) {
 
 		go h.Run(ctx)
 		synctest.Wait()
-		must(t, s.Lock(ctx, volumeop.Lock{Operation: "op-1", Volumes: []string{"rows"}}))
+		must(t, s.Lock(ctx, volumecalls.Lock{Operation: "op-1", Volumes: []string{"rows"}}))
 		<-time.After(time.Minute)
 		locked("after a former leader's late call", false)
 	})
@@ -82,9 +82,9 @@ func TestDiscardNeedsItsOwnLock(t *testing.T) {
 	for _, dir := range dirs {
 		must(t, os.MkdirAll(dir+"/sub", 0o755))
 	}
-	must(t, s.Lock(t.Context(), volumeop.Lock{Operation: "op-2", Volumes: []string{"rows"}}))
+	must(t, s.Lock(t.Context(), volumecalls.Lock{Operation: "op-2", Volumes: []string{"rows"}}))
 	for _, operation := range []string{"op-1", "op-2", "op-2"} {
-		answer, err := s.Discard(t.Context(), volumeop.Lock{Operation: operation, Volumes: []string{"rows"}})
+		answer, err := s.Discard(t.Context(), volumecalls.Lock{Operation: operation, Volumes: []string{"rows"}})
 		must(t, err)
 		for _, dir := range dirs {
 			if _, err := os.Stat(dir); (err != nil) != answer.Deleted || answer.Deleted != (operation == "op-2") {
@@ -99,7 +99,7 @@ func TestLocksFollowTheDaemonsDirectory(t *testing.T) {
 	for _, dir := range []string{t.TempDir() + "/first", t.TempDir() + "/second"} {
 		must(t, s.linkLocks(dir))
 		must(t, s.dir.CheckUnlocked("rows")) // the link leads nowhere
-		must(t, Outside{Store: s, LockDir: dir}.Lock(t.Context(), volumeop.Lock{Operation: "op-1", Volumes: []string{"rows"}}))
+		must(t, Outside{Store: s, LockDir: dir}.Lock(t.Context(), volumecalls.Lock{Operation: "op-1", Volumes: []string{"rows"}}))
 		if s.dir.CheckUnlocked("rows") == nil {
 			t.Errorf("%s: it is not locked", dir)
 		}

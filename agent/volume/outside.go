@@ -17,8 +17,8 @@ import (
 	"github.com/clusterd/clusterd/agent/migrate"
 	"github.com/clusterd/clusterd/agent/systemd/tools"
 	"github.com/clusterd/clusterd/registry/api"
-	calls "github.com/clusterd/clusterd/registry/calls/carry"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit/lib/exitcause"
 )
 
@@ -49,15 +49,15 @@ type request struct {
 	Attributes []string       `json:"attributes,omitempty"`
 
 	Import  api.VolumeImport `json:"import,omitzero"`
-	Lock    volumeop.Lock    `json:"lock,omitzero"`
+	Lock    volumecalls.Lock `json:"lock,omitzero"`
 	LockDir string           `json:"lockDir,omitempty"`
 
 	Dataset  string `json:"dataset,omitempty"`
 	Snapshot string `json:"snapshot,omitempty"`
 
-	Step     calls.Step     `json:"step,omitempty"`
-	Within   string         `json:"within,omitempty"`
-	Delivery carry.Delivery `json:"delivery,omitzero"`
+	Step     calls.CarryStep `json:"step,omitempty"`
+	Within   string          `json:"within,omitempty"`
+	Delivery carry.Delivery  `json:"delivery,omitzero"`
 }
 
 // run runs the program to its end.

@@ -26,7 +26,7 @@ import (
 	"github.com/clusterd/clusterd/functional/testutil/seal"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/usage"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
 	"github.com/clusterd/clusterd/registry/store/mem"
@@ -260,11 +260,11 @@ func (local) Order(_ context.Context, name unit.Name, o api.Order, w io.Writer) 
 
 func (local) MachineUsage() (api.Usage, error) { return api.Usage{CPUs: 2}, nil }
 
-func (local) Past(q usage.Query) (past usage.Past) {
+func (local) Past(q monitorcalls.UsageQuery) (past monitorcalls.UsageHistory) {
 	for i, name := range []unit.Name{"db.service", "web.service"} {
 		if len(q.Globs) == 0 || slices.Contains(q.Globs, string(name)) {
-			past.Series = append(past.Series, usage.Series{Unit: name,
-				Samples: []usage.Sample{{Time: time.Now(), Span: q.Since, CPUs: float64(i) / 4, CPUsPeak: 1.5, Memory: 8 << 20, MemoryMean: 6 << 20}}})
+			past.Series = append(past.Series, monitorcalls.UsageSeries{Unit: name,
+				Samples: []monitorcalls.UsageSample{{Time: time.Now(), Span: q.Since, CPUs: float64(i) / 4, CPUsPeak: 1.5, Memory: 8 << 20, MemoryMean: 6 << 20}}})
 		}
 	}
 	return past

@@ -35,8 +35,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server"
@@ -161,7 +161,7 @@ func (m *simMachine) control(ctx context.Context, served *server.Server) {
 			return advice.Explain(ctx, e, name, src, systemd)
 		},
 		Foresee: func(ctx context.Context, f api.Foreseen) (api.Prospect, error) { return advice.Foresee(ctx, e, f) },
-		Survival: func(ctx context.Context, p *status.Snapshot, in survival.Request) (survival.Report, error) {
+		Survival: func(ctx context.Context, p *status.Snapshot, in machinecalls.SurvivalRequest) (machinecalls.SurvivalReport, error) {
 			return advice.Survival(ctx, e, p, in)
 		},
 		ForeseeMove: func(ctx context.Context, f api.ForeseenMove) (api.Prospect, error) {

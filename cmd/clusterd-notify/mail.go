@@ -22,7 +22,7 @@ import (
 	"github.com/nicholas-fedor/shoutrrr/pkg/format"
 	mailurl "github.com/nicholas-fedor/shoutrrr/pkg/services/email/smtp"
 
-	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/calls/delivery"
 )
 
 var errNoStartTLS = errors.New("the mail server offers no STARTTLS, which the URL requires; use port 465 or 587")

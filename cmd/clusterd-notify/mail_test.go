@@ -14,7 +14,7 @@ import (
 
 	mailurl "github.com/nicholas-fedor/shoutrrr/pkg/services/email/smtp"
 
-	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/calls/delivery"
 )
 
 func TestMailReadsBack(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/slack"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/push/ntfy"
 
-	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/calls/delivery"
 )
 
 // sendFunc sends one message. Its error may contain the URL.

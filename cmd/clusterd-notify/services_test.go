@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/calls/delivery"
 )
 
 const slackURL = "https://hooks.slack.com/services/T00000000/B00000000/hunter2hunter2hunter2hunter2"

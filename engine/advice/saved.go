@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/engine/placement"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/store/mem"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 
@@ -72,9 +72,9 @@ func (p *savedCluster) calls() http.Handler {
 	})
 	handle(mux, rpc.Of(api.ExplainCall), p.explain)
 	handle(mux, rpc.Of(api.SimulateCall), p.simulate)
-	handle(mux, survival.Call, func(ctx context.Context, in survival.Request) ([]survival.Report, error) {
+	handle(mux, machinecalls.SurvivalCall, func(ctx context.Context, in machinecalls.SurvivalRequest) ([]machinecalls.SurvivalReport, error) {
 		report, err := Survival(ctx, p.engine, p.status(), in)
-		return []survival.Report{report}, err
+		return []machinecalls.SurvivalReport{report}, err
 	})
 	handle(mux, rpc.Of(api.NamesCall), func(_ context.Context, in api.NamesRequest) ([]api.NamedUnits, error) {
 		return p.status().Resolve(in.Names), nil

@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -24,13 +24,13 @@ const (
 )
 
 // Survival asks an engine which losses of machines the cluster survives.
-func Survival(ctx context.Context, eng *engine.Engine, p *status.Snapshot, in survival.Request) (survival.Report, error) {
+func Survival(ctx context.Context, eng *engine.Engine, p *status.Snapshot, in machinecalls.SurvivalRequest) (machinecalls.SurvivalReport, error) {
 	if err := decides(eng, "check the loss of machines"); err != nil {
-		return survival.Report{}, err
+		return machinecalls.SurvivalReport{}, err
 	}
 	for _, id := range in.Lose {
 		if _, ok := p.View.Get(registry.MachineKey(id)); !ok {
-			return survival.Report{}, api.NoSuchMachine.Errorf("machine %s: no such machine; see clusterctl list-machines", id)
+			return machinecalls.SurvivalReport{}, api.NoSuchMachine.Errorf("machine %s: no such machine; see clusterctl list-machines", id)
 		}
 	}
 	s := survey{eng: eng, facts: loss.Read(p, eng.Brake())}
@@ -39,7 +39,7 @@ func Survival(ctx context.Context, eng *engine.Engine, p *status.Snapshot, in su
 	for _, e := range p.Exposures() {
 		if len(e.Standbys) > 0 {
 			limit := time.Duration(e.MaxLossMs) * time.Millisecond
-			s.Unconfirmed = append(s.Unconfirmed, survival.Unconfirmed{Volumes: e.Volumes, MaxLoss: limit})
+			s.Unconfirmed = append(s.Unconfirmed, machinecalls.Unconfirmed{Volumes: e.Volumes, MaxLoss: limit})
 		}
 	}
 	var err error
@@ -48,12 +48,12 @@ func Survival(ctx context.Context, eng *engine.Engine, p *status.Snapshot, in su
 	} else {
 		err = s.each(ctx, in.Full)
 	}
-	return s.Report, cmp.Or(err, ctx.Err())
+	return s.SurvivalReport, cmp.Or(err, ctx.Err())
 }
 
 // survey is a report in progress.
 type survey struct {
-	survival.Report
+	machinecalls.SurvivalReport
 	eng   *engine.Engine
 	facts *loss.Facts
 }
@@ -72,7 +72,7 @@ func (s *survey) together(ctx context.Context, lost []registry.MachineID) error 
 	judge := func(tooMuch func(int) bool) func(*placement.Cluster) {
 		return func(c *placement.Cluster) {
 			if l, done := s.facts.Judge(c, lost, tooMuch); done {
-				s.Losses, s.Checked = []survival.Loss{l}, len(l.Machines)
+				s.Losses, s.Checked = []machinecalls.Loss{l}, len(l.Machines)
 				s.addQuorums(c, lost...)
 				for _, m := range l.Machines {
 					s.Shared = append(s.Shared, s.facts.Shared(c, m.Machine)...)

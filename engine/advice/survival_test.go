@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/store/mem"
 	"github.com/clusterd/clusterd/registry/version"
@@ -92,7 +92,7 @@ func (s sketch) place(id registry.MachineID, name unit.Name, target registry.Tar
 }
 
 // sketched starts an engine that doesn't lead, and returns a function that asks it.
-func sketched(t testing.TB, sentences string) func(survival.Request) (survival.Report, error) {
+func sketched(t testing.TB, sentences string) func(machinecalls.SurvivalRequest) (machinecalls.SurvivalReport, error) {
 	s := sketch{}
 	s.put(registry.ClusterKey, &registry.Cluster{Id: "c1"})
 	s.put(registry.LeaderKey, &registry.Leader{Machine: "other"})
@@ -111,7 +111,7 @@ func sketched(t testing.TB, sentences string) func(survival.Request) (survival.R
 	if err := copied.Fresh(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	return func(in survival.Request) (survival.Report, error) {
+	return func(in machinecalls.SurvivalRequest) (machinecalls.SurvivalReport, error) {
 		return Survival(t.Context(), eng, status.New(copied.View(), nil, status.Health{}, time.Now()), in)
 	}
 }
@@ -182,7 +182,7 @@ func TestWhatAClusterSurvives(t *testing.T) {
 		{"two copies", three + "image m2,m3", anyOne},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			report, err := sketched(t, row.given)(survival.Request{})
+			report, err := sketched(t, row.given)(machinecalls.SurvivalRequest{})
 			if got := strings.TrimPrefix(report.Line(), "not the loss of "); got != row.want || err != nil {
 				t.Errorf("got %q, %v; want %q", got, err, row.want)
 			}
@@ -206,7 +206,7 @@ func TestWhatALossStops(t *testing.T) {
 		{"nor one that is stopped", two + units + "loaded m2 x Requires=db.service", "m1", "a@m1 db@m2 quorum fenced"},
 		{"a spare replica", two + "launched m1 w@1 Conflicts=w@*.service; launched m2 w@2", "m2", "w@2@m2 ."},
 	} {
-		var in survival.Request
+		var in machinecalls.SurvivalRequest
 		for id := range strings.FieldsSeq(row.lose) {
 			in.Lose = append(in.Lose, registry.MachineID(id))
 		}
@@ -228,7 +228,7 @@ func TestWhatALossStops(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", row.name, got, row.want)
 		}
 	}
-	if _, err := sketched(t, two)(survival.Request{Lose: []registry.MachineID{"m9"}}); api.IDOf(err) != api.NoSuchMachine {
+	if _, err := sketched(t, two)(machinecalls.SurvivalRequest{Lose: []registry.MachineID{"m9"}}); api.IDOf(err) != api.NoSuchMachine {
 		t.Errorf("an unknown machine: %v", err)
 	}
 }
@@ -251,7 +251,7 @@ func TestReplicasThatShareAMachine(t *testing.T) {
 
 		two + "launched m1 p-w Service=w Volume=/srv; launched m1 p-w-2 Service=w Volume=/srv; volume m1 /srv": "2 of 2 of p-w share m1",
 	} {
-		if report, err := sketched(t, given)(survival.Request{}); report.SharedLine() != want || err != nil {
+		if report, err := sketched(t, given)(machinecalls.SurvivalRequest{}); report.SharedLine() != want || err != nil {
 			t.Errorf("%s: got %q, %v; want %q", given, report.SharedLine(), err, want)
 		}
 	}
@@ -274,7 +274,7 @@ func TestReplicasThatCanOnlyMoveTogether(t *testing.T) {
 			if strings.Contains(both, "@") && strings.Contains(row.options, "Volume=") {
 				continue // instances share no volume
 			}
-			report, err := sketched(t, two+fmt.Sprintf(both, row.options)+row.given)(survival.Request{})
+			report, err := sketched(t, two+fmt.Sprintf(both, row.options)+row.given)(machinecalls.SurvivalRequest{})
 			if err != nil || len(report.Shared) != 1 {
 				t.Errorf("%s: got %+v, %v", row.name, report.Shared, err)
 			} else if s := report.Shared[0]; s.Tied != row.tied || s.Tied && s.Separable {
@@ -290,10 +290,10 @@ func TestAMachineThatIsNotCheckedIsNotVouchedFor(t *testing.T) {
 		given += fmt.Sprintf("launched m2 w@%d;", i)
 	}
 	ask := sketched(t, given)
-	if report, err := ask(survival.Request{}); report.AnyOne() || !strings.Contains(report.Line(), "2 of 3 machines were checked") {
+	if report, err := ask(machinecalls.SurvivalRequest{}); report.AnyOne() || !strings.Contains(report.Line(), "2 of 3 machines were checked") {
 		t.Errorf("got %q, %v", report.Line(), err)
 	}
-	for _, in := range []survival.Request{{Full: true}, {Lose: []registry.MachineID{"m2"}}} {
+	for _, in := range []machinecalls.SurvivalRequest{{Full: true}, {Lose: []registry.MachineID{"m2"}}} {
 		if report, err := ask(in); !strings.Contains(report.Line(), "m2 (MachineID= pins a)") {
 			t.Errorf("%+v: got %q, %v", in, report.Line(), err)
 		}
@@ -308,9 +308,9 @@ func BenchmarkSurvivalOf10000Machines(b *testing.B) {
 	ask := sketched(b, given.String()+three)
 	for _, full := range []bool{true, false} {
 		b.Run(fmt.Sprint("full=", full), func(b *testing.B) {
-			var report survival.Report
+			var report machinecalls.SurvivalReport
 			for b.Loop() {
-				report, _ = ask(survival.Request{Full: full})
+				report, _ = ask(machinecalls.SurvivalRequest{Full: full})
 			}
 			b.ReportMetric(float64(report.Checked), "machines")
 		})

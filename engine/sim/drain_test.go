@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -46,7 +46,7 @@ func (w *world) liveWithDrains() {
 				m.crash()
 				m.start()
 			}
-			w.askSurvival(m, survival.Request{}) // which must leave the engine as it was
+			w.askSurvival(m, machinecalls.SurvivalRequest{}) // which must leave the engine as it was
 		}
 	}
 	w.run(5 * time.Minute)

@@ -23,7 +23,7 @@ type teller struct {
 
 func (t *teller) Enabled(_ context.Context, level slog.Level) bool {
 	ended := t.of.gone() || t.of.killed != nil && t.of.killed()
-	return !ended && (level >= slog.LevelInfo || *calls)
+	return !ended && (level >= slog.LevelInfo || *tellsCalls)
 }
 func (t *teller) WithAttrs([]slog.Attr) slog.Handler { return t }
 func (t *teller) Handle(_ context.Context, r slog.Record) error {

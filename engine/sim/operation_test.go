@@ -18,7 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	apicalls "github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/history"
 	"github.com/clusterd/clusterd/registry/volume/operation"
@@ -224,11 +224,11 @@ func (d *driver) work(o *registry.Operation, t operation.Task) {
 	case t.Verb == operation.RestoreVolumes:
 		callReplicator(m, apicalls.LocalRestoreCall, t.Dataset, in, record)
 	case t.Verb == operation.RevertVolumes:
-		callReplicator(m, volumeop.LocalRevertCall, t.Dataset, in, record)
+		callReplicator(m, volumecalls.LocalRevertCall, t.Dataset, in, record)
 	case m.run == nil || m.cut:
 		record(api.VolumeRestored{}, api.NoAnswer("%s does not answer", m.name))
 	default:
-		err := m.pool.onDisk.Lock(context.Background(), volumeop.Lock{Operation: o.Id, Volumes: o.Volumes()})
+		err := m.pool.onDisk.Lock(context.Background(), volumecalls.Lock{Operation: o.Id, Volumes: o.Volumes()})
 		m.pool.Sync()
 		record(api.VolumeRestored{Done: true}, err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-var calls = flag.Bool("calls", false, "have a seed's story tell of each call, too")
+var tellsCalls = flag.Bool("calls", false, "have a seed's story tell of each call, too")
 
 var troubles = simulation((*world).live, 4140, 200555, 204154, 205913, 209968, 212824, 215359, 215469)
 

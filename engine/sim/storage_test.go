@@ -18,7 +18,7 @@ import (
 	volumehook "github.com/clusterd/clusterd/agent/hook/volumes"
 	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
 	"github.com/clusterd/clusterd/registry"
-	carrycalls "github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -317,7 +317,7 @@ func (s *storageStory) hooks(env hook.Env, m *machine) hook.List {
 	return hook.List{carry.New(env, config), volumehook.New(env, disk)}
 }
 
-func (s *storageStory) give(ctx context.Context, in carrycalls.Request, w io.Writer) error {
+func (s *storageStory) give(ctx context.Context, in calls.CarryRequest, w io.Writer) error {
 	assigned, err := s.store.Range(ctx, registry.Single(registry.AssignmentKey(in.From, in.Unit)))
 	if err != nil || len(assigned.Records) > 0 {
 		return errors.New("the unit has not left yet")
@@ -327,14 +327,14 @@ func (s *storageStory) give(ctx context.Context, in carrycalls.Request, w io.Wri
 	if s.isUnmounted && in.From == s.home.id {
 		writes = 0
 	}
-	if in.Step == carrycalls.Discard {
+	if in.Step == calls.CarryDiscard {
 		delete(s.files, string(in.From))
 	}
 	s.mu.Unlock()
 	switch in.Step {
-	case carrycalls.Measure:
-		return json.NewEncoder(w).Encode(carrycalls.Survey{Exists: true})
-	case carrycalls.Send:
+	case calls.CarryMeasure:
+		return json.NewEncoder(w).Encode(calls.CarrySurvey{Exists: true})
+	case calls.CarrySend:
 		_, err = fmt.Fprintln(w, writes)
 	}
 	return err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -28,10 +28,10 @@ var demands = []string{
 }
 
 // askSurvival asks a machine's engine; the report is empty if that isn't ready.
-func (w *world) askSurvival(m *machine, in survival.Request) survival.Report {
+func (w *world) askSurvival(m *machine, in machinecalls.SurvivalRequest) machinecalls.SurvivalReport {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	answer, c := make(chan survival.Report, 1), m.run
+	answer, c := make(chan machinecalls.SurvivalReport, 1), m.run
 	go func() {
 		report, _ := advice.Survival(ctx, c.leader, status.New(c.mirror.View(), nil, status.Health{}, time.Now()), in)
 		answer <- report
@@ -84,8 +84,8 @@ func (w *world) liveWithALoss() {
 		w.settings("cordon", pick(r, w.machines...), &registry.Settings{Version: registry.RecordVersion, Cordon: true})
 	}
 	w.run(5 * time.Second)
-	all := w.askSurvival(asked, survival.Request{})
-	loss := w.askSurvival(asked, survival.Request{Lose: []registry.MachineID{victim.id}}).Losses[0]
+	all := w.askSurvival(asked, machinecalls.SurvivalRequest{})
+	loss := w.askSurvival(asked, machinecalls.SurvivalRequest{Lose: []registry.MachineID{victim.id}}).Losses[0]
 	ran := slices.DeleteFunc(slices.Clone(w.names), func(u unit.Name) bool { return isCompanion(u) || !w.isActive(u) })
 
 	if victim.powerOff(); oneVoter && victim == w.machines[0] {
@@ -103,7 +103,7 @@ func (w *world) liveWithALoss() {
 	if slices.Sort(stopped); !slices.Equal(stopped, foreseen) {
 		w.broken("%v have stopped, and the forecast was %+v", stopped, loss)
 	}
-	isNamed := slices.ContainsFunc(all.Losses, func(l survival.Loss) bool { return l.Names() == victim.name })
+	isNamed := slices.ContainsFunc(all.Losses, func(l machinecalls.Loss) bool { return l.Names() == victim.name })
 	if survived := len(stopped) == 0 && !w.leaderless; survived == isNamed || all.Checked != len(w.machines) {
 		w.broken("%v have stopped with %s, and status said: %s", stopped, victim.name, all.Line())
 	}

@@ -155,7 +155,7 @@ func (w *world) say(format string, args ...any) {
 // note logs details that only matter when looking for why one seed gives two different
 // stories.
 func (w *world) note(format string, args ...any) {
-	if w.loud && *calls {
+	if w.loud && *tellsCalls {
 		w.say(format, args...)
 	}
 }

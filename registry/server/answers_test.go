@@ -5,7 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -28,9 +28,9 @@ func TestRepairEndsOnlyTheCallersOwnRollback(t *testing.T) {
 		{"an earlier rollback", "shop", "a", 1, 0, false},
 		{"the own one", "shop", "b", 2, 0, true},
 	} {
-		repair := problems.Repair{Set: "shop", Release: row.release}
+		repair := monitorcalls.Repair{Set: "shop", Release: row.release}
 		repair.Units = map[unit.Name]uint64{"web.service": row.generation}
-		if err := rpc.Send(r.ctx, r.deployer(row.deployer), problems.RepairCall, repair); api.ExitCode(err) != row.exit {
+		if err := rpc.Send(r.ctx, r.deployer(row.deployer), monitorcalls.RepairCall, repair); api.ExitCode(err) != row.exit {
 			t.Errorf("%s: %v", row.name, err)
 		}
 		set, err := api.SetCall.At("shop").Do(r.ctx, r.client, api.None{})
@@ -43,11 +43,11 @@ func TestRepairEndsOnlyTheCallersOwnRollback(t *testing.T) {
 
 func TestDeployerReadsNoTextOfAnAcknowledgement(t *testing.T) {
 	r := newRig(t)
-	const id problems.ID = "0123456789ab"
+	const id monitorcalls.AcknowledgementID = "0123456789ab"
 	r.put(id.Key(), &registry.Acknowledgement{About: "payroll", Who: "ann", Why: "private", Bad: true})
 	must(t, r.cache.Fresh(r.ctx))
-	list, err := rpc.Do(r.ctx, r.deployer("shop"), problems.ListCall, api.None{})
-	if err != nil || list.ByID[id] != (problems.Acknowledgement{Bad: true}) {
+	list, err := rpc.Do(r.ctx, r.deployer("shop"), monitorcalls.ListAcknowledgementsCall, api.None{})
+	if err != nil || list.ByID[id] != (monitorcalls.Acknowledgement{Bad: true}) {
 		t.Errorf("got %v, %v", list, err)
 	}
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/ports"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 	"github.com/clusterd/clusterd/unit"
@@ -73,12 +73,12 @@ func TestDeployerRemovesOnlyIdlePlainVolumesOfItsSet(t *testing.T) {
 }
 
 func TestPortsComeFromTheUnitsMachine(t *testing.T) {
-	r, want := newRig(t), ports.PublishedPort{Address: "0.0.0.0", Port: 32768, Inside: 80, Protocol: "tcp"}
-	r.serveBeta(Config{Ports: func(name unit.Name) ([]ports.PublishedPort, error) {
-		return map[unit.Name][]ports.PublishedPort{ownUnit: {want}}[name], nil
+	r, want := newRig(t), unitcalls.PublishedPort{Address: "0.0.0.0", Port: 32768, Inside: 80, Protocol: "tcp"}
+	r.serveBeta(Config{Ports: func(name unit.Name) ([]unitcalls.PublishedPort, error) {
+		return map[unit.Name][]unitcalls.PublishedPort{ownUnit: {want}}[name], nil
 	}})
 	r.has(ownUnit, "running", ownText)
-	got, err := rpc.Do(r.ctx, r.as(pki.Viewer, "vera"), rpc.At(ports.Call, string(ownUnit)), api.None{})
+	got, err := rpc.Do(r.ctx, r.as(pki.Viewer, "vera"), rpc.At(unitcalls.PortsCall, string(ownUnit)), api.None{})
 	if err != nil || len(got.Ports) != 1 || got.Ports[0] != want {
 		t.Errorf("got %v, %v", got, err)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
@@ -149,16 +149,16 @@ func TestImagesAreGrantedByPattern(t *testing.T) {
 	runs := func(image string) string {
 		return r.applies(r.ci, intoSet("shop", "shop-web.service", "[Container]\nUserNS=auto\nNetwork=none\nImage="+image+"\n"))
 	}
-	r.mustAllow(grant.Policy{Isolated: true})
+	r.mustAllow(appcalls.Policy{Isolated: true})
 	r.expect("before the grant", runs("busybox:1"), "5 clusterctl grant --set shop --run-image docker.io/library/busybox")
-	r.expect("a name without its registry", r.allow(grant.Policy{RunImages: []string{"busybox"}}), "2 is not a registry")
-	r.expect("a tag", r.allow(grant.Policy{RunImages: []string{"r.example", "r.example/app:1"}}), "2 applies to all tags")
+	r.expect("a name without its registry", r.allow(appcalls.Policy{RunImages: []string{"busybox"}}), "2 is not a registry")
+	r.expect("a tag", r.allow(appcalls.Policy{RunImages: []string{"r.example", "r.example/app:1"}}), "2 applies to all tags")
 	r.expect("after a refused grant", runs("r.example/app:1"), "5 neither pushed nor granted")
-	r.mustAllow(grant.Policy{RunImages: []string{"docker.io/library/busybox", "R.example"}})
+	r.mustAllow(appcalls.Policy{RunImages: []string{"docker.io/library/busybox", "R.example"}})
 	r.expect("as advised", runs("busybox:1"), "0 !the image")
 	r.expect("a whole registry", runs("r.example/team/app:1"), "0 !the image")
 	r.expect("a longer name", runs("busybox2"), "5 neither pushed nor granted")
-	_, err := rpc.Do(r.ctx, r.client, grant.RemoveCall, grant.Removal{Set: "shop", Policy: grant.Policy{RunImages: []string{"r.example"}}})
+	_, err := rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall, appcalls.GrantRemoval{Set: "shop", Policy: appcalls.Policy{RunImages: []string{"r.example"}}})
 	must(t, err)
 	r.expect("a unit keeps its image", runs("r.example/team/app:1"), "0")
 	r.expect("and gets no other", runs("r.example/team/app:2"), "5 neither pushed nor granted")

@@ -10,8 +10,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/delivery"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -76,7 +76,7 @@ type Control struct {
 	// available.
 	Foresee func(ctx context.Context, f api.Foreseen) (api.Prospect, error)
 	// Survival judges the loss of machines; nil: there is no engine to ask.
-	Survival func(context.Context, *status.Snapshot, survival.Request) (survival.Report, error)
+	Survival func(context.Context, *status.Snapshot, machinecalls.SurvivalRequest) (machinecalls.SurvivalReport, error)
 	// ForeseeMove does the same for a move of volumes; nil: placement is not checked.
 	ForeseeMove volumes.MovePlanner
 

@@ -15,10 +15,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/oneoff"
-	"github.com/clusterd/clusterd/registry/calls/problems"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
-	"github.com/clusterd/clusterd/registry/calls/usage"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -171,11 +170,11 @@ func (about target) bodies() []any {
 		api.ReleaseRequest{Units: []api.ReleaseUnit{{Name: name, File: hash, Start: true, Again: true}}, Files: files},
 		api.ReleaseRequest{Units: []api.ReleaseUnit{{Name: name, File: hash, Follows: true}}},
 		api.ReleaseRequest{BackTo: 1},
-		problems.Repair{Set: about["set"], Release: "1"},
-		problems.Repair{Units: map[unit.Name]uint64{name: 1}},
-		setpurge.LifetimeChange{Length: time.Hour},
-		setpurge.LifetimeChange{Remove: true},
-		setpurge.Declaration{Volumes: []string{about["volume"]}, Secrets: []string{about["secret"]}},
+		monitorcalls.Repair{Set: about["set"], Release: "1"},
+		monitorcalls.Repair{Units: map[unit.Name]uint64{name: 1}},
+		appcalls.LifetimeChange{Length: time.Hour},
+		appcalls.LifetimeChange{Remove: true},
+		appcalls.Declaration{Volumes: []string{about["volume"]}, Secrets: []string{about["secret"]}},
 		edits.Query{Files: []edits.File{{Name: "a"}}},
 		api.Exec{Argv: []string{"id"}},
 		api.ImageQuery{Image: "example.test/built:1", Set: about["set"], Offline: true},
@@ -249,7 +248,7 @@ func (r *rig) answersOf(t *testing.T, client *http.Client, call handler.Route, y
 func (r *rig) outsideShop() (records []string) {
 	must(r.t, r.cache.Fresh(r.ctx))
 	for rec := range r.cache.View().Range(registry.Everything()) {
-		if strings.HasPrefix(rec.Key, oneoff.Key("shop", "")) {
+		if strings.HasPrefix(rec.Key, unitcalls.OneOffKey("shop", "")) {
 			continue // a lease may have any name, and counts only for a unit of its set
 		}
 		if strings.Contains(rec.Key, planted) || strings.HasPrefix(rec.Key, registry.SettingsPrefix) {
@@ -302,7 +301,7 @@ func TestViewerSeesWhatDeployerDoesNot(t *testing.T) {
 		api.Spec(api.StatusCall), api.Spec(api.JournalCall), api.Spec(api.ReadJournalCall), api.Spec(api.ExplainCall), api.Spec(api.SimulateCall),
 		api.Spec(api.ImagesCall), api.Spec(api.UsageCall), api.Spec(api.VolumesCall), api.Spec(api.DataProblemsCall), api.Spec(api.DryRunApplyCall),
 		api.Spec(attention.Call),
-		api.Spec(usage.PastCall), api.Spec(overlay.ListCall), api.Spec(overlay.ProblemsCall), api.Spec(ingress.ListCall), api.Spec(ingress.ProblemsCall)} {
+		api.Spec(monitorcalls.UsageHistoryCall), api.Spec(overlay.ListCall), api.Spec(overlay.ProblemsCall), api.Spec(ingress.ListCall), api.Spec(ingress.ProblemsCall)} {
 		shown := false
 		i := slices.IndexFunc(r.server.table, func(r handler.Route) bool { return r.Spec == call })
 		r.answersOf(t, viewer, r.server.table[i], func(request string, _ int, answer string) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -76,8 +76,8 @@ func TestDNS01_NoDeployerGetsTheCredentials(t *testing.T) {
 	r := newDNS01Rig(t)
 	r.wantBeginning("enable", r.enableWith(withACME+`,"dns01":{"provider":"cloudflare","secret":"dns"}`), "0")
 	deployer := r.deployer("shop")
-	give := func(items grant.Items) string {
-		return exitAndError(rpc.Do(r.ctx, r.client, grant.AddCall, grant.Grant{Set: "shop", Items: items}))
+	give := func(items appcalls.GrantItems) string {
+		return exitAndError(rpc.Do(r.ctx, r.client, appcalls.AddGrantCall, appcalls.Grant{Set: "shop", GrantItems: items}))
 	}
 	set := func(client *api.Client, set string) string {
 		values := api.SecretValues{Set: set, Secrets: []api.SecretValue{{Name: "dns", Text: []byte("x")}}}
@@ -86,7 +86,7 @@ func TestDNS01_NoDeployerGetsTheCredentials(t *testing.T) {
 	apply := func(client *api.Client, lines string) string {
 		return exitAndError(client.Apply(r.ctx, intoSet("shop", "web.service", fronted("shop", lines))))
 	}
-	r.wantBeginning("grant", give(grant.Items{Hosts: []string{"a.shop.example"}}), "0")
+	r.wantBeginning("grant", give(appcalls.GrantItems{Hosts: []string{"a.shop.example"}}), "0")
 	for _, lines := range []string{
 		"[Container]\nSecret=dns", "[Service]\nLoadCredential=dns", "Route=a.shop.example password=dns",
 		"Route=a.shop.example\nRouteCertificate=dns",
@@ -101,7 +101,7 @@ func TestDNS01_NoDeployerGetsTheCredentials(t *testing.T) {
 		{set(r.client, "shop"), "5 the secret dns exists, and does not belong to the set shop"},
 		{exitAndError(0, deployer.RemoveSecret(r.ctx, "dns")), "4"},
 		{exitAndError(0, r.client.RemoveSecret(r.ctx, "dns")), "5 secret dns: the ingress gets certificates with it"},
-		{give(grant.Items{Secrets: []string{"dns"}}), "5 the secret dns has the credentials"},
+		{give(appcalls.GrantItems{Secrets: []string{"dns"}}), "5 the secret dns has the credentials"},
 		{exitAndError(rpc.Do(r.ctx, deployer, rpc.At(ingress.DNSOrderCall, "a.shop.example"), api.None{})), "5"},
 		{exitAndError(rpc.Do(r.ctx, deployer, ingress.EnableCall, ingress.Settings{})), "5"},
 		{set(r.client, ""), "0"},

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -16,7 +16,7 @@ import (
 func (r *rig) endpoints(c *api.Client, all ...string) string {
 	r.t.Helper()
 	must(r.t, r.cache.Fresh(r.ctx))
-	list, err := rpc.Do(r.ctx, c, rpc.With(logins.ListCall, "all", all...), api.None{})
+	list, err := rpc.Do(r.ctx, c, rpc.With(machinecalls.ListLoginsCall, "all", all...), api.None{})
 	must(r.t, err)
 	var rows []string
 	for _, m := range list.Machines {
@@ -45,14 +45,14 @@ func TestEndpointsFollowTheRoles(t *testing.T) {
 func TestEndpointsHaveTheRecordedLogins(t *testing.T) {
 	r := newRig(t)
 	r.put(registry.MemberKey(machineA), &registry.Member{Promoted: true})
-	set := rpc.At(logins.SetCall, "alpha")
+	set := rpc.At(machinecalls.SetLoginCall, "alpha")
 	must(t, r.client.SetMachine(r.ctx, machineA, api.SettingsChange{Cordon: new(true)}))
-	must(t, rpc.Send(r.ctx, r.client, set, logins.Login{User: "ada", Host: "a.test", Sudo: true}))
+	must(t, rpc.Send(r.ctx, r.client, set, machinecalls.Login{User: "ada", Host: "a.test", Sudo: true}))
 	must(t, r.client.SetMachine(r.ctx, machineA, api.SettingsChange{Metadata: map[string]string{"rack": "7"}}))
 	for want, err := range map[int]error{
-		api.ExitUsage:   rpc.Send(r.ctx, r.client, set, logins.Login{Host: "-oProxyCommand=x"}),
-		api.ExitRefused: rpc.Send(r.ctx, r.as(pki.Machine, string(machineA)), set, logins.Login{Host: "b.test"}),
-		api.ExitUnknown: rpc.Send(r.ctx, r.client, rpc.At(logins.SetCall, "nobody"), logins.Login{Host: "b.test"}),
+		api.ExitUsage:   rpc.Send(r.ctx, r.client, set, machinecalls.Login{Host: "-oProxyCommand=x"}),
+		api.ExitRefused: rpc.Send(r.ctx, r.as(pki.Machine, string(machineA)), set, machinecalls.Login{Host: "b.test"}),
+		api.ExitUnknown: rpc.Send(r.ctx, r.client, rpc.At(machinecalls.SetLoginCall, "nobody"), machinecalls.Login{Host: "b.test"}),
 	} {
 		if api.ExitCode(err) != want {
 			t.Errorf("%v, want exit %d", err, want)

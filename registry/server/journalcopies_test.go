@@ -12,8 +12,8 @@ import (
 	"github.com/clusterd/clusterd/agent/machine/journalcopy"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/fences"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
@@ -37,7 +37,7 @@ func (r *rig) keepers() (b string) {
 }
 
 // copyOfC sends entries of C to a keeper, each as "second text".
-func (r *rig) copyOfC(keeper string, role pki.Role, stream journals.Stream, entries ...string) {
+func (r *rig) copyOfC(keeper string, role pki.Role, stream monitorcalls.JournalStream, entries ...string) {
 	r.t.Helper()
 	var lines []string
 	for _, e := range entries {
@@ -45,7 +45,7 @@ func (r *rig) copyOfC(keeper string, role pki.Role, stream journals.Stream, entr
 		lines = append(lines, fmt.Sprintf(`{"__CURSOR":"t=%s","__REALTIME_TIMESTAMP":"%s000000","_SYSTEMD_UNIT":%q,"MESSAGE":%q}`, hexMicros(second), second, stream, text))
 	}
 	client := r.dial("https://"+keeper, r.credentials(role, string(machineC)).ClientTLS(pki.Machine, pki.Control))
-	_, err := rpc.Do(r.ctx, client, journals.KeepCall, journals.Batch{Hostname: "gamma", Entries: map[journals.Stream][]string{stream: lines}})
+	_, err := rpc.Do(r.ctx, client, monitorcalls.KeepJournalCall, monitorcalls.JournalBatch{Hostname: "gamma", Entries: map[monitorcalls.JournalStream][]string{stream: lines}})
 	must(r.t, err)
 }
 
@@ -112,11 +112,11 @@ func TestJournalEventsAreOnlyThoseOfControlMachines(t *testing.T) {
 	b := r.keepers()
 	events := api.JournalRequest{Units: []string{"clusterd.service"}, Control: true}
 	r.put(registry.MemberKey(machineA), &registry.Member{Promoted: true})
-	r.copyOfC(r.tcp, pki.Machine, journals.Audit, "1 ordinary")
+	r.copyOfC(r.tcp, pki.Machine, monitorcalls.AuditStream, "1 ordinary")
 	r.reads("of an ordinary machine", events, "")
-	r.copyOfC(b, pki.Control, journals.Audit, "2 changed")
-	r.copyOfC(b, pki.Control, journals.Events, "3 moved")
-	r.copyOfC(b, pki.Control, journals.Daemon, "3 moved")
+	r.copyOfC(b, pki.Control, monitorcalls.AuditStream, "2 changed")
+	r.copyOfC(b, pki.Control, monitorcalls.EventStream, "3 moved")
+	r.copyOfC(b, pki.Control, monitorcalls.DaemonStream, "3 moved")
 	r.reads("of the only control machine, after it was replaced", events, fromCopy+"changed moved")
 	r.put(registry.MemberKey("dddd"), &registry.Member{Promoted: true})
 	r.reads("from an ordinary keeper, with several control machines", events, "")
@@ -128,8 +128,8 @@ func TestJournalCopyForADeployer(t *testing.T) {
 	r.applyTo("shop", ownUnit, ownText)
 	r.applyTo("zebra", otherUnit, otherText)
 	later := time.Now().Add(time.Minute).Unix()
-	r.copyOfC(b, pki.Machine, journals.Stream(ownUnit), "1 zebra had the name before", fmt.Sprint(later, " own"))
-	r.copyOfC(b, pki.Machine, journals.Stream(otherUnit), fmt.Sprint(later+1, " zebra"))
+	r.copyOfC(b, pki.Machine, monitorcalls.JournalStream(ownUnit), "1 zebra had the name before", fmt.Sprint(later, " own"))
+	r.copyOfC(b, pki.Machine, monitorcalls.JournalStream(otherUnit), fmt.Sprint(later+1, " zebra"))
 	r.client = r.deployer("shop")
 	all := api.JournalRequest{Units: []string{"*"}, Lines: -1}
 	if got := r.read(all, 0); got != "" {
@@ -164,7 +164,7 @@ func TestJournalReplicators(t *testing.T) {
 			r.put(registry.MachineKey(id(m)), &registry.Machine{Gate: "set"})
 		}
 		r.list() // until the server's copy has these records
-		named, err := rpc.Do(r.ctx, r.as(pki.Machine, string(id(c.of))), journals.LogHostsCall, api.None{})
+		named, err := rpc.Do(r.ctx, r.as(pki.Machine, string(id(c.of))), monitorcalls.LogHostsCall, api.None{})
 		got := ""
 		for _, k := range named.LogHosts {
 			got += string(k.Machine[:1])
@@ -178,8 +178,8 @@ func TestJournalReplicators(t *testing.T) {
 func TestAFenceIsLoggedForItsMachine(t *testing.T) {
 	r := newRig(t)
 	client := r.as(pki.Machine, string(machineB))
-	must(t, rpc.Send(r.ctx, client, fences.ReportCall, fences.Fence{Units: []unit.Name{"db.service"}, Cause: fences.Stalled, Duration: 74 * time.Second}))
-	err := rpc.Send(r.ctx, client, fences.ReportCall, fences.Fence{Units: []unit.Name{"web.service", "no name"}})
+	must(t, rpc.Send(r.ctx, client, calls.ReportFenceCall, calls.Fence{Units: []unit.Name{"db.service"}, Cause: calls.FenceStalled, Duration: 74 * time.Second}))
+	err := rpc.Send(r.ctx, client, calls.ReportFenceCall, calls.Fence{Units: []unit.Name{"web.service", "no name"}})
 	for _, want := range []string{"unit=db.service machine=" + string(machineB), "stopped for 1m14s because clusterd", "event=fenced"} {
 		if log := r.log.String(); strings.Count(log, want) != 1 || api.ExitCode(err) != api.ExitUsage {
 			t.Errorf("want %q once, and the second report refused: %v\n%s", want, err, log)

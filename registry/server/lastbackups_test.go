@@ -12,9 +12,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/releases"
 )
@@ -31,7 +31,7 @@ func newLastBackupRig(t *testing.T) *lastBackupRig { return withLastBackups(t, l
 func withLastBackups(t *testing.T, base *rig) *lastBackupRig {
 	r := &lastBackupRig{rig: base}
 	keeper := func(w http.ResponseWriter, request *http.Request) {
-		var order lastbackup.Order
+		var order volumecalls.LastBackupOrder
 		_ = json.NewDecoder(request.Body).Decode(&order) // an empty one is refused
 		if string(order.Repositories["pr-data"].Value) != "right" {
 			http.Error(w, `{"error":{"exit":1,"message":"wrong password"}}`, http.StatusConflict)
@@ -57,7 +57,7 @@ func withLastBackups(t *testing.T, base *rig) *lastBackupRig {
 	})
 	r.setSecret("pr-key", "value")
 	r.setSecret("backup", "wrong")
-	r.declareData(r.client, "pr", setpurge.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key"}})
+	r.declareData(r.client, "pr", appcalls.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key"}})
 	return r
 }
 
@@ -94,7 +94,7 @@ func TestLastBackupOfARemoval(t *testing.T) {
 				r.setSecret("backup", "right")
 			}
 			done := make(chan error, 1)
-			go func() { done <- rpc.Send(r.ctx, r.client, lastbackup.Waiving(call, isWaived), api.None{}) }()
+			go func() { done <- rpc.Send(r.ctx, r.client, volumecalls.WaivingBackup(call, isWaived), api.None{}) }()
 			r.awaitPurgeState("the volume is removed", r.isRemoved)
 			r.drop(registry.DatasetKey("pr-data"))
 			r.drop(registry.VolumeKey(machineB, "pr-data"))
@@ -108,7 +108,7 @@ func TestLastBackupOfARemoval(t *testing.T) {
 
 func TestLastBackupOfAPurge(t *testing.T) {
 	begin := func(r *lastBackupRig, isWaived bool) {
-		_, err := rpc.Do(r.ctx, r.client, lastbackup.Waiving(rpc.At(setpurge.BeginCall, "pr"), isWaived), api.None{})
+		_, err := rpc.Do(r.ctx, r.client, volumecalls.WaivingBackup(rpc.At(appcalls.PurgeCall, "pr"), isWaived), api.None{})
 		must(r.t, err)
 	}
 	t.Run("it is repaired", func(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/oneoff"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -20,12 +20,12 @@ func TestLeasesOfOneOffUnits(t *testing.T) {
 	}
 	leases := func() []registry.Record {
 		must(t, r.cache.Fresh(r.ctx))
-		return slices.Collect(r.cache.View().Range(registry.Prefix(oneoff.Prefix)))
+		return slices.Collect(r.cache.View().Range(registry.Prefix(unitcalls.OneOffPrefix)))
 	}
-	must(t, call(oneoff.RenewCall, r.client, "zebra", "a.service"))
+	must(t, call(unitcalls.RenewOneOffCall, r.client, "zebra", "a.service"))
 	first := leases()[0]
-	must(t, call(oneoff.RenewCall, r.client, "zebra", "a.service"))
-	for _, c := range []rpc.Call[api.None, api.None]{oneoff.RenewCall, oneoff.EndCall, oneoff.EndCall} {
+	must(t, call(unitcalls.RenewOneOffCall, r.client, "zebra", "a.service"))
+	for _, c := range []rpc.Call[api.None, api.None]{unitcalls.RenewOneOffCall, unitcalls.EndOneOffCall, unitcalls.EndOneOffCall} {
 		if err := call(c, ci, "zebra", "a.service"); api.ExitCode(err) != api.ExitRefused {
 			t.Errorf("%s in another set: %v", c.Method, err)
 		}
@@ -36,12 +36,12 @@ func TestLeasesOfOneOffUnits(t *testing.T) {
 	}
 
 	for i := range 101 {
-		if err := call(oneoff.RenewCall, ci, "shop", fmt.Sprintf("a%d.service", i)); (err == nil) != (i < 100) {
+		if err := call(unitcalls.RenewOneOffCall, ci, "shop", fmt.Sprintf("a%d.service", i)); (err == nil) != (i < 100) {
 			t.Fatalf("lease %d: %v", i+1, err)
 		}
 	}
-	must(t, call(oneoff.RenewCall, ci, "shop", "a0.service"))
-	must(t, call(oneoff.RenewCall, r.client, "zebra", "b.service"))
+	must(t, call(unitcalls.RenewOneOffCall, ci, "shop", "a0.service"))
+	must(t, call(unitcalls.RenewOneOffCall, r.client, "zebra", "b.service"))
 }
 
 func TestReleasesIgnoreOneOffUnits(t *testing.T) {

@@ -7,8 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -40,7 +39,7 @@ func TestAVolumeHasOneOwner(t *testing.T) {
 	r.wantApply("the first set", startedIn("shop", "db.service", mountsData), "")
 	r.wantApply("another, before the first has started", startedIn("blog", "blog.service", mountsData), belongsToShop)
 	r.put(registry.VolumeKey(machineA, "data"), &registry.Volume{Units: []string{"db.service"}})
-	r.declareData(r.client, "shop", setpurge.Declaration{Volumes: []string{"data"}})
+	r.declareData(r.client, "shop", appcalls.Declaration{Volumes: []string{"data"}})
 	preview := func(set string) api.Apply {
 		return startedIn(set, set+"-web.service", externalData+"AppliedAs="+set+"\n")
 	}
@@ -93,7 +92,7 @@ func TestSetsThatShareAVolumeAlreadyKeepRunning(t *testing.T) {
 		t.Errorf("the problems are %s", got)
 	}
 	r.wantApply("without a proven owner", startedIn("blog", "blog.service", mountsData+"Exec=one\n"), "")
-	r.declareData(r.client, "shop", setpurge.Declaration{Volumes: []string{"data"}})
+	r.declareData(r.client, "shop", appcalls.Declaration{Volumes: []string{"data"}})
 	one := func(c api.Change) api.Apply { return api.Apply{Changes: []api.Change{c}} }
 	r.wantApply("a restart", one(api.Change{Name: "blog.service", Restart: true}), "")
 	r.wantApply("the next text", startedIn("blog", "blog.service", mountsData+"Exec=two\n"), belongsToShop)
@@ -119,8 +118,8 @@ func TestDeployerEndsNoProtectionOfAnExternalVolume(t *testing.T) {
 	r.mustApplyAll(startedIn("wiki", "wiki.service", keeping("data:/e\nVolume=wal", adminsKeys+" DataMax=1G")))
 	r.put(registry.VolumeKey(machineA, "data"), &registry.Volume{Units: []string{"wiki.service"}})
 	r.put(registry.VolumeKey(machineA, "wal"), &registry.Volume{Units: []string{"wiki.service"}})
-	r.declareData(r.client, "wiki", setpurge.Declaration{Volumes: []string{"data", "wal"}})
-	r.mustAllow(grant.Policy{
+	r.declareData(r.client, "wiki", appcalls.Declaration{Volumes: []string{"data", "wal"}})
+	r.mustAllow(appcalls.Policy{
 		ExternalVolumes: []string{"data"}, BackupSecrets: []string{"backup", "offsite"}, MayUnprotect: true,
 	})
 	mounts := func(keys string) api.Apply {
@@ -148,7 +147,7 @@ func TestDeployerRestartsNoOwnerOfAnExternalVolume(t *testing.T) {
 	r.setValues(r.client, "", "backup=1")
 	r.mustApplyAll(startedIn("wiki", "wiki.service", keeping("data", "")))
 	r.put(registry.VolumeKey(machineA, "data"), &registry.Volume{Units: []string{"wiki.service"}})
-	r.mustAllow(grant.Policy{ExternalVolumes: []string{"data"}, BackupSecrets: []string{"backup"}})
+	r.mustAllow(appcalls.Policy{ExternalVolumes: []string{"data"}, BackupSecrets: []string{"backup"}})
 	mounts := shopRuns("shop-a.service", keeping("data", "ExternalVolume=data"))
 	r.expect("a mount", r.tries(r.ci, mounts), "0")
 	backsUp := shopRuns("shop-a.service", keeping("data:/e\nVolume=shop-own", "ExternalVolume=data Backup=daily"))

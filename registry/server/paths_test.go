@@ -7,8 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/paths"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 	"github.com/clusterd/clusterd/registry/volume/edits"
@@ -55,7 +55,7 @@ func TestDeployerComparesOnlyItsVolumes(t *testing.T) {
 	for asked, exit := range map[[2]string]int{
 		{"shop-data", "a"}: 0, {"shop-data", "../a"}: api.ExitUsage, {"zebra-data", "a"}: api.ExitUnknown, {"zebra-old", "a"}: api.ExitUnknown,
 	} {
-		answer, err := rpc.Do(r.ctx, r.deployer("shop"), rpc.At(paths.CompareCall, asked[0]), edits.Query{Files: []edits.File{{Name: asked[1]}}})
+		answer, err := rpc.Do(r.ctx, r.deployer("shop"), rpc.At(volumecalls.CompareCall, asked[0]), edits.Query{Files: []edits.File{{Name: asked[1]}}})
 		if api.ExitCode(err) != exit || (len(answer.Older) == 1) != (exit == 0) {
 			t.Errorf("%s: got %v, %v", asked, answer, err)
 		}

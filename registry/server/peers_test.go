@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -22,7 +22,7 @@ func TestPeersAreCalledWithThePresentCertificate(t *testing.T) {
 		must(t, credentials.Replace(r.authority.CertificatePEM(), cert, key))
 		client, err := peers.Client(machineB, b)
 		must(t, err)
-		if _, err := rpc.Do(r.ctx, client, journals.ListCall, api.None{}); (err == nil) != (role == pki.Control) {
+		if _, err := rpc.Do(r.ctx, client, monitorcalls.ListJournalsCall, api.None{}); (err == nil) != (role == pki.Control) {
 			t.Errorf("a call for control machines, as %s: %v", role, err)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -45,12 +45,12 @@ func (r policyRig) expect(what, got, want string) {
 	}
 }
 
-func (r policyRig) allow(p grant.Policy) string {
-	done, err := rpc.Do(r.ctx, r.client, grant.AddCall, grant.Grant{Set: "shop", Policy: p})
+func (r policyRig) allow(p appcalls.Policy) string {
+	done, err := rpc.Do(r.ctx, r.client, appcalls.AddGrantCall, appcalls.Grant{Set: "shop", Policy: p})
 	return answered(done.Warnings, err)
 }
 
-func (r policyRig) mustAllow(p grant.Policy) {
+func (r policyRig) mustAllow(p appcalls.Policy) {
 	r.t.Helper()
 	r.expect("grant", r.allow(p), "0")
 }
@@ -98,26 +98,26 @@ func TestPolicy_WrongGrantsChangeNothing(t *testing.T) {
 		many = append(many, fmt.Sprint("s", i))
 	}
 	for _, tt := range []struct {
-		policy grant.Policy
+		policy appcalls.Policy
 		want   string
 	}{
-		{grant.Policy{Isolated: true, Copies: 6}, "2 give 1 to 5"},
-		{grant.Policy{BackupSecrets: []string{""}}, "2 not the name of a secret"},
-		{grant.Policy{BackupSecrets: many}, "2 more than 100"},
-		{grant.Policy{BackupSecrets: []string{"shop-own"}}, "5 deployers control the secret"},
-		{grant.Policy{RouteOptions: []string{"password=shop-own"}}, "5 deployers control the secret"},
-		{grant.Policy{RouteOptions: []string{"port=80"}}, "2 needs no grant"},
-		{grant.Policy{RouteOptions: []string{"auth=ftp://a.example"}}, "2 must begin with https://"},
-		{grant.Policy{Guards: []string{"a.example password=shop-own"}}, "5 deployers control the secret"},
-		{grant.Policy{Guards: []string{""}}, "2 write one route"},
-		{grant.Policy{Guards: []string{"a.example"}}, "2 has no guard"},
-		{grant.Policy{Guards: []string{"a.example b.example allow=none"}}, "2 write one route"},
-		{grant.Policy{Guards: []string{"a.example port=80 allow=none"}}, "2 write one route"},
-		{grant.Policy{Guards: []string{"a.example alow=none"}}, "2 use allow="},
+		{appcalls.Policy{Isolated: true, Copies: 6}, "2 give 1 to 5"},
+		{appcalls.Policy{BackupSecrets: []string{""}}, "2 not the name of a secret"},
+		{appcalls.Policy{BackupSecrets: many}, "2 more than 100"},
+		{appcalls.Policy{BackupSecrets: []string{"shop-own"}}, "5 deployers control the secret"},
+		{appcalls.Policy{RouteOptions: []string{"password=shop-own"}}, "5 deployers control the secret"},
+		{appcalls.Policy{RouteOptions: []string{"port=80"}}, "2 needs no grant"},
+		{appcalls.Policy{RouteOptions: []string{"auth=ftp://a.example"}}, "2 must begin with https://"},
+		{appcalls.Policy{Guards: []string{"a.example password=shop-own"}}, "5 deployers control the secret"},
+		{appcalls.Policy{Guards: []string{""}}, "2 write one route"},
+		{appcalls.Policy{Guards: []string{"a.example"}}, "2 has no guard"},
+		{appcalls.Policy{Guards: []string{"a.example b.example allow=none"}}, "2 write one route"},
+		{appcalls.Policy{Guards: []string{"a.example port=80 allow=none"}}, "2 write one route"},
+		{appcalls.Policy{Guards: []string{"a.example alow=none"}}, "2 use allow="},
 	} {
 		r.expect(fmt.Sprint(tt.policy), r.allow(tt.policy), tt.want)
 	}
-	list, err := rpc.Do(r.ctx, r.ci, grant.ListCall, api.None{})
+	list, err := rpc.Do(r.ctx, r.ci, appcalls.ListGrantsCall, api.None{})
 	if must(t, err); !list.Grants[0].IsEmpty() {
 		t.Errorf("refused grants have left %+v", list.Grants[0])
 	}
@@ -125,7 +125,7 @@ func TestPolicy_WrongGrantsChangeNothing(t *testing.T) {
 
 func TestPolicy_ControlMachines(t *testing.T) {
 	r := newPolicyRig(t)
-	off, release := grant.Policy{NoControlMachines: true}, releaseOf("shop-web.service", confinedBase)
+	off, release := appcalls.Policy{NoControlMachines: true}, releaseOf("shop-web.service", confinedBase)
 	r.expect("there is no other machine", r.plans(r.ci, release), "0 !control machines")
 	r.expect("so it can't be set", r.allow(off), "5 could run nowhere")
 	r.machine(machineB, "m2", "")
@@ -146,7 +146,7 @@ func padded(mark string, kib int) string {
 
 func TestPolicy_LimitOfUnits(t *testing.T) {
 	r := newPolicyRig(t)
-	r.mustAllow(grant.Policy{Units: 3}) // its network is the first
+	r.mustAllow(appcalls.Policy{Units: 3}) // its network is the first
 	instance := func(n int) api.Apply {
 		return onlyChange(api.Change{Name: unit.Name(fmt.Sprintf("shop-a@%d.service", n))})
 	}
@@ -166,7 +166,7 @@ func TestPolicy_LimitOfRecords(t *testing.T) {
 	web := func(text string) string { return r.applies(r.ci, shopRuns("shop-web.service", text)) }
 	small := releaseOf("shop-web.service", confinedBase)
 	r.expect("no limits", r.plans(r.ci, small), "0 grant --set shop --records 64M --images 20G")
-	r.mustAllow(grant.Policy{RecordBytes: 50 << 10, ImageBytes: 1 << 30})
+	r.mustAllow(appcalls.Policy{RecordBytes: 50 << 10, ImageBytes: 1 << 30})
 	r.expect("with limits", r.plans(r.ci, small), "0 !storage")
 	r.expect("a release that is too large", r.plans(r.ci, releaseOf("shop-web.service", padded("a", 51))), "5 limited to 50 KiB")
 	r.expect("a first version", web(padded("a", 20)), "0")
@@ -176,12 +176,12 @@ func TestPolicy_LimitOfRecords(t *testing.T) {
 	r.expect("a small secret", r.sets(r.ci, "shop", "shop-key", "one"), "0")
 	r.expect("a large secret", r.sets(r.ci, "shop", "shop-big", padded("s", 20)), "5 limited to 50 KiB")
 	r.expect("an operator's", r.sets(r.client, "shop", "shop-big", padded("s", 20)), "0")
-	list, err := rpc.Do(r.ctx, r.ci, grant.ListCall, api.None{})
+	list, err := rpc.Do(r.ctx, r.ci, appcalls.ListGrantsCall, api.None{})
 	must(t, err)
 	if used := list.Grants[0].Used; used.Units != 2 || used.RecordBytes>>12 != 60>>2 {
 		t.Errorf("two units with 60 KiB are shown as %+v", used)
 	}
-	r.expect("a lower limit", r.allow(grant.Policy{RecordBytes: 1 << 10}), "0 over its limit of --records")
+	r.expect("a lower limit", r.allow(appcalls.Policy{RecordBytes: 1 << 10}), "0 over its limit of --records")
 	tag := api.ImageTag{Set: "shop", Name: "app:1", Digest: pushedDigest(1)}
 	r.expect("the record of a tag", answered(nil, errOf(api.RecordTagCall.Do(r.ctx, r.ci, tag))), "5 limited to")
 	r.expect("a leaked value is replaced", r.sets(r.ci, "shop", "shop-key", "two"), "0")

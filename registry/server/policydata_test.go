@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -74,7 +74,7 @@ func TestPolicy_NoPathEndsProtection(t *testing.T) {
 	for _, tt := range changes {
 		r.expect(tt.about+", without a grant", r.applies(r.ci, tt.request), "5")
 	}
-	r.mustAllow(grant.Policy{Copies: 3, BackupSecrets: []string{"backup", "offsite"}})
+	r.mustAllow(appcalls.Policy{Copies: 3, BackupSecrets: []string{"backup", "offsite"}})
 	for _, tt := range changes {
 		r.expect(tt.about, r.applies(r.ci, tt.request), tt.want)
 	}
@@ -83,7 +83,7 @@ func TestPolicy_NoPathEndsProtection(t *testing.T) {
 		r.expect(about, answered(nil, r.beginRelease(r.ci, request)), ends)
 		r.expect(about+", by an operator", r.plans(r.client, request), "0 backups of shop-pg end")
 	}
-	r.mustAllow(grant.Policy{MayUnprotect: true})
+	r.mustAllow(appcalls.Policy{MayUnprotect: true})
 	for _, tt := range changes {
 		want := "0"
 		if tt.about == "the default loss" {
@@ -123,7 +123,7 @@ func TestPolicy_DataKeysNeedGrants(t *testing.T) {
 	}
 	r.expect("another volume has them", try("Copies=3"), "5 shop-new.service:6: the set shop has no grant for Copies=3")
 	r.expect("backups", try("Backup=daily"), "5 grant --set shop --backup backup")
-	r.expect("a secret that is not set", r.allow(grant.Policy{Copies: 2, BackupSecrets: []string{"backup", "later"}}), "0 later is not set yet")
+	r.expect("a secret that is not set", r.allow(appcalls.Policy{Copies: 2, BackupSecrets: []string{"backup", "later"}}), "0 later is not set yet")
 	r.sets(r.ci, "shop", "shop-own", "RESTIC_REPOSITORY=/srv")
 	for keys, want := range map[string]string{
 		"Copies=2 MaxLoss=30s Backup=hourly BackupKeep=daily=1": "0",
@@ -163,7 +163,7 @@ func TestPolicy_VolumeFilesAndInstances(t *testing.T) {
 	} {
 		r.expect(tt.about, r.tries(r.ci, tt.request), tt.want)
 	}
-	r.mustAllow(grant.Policy{MayUnprotect: true})
+	r.mustAllow(appcalls.Policy{MayUnprotect: true})
 	r.expect("a limit protects others", r.tries(r.ci, shopRuns("shop-log.service", keeping("shop-log", ""))), "5 lift the size limit")
 }
 

@@ -5,19 +5,19 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/images"
 )
 
 func TestPolicy_ReservedNames(t *testing.T) {
 	r := newPolicyRig(t)
-	r.mustAllow(grant.Policy{BackupSecrets: []string{"offsite"}, RouteOptions: []string{"password=staff"}, Guards: []string{"a.example password=admins"}})
+	r.mustAllow(appcalls.Policy{BackupSecrets: []string{"offsite"}, RouteOptions: []string{"password=staff"}, Guards: []string{"a.example password=admins"}})
 	r.put(registry.DeclarationsKey, &registry.Declarations{Meanings: map[string]string{"middleware auth@file": "allow=192.0.2.0/24 password=declared"}})
 	for _, name := range []string{"backup", "offsite", "staff", "admins", "declared", registry.LoginSecret("images.example")} {
 		r.expect("create "+name, r.sets(r.ci, "shop", name, "1"), "5")
 		r.put(registry.SecretKey(name), &registry.Secret{Revision: 1})
-		_, err := rpc.Do(r.ctx, r.client, grant.AddCall, grant.Grant{Set: "shop", Items: grant.Items{Secrets: []string{name}}})
+		_, err := rpc.Do(r.ctx, r.client, appcalls.AddGrantCall, appcalls.Grant{Set: "shop", GrantItems: appcalls.GrantItems{Secrets: []string{name}}})
 		r.expect("grant "+name, answered(nil, err), "5 no deployer may have it")
 	}
 	for _, name := range []string{"clusterd-web.service", "Clusterd-Web@.service", "clusterd-ingress.service", "ingress-address.service", "Ingress-Address.service"} {
@@ -39,7 +39,7 @@ func TestPolicy_AnAdminsValueGoesToNoDeployerUnasked(t *testing.T) {
 	r.expect("as a repository", r.tries(r.client, shopRuns("shop-db.service", keeping("shop-pg", "Backup=daily BackupSecret=db-password"))), "5 a deployer has created")
 
 	r.expect("a reader", r.applies(r.ci, shopRuns("shop-a.service", confinedBase+"Secret=db-password\n")), "0")
-	must(t, errOf(rpc.Do(r.ctx, r.client, grant.RemoveCall, grant.Removal{Set: "shop", Items: grant.Items{Secrets: []string{"db-password"}}})))
+	must(t, errOf(rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall, appcalls.GrantRemoval{Set: "shop", GrantItems: appcalls.GrantItems{Secrets: []string{"db-password"}}})))
 	r.expect("taken from the set", r.sets(r.client, "", "db-password", "3"), "5 shop-a.service would still get")
 	r.mustApplyAll(shopRuns("shop-a.service", ""))
 	r.expect("without the reader", r.sets(r.client, "", "db-password", "3"), "0")
@@ -100,7 +100,7 @@ func TestPolicy_NamesThatADeployerHadFirst(t *testing.T) {
 			}
 			r.expect(string(tt.request.Changes[0].Name), r.tries(tt.caller, tt.request), want)
 		}
-		r.mustAllow(grant.Policy{Isolated: true})
+		r.mustAllow(appcalls.Policy{Isolated: true})
 	}
 	r.expect("a common secret", r.sets(r.ci, "shop", "token", "1"), "5 call it shop-token")
 	r.expect("its own", r.sets(r.ci, "shop", "shop_token", "1"), "0 !--isolate")

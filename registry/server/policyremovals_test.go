@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -52,12 +52,12 @@ func TestPolicy_NoGuardIsWeakenedByDefault(t *testing.T) {
 	}
 	r := guardedRig(t)
 	r.agreesTo("a.s.example,a.s.example/admin,a.s.example/x,b.s.example")
-	r.mustAllow(grant.Policy{RouteOptions: []string{"password=staff"}})
+	r.mustAllow(appcalls.Policy{RouteOptions: []string{"password=staff"}})
 	for _, tt := range rows {
 		r.mustApplyAll(webRoutes(tt.was))
 		r.expect(tt.was+" to "+tt.is, r.tries(r.ci, webRoutes(tt.is)), tt.want)
 	}
-	r.mustAllow(grant.Policy{MayUnprotect: true})
+	r.mustAllow(appcalls.Policy{MayUnprotect: true})
 	for _, tt := range rows {
 		r.mustApplyAll(webRoutes(tt.was))
 		r.expect(tt.was+" to "+tt.is+", when it may", r.tries(r.ci, webRoutes(tt.is)), "0")
@@ -83,7 +83,7 @@ func TestPolicy_NoCommandDropsAGuard(t *testing.T) {
 
 func TestPolicy_ARequiredGuardSaysHowWeakItMayGet(t *testing.T) {
 	r := guardedRig(t)
-	r.mustAllow(grant.Policy{Guards: []string{"a.s.example" + fromOffice, "a.s.example/health"}})
+	r.mustAllow(appcalls.Policy{Guards: []string{"a.s.example" + fromOffice, "a.s.example/health"}})
 	const has = "a.s.example allow=192.0.2.7 password=shop-users"
 	r.mustApplyAll(webRoutes(has))
 	r.expectRoutes(map[string]string{
@@ -130,7 +130,7 @@ func TestPolicy_AnOperatorsProtectionSettlesFirst(t *testing.T) {
 	begin := func() policyRig {
 		r := newPolicyRig(t)
 		r.setValues(r.client, "", "backup=1")
-		r.mustAllow(grant.Policy{BackupSecrets: []string{"backup"}})
+		r.mustAllow(appcalls.Policy{BackupSecrets: []string{"backup"}})
 		r.mustApplyAll(shopRuns(db, plain))
 		return r
 	}
@@ -175,7 +175,7 @@ func TestPolicy_AnOperatorsKeys(t *testing.T) {
 		} {
 			r.expect(tt.name+"\n"+tt.text, r.tries(r.ci, shopRuns(tt.name, tt.text)), tt.want)
 		}
-		r.mustAllow(grant.Policy{Isolated: true})
+		r.mustAllow(appcalls.Policy{Isolated: true})
 	}
 }
 

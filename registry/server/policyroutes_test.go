@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
@@ -16,7 +16,7 @@ func shopRoutes(lines string) string {
 
 func guardedRig(t *testing.T) policyRig {
 	r := newPolicyRig(t)
-	must(t, errOf(rpc.Do(r.ctx, r.client, grant.AddCall, grant.Grant{Set: "shop", Items: grant.Items{Hosts: []string{"*.s.example"}}})))
+	must(t, errOf(rpc.Do(r.ctx, r.client, appcalls.AddGrantCall, appcalls.Grant{Set: "shop", GrantItems: appcalls.GrantItems{Hosts: []string{"*.s.example"}}})))
 	r.setCertificate("shop", "shop-tls")
 	const users = "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\n"
 	for name, set := range map[string]string{"admins": "", "staff": "", "shop-users": "shop", "blog-users": "blog"} {
@@ -35,7 +35,7 @@ func (r policyRig) expectRoutes(rows map[string]string) {
 func TestPolicy_RouteOptions(t *testing.T) {
 	r := guardedRig(t)
 	r.mustApplyAll(intoSet("blog", "blog-web.service", fronted("blog", "RoutePort=80\nRoute=blog.s.example auth=https://LOGIN.x.s.example/v")))
-	r.mustAllow(grant.Policy{RouteOptions: []string{"password=staff", "auth=https://sso.s.example/v"}})
+	r.mustAllow(appcalls.Policy{RouteOptions: []string{"password=staff", "auth=https://sso.s.example/v"}})
 	const outside = "5 an address outside the set"
 	r.expectRoutes(map[string]string{
 		"a.s.example port=9000 allow=192.0.2.0/24": "0",
@@ -70,7 +70,7 @@ func TestPolicy_RouteOptions(t *testing.T) {
 func TestPolicy_RequiredGuards(t *testing.T) {
 	r := guardedRig(t)
 	r.mustApplyAll(shopRuns("shop-old.service", shopRoutes("old.test.s.example")))
-	r.expect("an open route", r.allow(grant.Policy{Guards: []string{
+	r.expect("an open route", r.allow(appcalls.Policy{Guards: []string{
 		"a.s.example/admin password=admins", "a.s.example/admin/health", "*.test.s.example allow=192.0.2.0/24", "b.test.s.example auth=https://sso.example/v",
 	}}), "0 it serves old.test.s.example without allow=192.0.2.0/24")
 	const admin, open = "a.s.example/admin password=admins", "5 which an admin requires"
@@ -152,7 +152,7 @@ func TestPolicy_OperatorLearnsThatAGuardIsNotRequired(t *testing.T) {
 	web := func(lines string) api.Apply { return shopRuns("shop-web.service", shopRoutes(lines)) }
 	r.expect("a set without deployers", r.tries(r.client, intoSet("blog", "blog-web.service", fronted("blog", "RoutePort=80\nRoute=blog.example"+lan))), silent)
 	r.expect("a deployer's own guard", r.applies(r.ci, web("a.s.example; old.s.example"+lan)), silent)
-	r.mustAllow(grant.Policy{Guards: []string{"b.s.example" + lan, "b.s.example/open"}})
+	r.mustAllow(appcalls.Policy{Guards: []string{"b.s.example" + lan, "b.s.example/open"}})
 	for lines, want := range map[string]string{
 		"a.s.example" + lan:                     "0 clusterctl grant --set shop --guard 'a.s.example" + lan + "'",
 		"a.s.example/x password=shop-users":     "0 --guard 'a.s.example/x password=shop-users'",

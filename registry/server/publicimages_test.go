@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/images"
 )
@@ -55,7 +55,7 @@ func TestADeployerRunsPublicImages(t *testing.T) {
 	r := newPolicyRig(t)
 	hub := r.servesToAll(publicApp+":1", publicApp+":2", publicApp+"@"+pushedDigest(1), publicApp+"@"+pushedDigest(6))
 	r.hasPush("hidden", "docker.io/library/secret:1", "6")
-	r.mustAllow(grant.Policy{Isolated: true})
+	r.mustAllow(appcalls.Policy{Isolated: true})
 	runs := func(image string) string {
 		return r.applies(r.ci, intoSet("shop", "shop-web.service", confinedWith(image)))
 	}
@@ -91,7 +91,7 @@ func TestADeployerRunsPublicImages(t *testing.T) {
 	r.expect("so its image counts for no instance", r.applies(r.ci, instance), "7 try again")
 
 	hub.asked.Store(0)
-	r.mustAllow(grant.Policy{RunImages: []string{publicApp}})
+	r.mustAllow(appcalls.Policy{RunImages: []string{publicApp}})
 	r.expect("a granted image", runs("app:3"), "0")
 	if asked := hub.asked.Load(); asked > 0 {
 		t.Errorf("its image registry was asked %d times", asked)
@@ -102,7 +102,7 @@ func TestVerifyJudgesImages(t *testing.T) {
 	r := newPolicyRig(t)
 	hub := r.servesToAll(publicApp + ":1")
 	r.hasPush("shop", "docker.io/library/own:1", "1")
-	r.mustAllow(grant.Policy{Isolated: true})
+	r.mustAllow(appcalls.Policy{Isolated: true})
 	verifies := func(c *api.Client, image string) string {
 		files := []api.VerifyFile{{Name: "shop-web.service", File: []byte(confinedWith(image))}}
 		answer, err := api.VerifyConfinedCall.Do(r.ctx, c, api.ConfinedRequest{Set: "shop", Files: files})

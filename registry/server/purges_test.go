@@ -10,8 +10,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/apps/purge"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -74,15 +74,15 @@ func (r *rig) stored(set string, name unit.Name, text string) {
 		registry.Op{Key: registry.UnitKey(name), Value: registry.Encode(record)})
 }
 
-func (r *rig) declareData(c *api.Client, set string, d setpurge.Declaration) {
+func (r *rig) declareData(c *api.Client, set string, d appcalls.Declaration) {
 	r.t.Helper()
-	must(r.t, rpc.Send(r.ctx, c, rpc.At(setpurge.DeclareCall, set), d))
+	must(r.t, rpc.Send(r.ctx, c, rpc.At(appcalls.DeclareCall, set), d))
 }
 
 func (r *rig) drop(key string) { r.write(registry.Op{Delete: registry.Single(key)}) }
 
 func (r *rig) giveLifetime(c *api.Client, length time.Duration) error {
-	return rpc.Send(r.ctx, c, rpc.At(setpurge.LifetimeCall, "pr"), setpurge.LifetimeChange{Length: length})
+	return rpc.Send(r.ctx, c, rpc.At(appcalls.LifetimeCall, "pr"), appcalls.LifetimeChange{Length: length})
 }
 
 // later moves the clock, and wakes the leader.
@@ -100,7 +100,7 @@ func (r *rig) lifetimeOfPreview() *api.SetLifetime {
 
 func (r *rig) purgePlan(c *api.Client) string {
 	r.t.Helper()
-	plan, err := rpc.Do(r.ctx, c, rpc.At(setpurge.DryRunCall, "pr"), api.None{})
+	plan, err := rpc.Do(r.ctx, c, rpc.At(appcalls.DryRunPurgeCall, "pr"), api.None{})
 	must(r.t, err)
 	var text strings.Builder
 	for _, item := range plan.Deletes {
@@ -131,7 +131,7 @@ func TestPurge_KeepsWhatIsNotTheSetsAlone(t *testing.T) {
 		r.setSecret(name, "value")
 	}
 	r.setSecret("pr-restic", "RESTIC_REPOSITORY=/srv/backups\nRESTIC_PASSWORD=x\n")
-	r.declareData(r.client, "pr", setpurge.Declaration{
+	r.declareData(r.client, "pr", appcalls.Declaration{
 		Volumes: []string{"pr-data", "pr-shared", "orders", "pr-visited", "pr-copied"},
 		Secrets: []string{"pr-key", "pr-shared", "mail", "pr-restic"},
 	})
@@ -160,11 +160,11 @@ keep secret pr-shared: a unit outside the set uses it
 	if got := r.purgePlan(r.deployer("pr")); got != want {
 		t.Errorf("a deployer's plan:\n%s\nwant\n%s", got, want)
 	}
-	_, err := rpc.Do(r.ctx, r.deployer("pr-2"), rpc.At(setpurge.BeginCall, "pr"), api.None{})
+	_, err := rpc.Do(r.ctx, r.deployer("pr-2"), rpc.At(appcalls.PurgeCall, "pr"), api.None{})
 	if api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("another set's deployer: %v", err)
 	}
-	_, err = rpc.Do(r.ctx, r.client, rpc.With(rpc.At(setpurge.BeginCall, "pr"), "shown", "x"), api.None{})
+	_, err = rpc.Do(r.ctx, r.client, rpc.With(rpc.At(appcalls.PurgeCall, "pr"), "shown", "x"), api.None{})
 	if err == nil || !r.holds(registry.SetKey("pr")) {
 		t.Errorf("after the confirmation of another plan: %v", err)
 	}
@@ -178,20 +178,20 @@ func TestPurge_DeletesOnlyDeclaredData(t *testing.T) {
 	r.setSecret("pr-key", "value")
 	r.put(registry.VolumeKey(machineA, "pr-data"), &registry.Volume{Units: []string{string(previewUnit)}})
 	r.put(registry.VolumeOwnerKey("pr-data"), &registry.Owner{Set: "pr"}) // it only gives access
-	own := setpurge.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key"}}
+	own := appcalls.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key"}}
 	external := own
 	external.ExternalVolumes = own.Volumes
 	external.ExternalSecrets = own.Secrets
 	const deleted = "delete volume pr-data\ndelete secret pr-key\n"
 	for _, step := range []struct {
 		about, set  string
-		declaration setpurge.Declaration
+		declaration appcalls.Declaration
 		want        string
 	}{
-		{"nothing is declared", "pr", setpurge.Declaration{},
+		{"nothing is declared", "pr", appcalls.Declaration{},
 			"keep secret pr-key" + undeclaredData + "keep volume pr-data" + undeclaredData},
 		{"the files declare them", "pr", own, deleted},
-		{"an apply of other services", "pr", setpurge.Declaration{Volumes: []string{"pr-more"}}, deleted},
+		{"an apply of other services", "pr", appcalls.Declaration{Volumes: []string{"pr-more"}}, deleted},
 		{"a second set declares them", "qa", own, deleted},
 		{"they turn external", "pr", external, "keep volume pr-data: it is external\nkeep secret pr-key: it is external\n"},
 		{"then the second set may own the volume", "qa", own,
@@ -213,7 +213,7 @@ func TestPurge_KeepsARepositorySecretInUTF16(t *testing.T) {
 		value += string(c) + "\x00"
 	}
 	r.setSecret("pr-restic", value)
-	r.declareData(r.client, "pr", setpurge.Declaration{Secrets: []string{"pr-restic"}})
+	r.declareData(r.client, "pr", appcalls.Declaration{Secrets: []string{"pr-restic"}})
 	want := "delete unit pr-web.service\nkeep secret pr-restic: backups can't be read without it\n"
 	if got := r.purgePlan(r.client); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
@@ -243,7 +243,7 @@ func TestPurge_UnderWayKeepsUndeclaredData(t *testing.T) {
 	r.setSecret("pr-key", "value")
 	r.put(registry.VolumeKey(machineA, "pr-data"), &registry.Volume{})
 	// A deployer can't claim what the set was not given.
-	claim := setpurge.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key", "*"}}
+	claim := appcalls.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key", "*"}}
 	r.declareData(r.deployer("pr"), "pr", claim)
 	contents := &registry.SetContents{Volumes: []string{"pr-data"}, Secrets: map[string]uint64{"pr-key": 1}}
 	r.put(registry.PurgeKey("pr"), &registry.Purge{Epoch: purge.EpochOf(r.freshView()), Contents: contents})
@@ -263,9 +263,9 @@ func waitingPurge(t *testing.T) *rig {
 	r.put(registry.VolumeKey(machineB, "pr-data"), &registry.Volume{Units: []string{string(previewUnit)}})
 	r.put(registry.VolumeOwnerKey("pr-data"), &registry.Owner{Set: "pr"})
 	r.put(registry.DeployedKey("pr"), &registry.Owner{Set: "pr"})
-	r.declareData(r.client, "pr", setpurge.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key"}})
+	r.declareData(r.client, "pr", appcalls.Declaration{Volumes: []string{"pr-data"}, Secrets: []string{"pr-key"}})
 	r.assign(machineB, previewUnit, registry.Target_GONE)
-	_, err := rpc.Do(r.ctx, r.client, rpc.At(setpurge.BeginCall, "pr"), api.None{})
+	_, err := rpc.Do(r.ctx, r.client, rpc.At(appcalls.PurgeCall, "pr"), api.None{})
 	must(t, err)
 	r.awaitPurgeState("the unit is destroyed", func() bool { return r.unit(previewUnit).Target == registry.Target_GONE })
 	r.stopOperations() // another leader goes on
@@ -402,7 +402,7 @@ func TestLifetime_IsSuspendedByARestore(t *testing.T) {
 	r.later(1000 * time.Hour)
 	must(t, r.giveLifetime(r.client, 0))
 	// The leader has looked at all lifetimes once it has announced the end of a later one.
-	must(t, rpc.Send(r.ctx, r.client, rpc.At(setpurge.LifetimeCall, "qa"), setpurge.LifetimeChange{Length: time.Hour}))
+	must(t, rpc.Send(r.ctx, r.client, rpc.At(appcalls.LifetimeCall, "qa"), appcalls.LifetimeChange{Length: time.Hour}))
 	r.later(time.Hour)
 	r.awaitLogged("set qa will be purged")
 	record := registry.Lookup[registry.Set](r.freshView(), registry.SetKey("pr"))
@@ -418,7 +418,7 @@ func TestLifetime_IsSuspendedByARestore(t *testing.T) {
 func TestLifetime_TakesWhatADestroyedSetHasLeft(t *testing.T) {
 	r := livingPreview(t)
 	r.setSecret("pr-key", "value")
-	r.declareData(r.client, "pr", setpurge.Declaration{Secrets: []string{"pr-key"}})
+	r.declareData(r.client, "pr", appcalls.Declaration{Secrets: []string{"pr-key"}})
 	_, err := api.DestroySetCall.At("pr").Do(r.ctx, r.client, api.None{})
 	must(t, err)
 	r.drop(registry.UnitKey(previewUnit))

@@ -12,10 +12,10 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/volume/history"
 	"github.com/clusterd/clusterd/registry/volume/operation"
@@ -25,8 +25,8 @@ import (
 // serveBackups is a keeper that lists backups, and restores the latest ones.
 func serveBackups(w http.ResponseWriter, r *http.Request) {
 	var in struct {
-		backuplist.Repository
-		volumeop.Download
+		backupcalls.Repository
+		volumecalls.Download
 	}
 	if r.Body != nil {
 		_ = json.NewDecoder(r.Body).Decode(&in)
@@ -36,13 +36,13 @@ func serveBackups(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, `{"error":{"exit":1,"message":"wrong password"}}`, http.StatusConflict)
 	case call == "volume-backups":
 		w.Header().Set("Content-Type", api.MediaJSON)
-		_ = json.NewEncoder(w).Encode(backuplist.List{Backups: []backuplist.Backup{{Volume: "rows", ID: "aa", Time: time.Unix(1, 0)}, {Volume: "wal", ID: "bb", Time: time.Unix(2, 0)}}})
+		_ = json.NewEncoder(w).Encode(backupcalls.List{Backups: []backupcalls.Backup{{Volume: "rows", ID: "aa", Time: time.Unix(1, 0)}, {Volume: "wal", ID: "bb", Time: time.Unix(2, 0)}}})
 	case call == "download", call == "swap":
 		for i, b := range in.Backups {
 			in.Backups[i].ID = "latest-" + b.Volume
 		}
 		w.Header().Set("Content-Type", api.MediaJSON)
-		_ = json.NewEncoder(w).Encode(volumeop.Downloaded{Backups: in.Backups})
+		_ = json.NewEncoder(w).Encode(volumecalls.Downloaded{Backups: in.Backups})
 	case call == "snapshots":
 		s, _ := history.Parse(manualName)
 		w.Header().Set("Content-Type", api.MediaJSON)
@@ -82,9 +82,9 @@ func newRestoreRig(t *testing.T, state string) operationRig {
 	return operationRig{rig: r}
 }
 
-func (r *rig) wantRestorePlan(c *api.Client, q volumeop.RestoreQuery, words ...string) volumeop.RestorePlan {
+func (r *rig) wantRestorePlan(c *api.Client, q volumecalls.RestoreQuery, words ...string) volumecalls.RestorePlan {
 	r.t.Helper()
-	plan, err := rpc.Do(r.ctx, c, volumeop.PlanRestoreCall, q)
+	plan, err := rpc.Do(r.ctx, c, volumecalls.PlanRestoreCall, q)
 	got := fmt.Sprintln("exit", api.ExitCode(err), err, plan.Notes)
 	for _, a := range plan.Applications {
 		got += a.Name + ":"
@@ -102,7 +102,7 @@ func (r *rig) wantRestorePlan(c *api.Client, q volumeop.RestoreQuery, words ...s
 }
 
 func TestRestorePlan(t *testing.T) {
-	type query = volumeop.RestoreQuery
+	type query = volumecalls.RestoreQuery
 	r := newRestoreRig(t, "running")
 	r.wantRestorePlan(r.client, query{All: true}, "--set shop: rows=aa wal=bb [db.service]", "blog.service: [] ", "wrong password", "trial-rows is left out")
 	r.wantRestorePlan(r.client, query{Units: []unit.Name{"db.service"}}, "db.service: rows=aa wal=bb [db.service]")
@@ -122,9 +122,9 @@ func TestRestorePlan(t *testing.T) {
 }
 
 func TestRestoreOfASetLeavesTheVolumesOfOthers(t *testing.T) {
-	type query = volumeop.RestoreQuery
+	type query = volumecalls.RestoreQuery
 	r := newRestoreRig(t, "running")
-	r.declareData(r.client, "shop", setpurge.Declaration{Volumes: []string{"rows", "wal"}})
+	r.declareData(r.client, "shop", appcalls.Declaration{Volumes: []string{"rows", "wal"}})
 	r.has("report.service", "running", "[Container]\nImage=busybox\nVolume=wal:/wal\n[X-Cluster]\nExternalVolume=wal\n")
 	r.change(api.Change{Name: "report.service", Set: "trial"})
 	r.put(registry.DatasetKey("rows"), &registry.Dataset{
@@ -140,7 +140,7 @@ func TestRestoreOfASetLeavesTheVolumesOfOthers(t *testing.T) {
 
 func TestRestorePlanOfWhatHasNoBackups(t *testing.T) {
 	r := newRestoreRig(t, "running")
-	r.wantRestorePlan(r.client, volumeop.RestoreQuery{Set: "trial", MayBeEmpty: true}, "exit 0", "trial-rows is left out")
+	r.wantRestorePlan(r.client, volumecalls.RestoreQuery{Set: "trial", MayBeEmpty: true}, "exit 0", "trial-rows is left out")
 	for _, c := range []struct {
 		name, secret string
 		recorded     map[string]int64
@@ -154,7 +154,7 @@ func TestRestorePlanOfWhatHasNoBackups(t *testing.T) {
 			Volumes: []string{"posts"}, Users: []string{"blog.service"}, Primary: string(machineB),
 			Backup: &registry.BackupOrder{Secret: c.secret}, LastBackups: c.recorded,
 		})
-		plan := r.wantRestorePlan(r.client, volumeop.RestoreQuery{Units: []unit.Name{"blog.service"}})
+		plan := r.wantRestorePlan(r.client, volumecalls.RestoreQuery{Units: []unit.Name{"blog.service"}})
 		if got := plan.Applications[0]; got.Failure == "" || got.NeverBackedUp != c.want {
 			t.Errorf("%s: got %+v", c.name, got)
 		}
@@ -162,7 +162,7 @@ func TestRestorePlanOfWhatHasNoBackups(t *testing.T) {
 }
 
 func TestRestoreGivesUpOnlyADeadPrimary(t *testing.T) {
-	r, shop := newRestoreRig(t, "running"), volumeop.RestoreQuery{Set: "shop"}
+	r, shop := newRestoreRig(t, "running"), volumecalls.RestoreQuery{Set: "shop"}
 	r.machine(machineC, "gamma", "127.0.0.1:1")
 	r.put(registry.AwayKey(machineC), &registry.Away{SinceUnixMs: time.Now().UnixMilli()})
 	d := &registry.Dataset{Volumes: []string{"rows", "wal"}, Users: []string{"db.service"}, Primary: string(machineC), Standbys: []string{string(machineB)},
@@ -172,23 +172,23 @@ func TestRestoreGivesUpOnlyADeadPrimary(t *testing.T) {
 	must(t, r.client.ConfirmDead(r.ctx, "gamma"))
 	plan := r.wantRestorePlan(r.client, shop, "rows=aa@gamma wal=bb@gamma [db.service]")
 
-	refused := func(words string, in volumeop.Request) {
+	refused := func(words string, in volumecalls.OperationRequest) {
 		t.Helper()
-		if _, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-1"), in); err == nil || !strings.Contains(err.Error(), words) {
+		if _, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, "op-1"), in); err == nil || !strings.Contains(err.Error(), words) {
 			t.Errorf("got %v, want %q", err, words)
 		}
 	}
 	replace := &api.BackupRestore{Replace: true}
-	refused("add --replace", volumeop.Request{Volumes: d.Volumes, Backup: &api.BackupRestore{}})
-	refused("wal was lost together with rows", volumeop.Request{Volumes: d.Volumes[:1], Backup: replace})
+	refused("add --replace", volumecalls.OperationRequest{Volumes: d.Volumes, Backup: &api.BackupRestore{}})
+	refused("wal was lost together with rows", volumecalls.OperationRequest{Volumes: d.Volumes[:1], Backup: replace})
 
 	r.put(registry.ReplicaReportsOf(machineB)+"rows", &registry.DatasetReplica{Complete: true})
 	r.wantRestorePlan(r.client, shop, "may be newer than the backup")
-	refused("since the plan", volumeop.Request{Backups: plan.Applications[0].Backups, Backup: replace})
+	refused("since the plan", volumecalls.OperationRequest{Backups: plan.Applications[0].Backups, Backup: replace})
 }
 
 func TestRestoreWarnsOfDataThatIsNotLost(t *testing.T) {
-	r, shop := newRestoreRig(t, "running"), volumeop.RestoreQuery{Set: "shop"}
+	r, shop := newRestoreRig(t, "running"), volumecalls.RestoreQuery{Set: "shop"}
 	r.wantRestorePlan(r.client, shop, "exit 0 <nil> []")
 	order := &registry.BackupOrder{Secret: "right"}
 	r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows"}, Users: []string{"db.service"}, Primary: string(machineB), Backup: order})
@@ -200,12 +200,12 @@ func TestRestoreWarnsOfDataThatIsNotLost(t *testing.T) {
 func TestRestorePlanNamesARemovedPrimary(t *testing.T) {
 	r := newRestoreRig(t, "running")
 	r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows", "wal"}, Primary: string(machineC), Standbys: []string{string(machineB)}, Backup: &registry.BackupOrder{Secret: "right"}})
-	r.wantRestorePlan(r.client, volumeop.RestoreQuery{Set: "shop"}, "rows=aa@a removed machine")
+	r.wantRestorePlan(r.client, volumecalls.RestoreQuery{Set: "shop"}, "rows=aa@a removed machine")
 }
 
 func TestRestoreWarnsOfDiscardedData(t *testing.T) {
 	r := newRestoreRig(t, "running")
-	notes := func(q volumeop.RestoreQuery) string {
+	notes := func(q volumecalls.RestoreQuery) string {
 		return fmt.Sprint(r.wantRestorePlan(r.client, q).Applications[0].Notes)
 	}
 	for _, c := range []struct {
@@ -221,12 +221,12 @@ func TestRestoreWarnsOfDiscardedData(t *testing.T) {
 	} {
 		r.put(registry.OperationKey("op-0"), &registry.Operation{Id: "op-0", Kind: operation.RestoreBackup, Phase: operation.Ended, EndedUnixMs: c.endedUnixMs, Failure: c.failure,
 			Parts: []*registry.OperationPart{{Volumes: []string{"rows"}, Backups: []*registry.PartBackup{{Volume: "rows", Of: c.of, Id: c.id, UnixMs: 1}}}}})
-		if got := notes(volumeop.RestoreQuery{Set: "shop"}); !strings.HasSuffix(got, c.want) {
+		if got := notes(volumecalls.RestoreQuery{Set: "shop"}); !strings.HasSuffix(got, c.want) {
 			t.Errorf("%s: got %s", c.name, got)
 		}
 	}
 	r.put(registry.DatasetKey("trial-rows"), &registry.Dataset{Volumes: []string{"trial-rows"}, Primary: string(machineB), Backup: &registry.BackupOrder{Secret: "right"}})
-	ofCopy := volumeop.RestoreQuery{Set: "trial", From: "shop", LeaveOut: []string{"trial-tmp"}}
+	ofCopy := volumecalls.RestoreQuery{Set: "trial", From: "shop", LeaveOut: []string{"trial-tmp"}}
 	if got := notes(ofCopy); !strings.Contains(got, "clusterctl volume backup trial-rows") {
 		t.Errorf("a copy with backups of its own: got %s", got)
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 func TestRestorePlanWaitsForTheNewSiteToRegister(t *testing.T) {
@@ -20,6 +20,6 @@ func TestRestorePlanWaitsForTheNewSiteToRegister(t *testing.T) {
 		r.put(registry.MachineKey(machineB), beta)
 		r.alive(machineA)
 	})
-	r.wantRestorePlan(r.client, volumeop.RestoreQuery{All: true}, "--set shop: rows=aa wal=bb")
+	r.wantRestorePlan(r.client, volumecalls.RestoreQuery{All: true}, "--set shop: rows=aa wal=bb")
 	<-registered
 }

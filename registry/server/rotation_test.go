@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -58,7 +58,7 @@ func TestNewKeysGoOnlyToKeysOnRecord(t *testing.T) {
 	r.put(registry.KeyReportKey(machineC), &registry.KeyReport{KeySha256: ordinary.pin})
 	r.put(registry.CallerReportKey, &registry.KeyReport{KeySha256: ada.pin})
 	fetch := func(who keyOwner) string {
-		got, err := rpc.Do(r.ctx, who.Client, rekey.FetchCall, rekey.Fetch{Pin: set.Pin(), CSR: who.csr})
+		got, err := rpc.Do(r.ctx, who.Client, accesscalls.FetchKeysCall, accesscalls.KeyRequest{Pin: set.Pin(), CSR: who.csr})
 		switch {
 		case err != nil:
 			return "nothing"
@@ -93,7 +93,7 @@ func TestNewKeysGoOnlyToKeysOnRecord(t *testing.T) {
 	}
 	_, noKeys := rpc.Do(r.ctx, forged.Client, calls.ControlCredentialsCall, api.ControlRequest{CSR: forged.csr})
 	_, noRenewal := mallory.Renew(r.ctx, api.RenewRequest{CSR: mallory.csr})
-	_, noReport := rpc.Do(r.ctx, forged.Client, rekey.ReportCall, rekey.Report{})
+	_, noReport := rpc.Do(r.ctx, forged.Client, accesscalls.RotationReportCall, accesscalls.RotationReport{})
 	for call, err := range map[string]error{"control credentials": noKeys, "renewal": noRenewal, "report": noReport} {
 		if api.ExitCode(err) != api.ExitRefused {
 			t.Errorf("%s with another key: %v", call, err)

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 )
 
 const alwaysRoute = "a.s.example confirm=always"
@@ -38,7 +38,7 @@ func TestRouteConfirm_DeployerKeepsAlways(t *testing.T) {
 		r.mustApplyAll(webRoutes(row.was))
 		r.expect(row.is, r.tries(r.ci, webRoutes(row.is)), row.want)
 	}
-	r.mustAllow(grant.Policy{MayUnprotect: true})
+	r.mustAllow(appcalls.Policy{MayUnprotect: true})
 	for _, row := range rows {
 		r.mustApplyAll(webRoutes(row.was))
 		r.expect(row.is, r.tries(r.ci, webRoutes(row.is)), "0")
@@ -54,7 +54,7 @@ func TestRouteConfirm_AnotherSetNeedsAGrant(t *testing.T) {
 	})
 	r.mustApplyAll(webRoutes(lenient))
 	r.expectRoutes(map[string]string{lenient + " port=81": "0", alwaysRoute + " confirm-with=posts": "5 no grant"})
-	r.mustAllow(grant.Policy{RouteOptions: []string{"confirm-with=posts"}})
+	r.mustAllow(appcalls.Policy{RouteOptions: []string{"confirm-with=posts"}})
 	r.expectRoutes(map[string]string{alwaysRoute + " confirm-with=posts": "0"})
 }
 

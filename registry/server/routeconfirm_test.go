@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -64,7 +64,7 @@ func TestRouteConfirm_NeedsAReplicatedVolume(t *testing.T) {
 func TestRouteConfirm_IsOpenToDeployers(t *testing.T) {
 	r := guardedRig(t)
 	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422"})
-	r.mustAllow(grant.Policy{Copies: 2})
+	r.mustAllow(appcalls.Policy{Copies: 2})
 	web := shopRoutes("a.s.example confirm=replicated")
 	r.expect("no volume", r.tries(r.ci, startedIn("shop", "shop-web.service", web)), "2 needs a replicated volume")
 	r.expect("with a database", r.tries(r.ci, startedIn("shop", "shop-web.service", web,
@@ -76,7 +76,7 @@ func confirmedRig(t *testing.T) policyRig {
 	r := guardedRig(t)
 	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "m1", Gate: "127.0.0.1:7422",
 		Facts: map[string]string{registry.FactPool: registry.PoolBtrfs}})
-	r.mustAllow(grant.Policy{Copies: 2})
+	r.mustAllow(appcalls.Policy{Copies: 2})
 	must(t, errOf(r.ci.Apply(r.ctx, shopRuns("shop-db.service", keeping("shop-data", "Copies=2 MaxLoss=1min")))))
 	return r
 }
@@ -98,7 +98,7 @@ func TestRouteConfirm_RemovalIsAWeakening(t *testing.T) {
 			t.Errorf("%s: the plan says %s", routes, got)
 		}
 	}
-	r.mustAllow(grant.Policy{MayUnprotect: true})
+	r.mustAllow(appcalls.Policy{MayUnprotect: true})
 	r.expect("when it may", r.tries(r.ci, webRoutes(a+no)), "0")
 
 	const alone = confinedBase + "Network=host\nVolume=wiki:/d\n" +

@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -21,7 +21,7 @@ func (r policyRig) addTwoPools() {
 func defaultRig(t *testing.T) policyRig {
 	r := guardedRig(t)
 	r.addTwoPools()
-	r.mustAllow(grant.Policy{Copies: 2})
+	r.mustAllow(appcalls.Policy{Copies: 2})
 	r.mustApplyAll(shopRuns("shop-db.service", defaultDB, "shop-web.service", shopRoutes("a.s.example")))
 	return r
 }

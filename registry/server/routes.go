@@ -10,10 +10,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/openapi"
-	"github.com/clusterd/clusterd/registry/calls/receiver"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/server/acknowledgements"
 	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/apply"
@@ -113,7 +112,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 		ports.Routes(seen, remote, s.Ports),
 		purges.Purger{Applier: applier, Authority: c.Authority}.Routes(),
 		reaches.Routes(s.Paths, s.MachineAt),
-		receivers.Routes(seen, w, receiver.Sender{Authority: c.Authority, Deliver: c.Deliver}),
+		receivers.Routes(seen, w, monitorcalls.NotificationSender{Authority: c.Authority, Deliver: c.Deliver}),
 		releases.Routes(applier),
 		repositories.Routes(e, w),
 		rotations.Handlers{Env: e, Writer: w, Authority: c.Authority}.Routes(),
@@ -154,7 +153,7 @@ func (s *Server) operations(c *binding) operations.Controller {
 func (s *Server) ownRoutes() []handler.Route {
 	metrics := handler.Raw(rpc.Of(api.MetricsCall), s.serveMetrics)
 	metrics.Prefixes = append(metrics.Prefixes, "") // where Prometheus looks by default
-	ofUnits := handler.Raw(usage.MetricsCall, func(r *handler.Request) error { return serveUnitMetrics(s, r) })
+	ofUnits := handler.Raw(monitorcalls.MetricsCall, func(r *handler.Request) error { return serveUnitMetrics(s, r) })
 	ofUnits.Prefixes = metrics.Prefixes
 	return []handler.Route{
 		metrics,

@@ -16,7 +16,7 @@ import (
 
 	"github.com/clusterd/clusterd/functional/testutil/golden"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/session"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
@@ -83,7 +83,7 @@ func TestDeclarationsAreSound(t *testing.T) {
 			t.Errorf("%s has two routes", name)
 		case call.Summary == "" || call.Allow == 0:
 			t.Errorf("%s needs a Summary and an Allow", name)
-		case call.Audit != "" && call.Allow.Has(pki.Viewer) && call.Path != session.LinkCall.Path: // a link has only its maker's rights
+		case call.Audit != "" && call.Allow.Has(pki.Viewer) && call.Path != accesscalls.LoginLinkCall.Path: // a link has only its maker's rights
 			t.Errorf("%s: a viewer may call it, though it changes something", name)
 		}
 		declared[name] = true

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/access"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/status/attention"
@@ -24,8 +24,8 @@ func (r *rig) listed(name string) (*api.Client, string) {
 	return client, credentials.Certificate().SerialNumber.Text(16)
 }
 
-func (r *rig) revokeSerial(name, serial string) (access.Revoked, error) {
-	return rpc.Do(api.WithReason(r.ctx, "renewed"), r.client, rpc.At(access.RevokeCall, name, serial), api.None{})
+func (r *rig) revokeSerial(name, serial string) (accesscalls.Revoked, error) {
+	return rpc.Do(api.WithReason(r.ctx, "renewed"), r.client, rpc.At(accesscalls.RevokeCall, name, serial), api.None{})
 }
 
 func TestOneCertificateIsRevokedAlone(t *testing.T) {

@@ -12,11 +12,11 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/setbackup"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/volume/setbackup"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -27,7 +27,7 @@ type setReplicator struct{ marks, takeOvers sync.Map }
 func (k *setReplicator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var in struct {
 		setbackup.Take
-		backuplist.Repository
+		backupcalls.Repository
 	}
 	_ = json.NewDecoder(r.Body).Decode(&in)
 	if in.TakeOver {
@@ -44,10 +44,10 @@ func (k *setReplicator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case call == "take":
 		k.marks.Store(dataset, in.Mark.Volumes)
 	case call == "volume-backups":
-		var list backuplist.List
+		var list backupcalls.List
 		volume := string(in.Secret)
 		for second := range map[string]int64{"db": 2, "html": 1}[volume] {
-			list.Backups = append(list.Backups, backuplist.Backup{
+			list.Backups = append(list.Backups, backupcalls.Backup{
 				Volume: volume, ID: fmt.Sprint(volume, second), Instant: time.Unix(second, 0),
 				Tags: []string{"instant=", setbackup.Tag([]string{"db", "html"})},
 			})
@@ -121,8 +121,8 @@ func TestExpiryAndRestoreAgreeOnTheCompleteBackup(t *testing.T) {
 	if got := fmt.Sprint(complete.IDs, err); got != "[db0] <nil>" {
 		t.Errorf("complete backups: %s", got)
 	}
-	r.wantRestorePlan(r.client, volumeop.RestoreQuery{Set: "blog"}, "db=db0 html=html0")
-	plan := r.wantRestorePlan(r.client, volumeop.RestoreQuery{Units: []unit.Name{"db.service"}}, "db=db1")
+	r.wantRestorePlan(r.client, volumecalls.RestoreQuery{Set: "blog"}, "db=db0 html=html0")
+	plan := r.wantRestorePlan(r.client, volumecalls.RestoreQuery{Units: []unit.Name{"db.service"}}, "db=db1")
 	if notes := fmt.Sprint(plan.Applications[0].Notes); !strings.Contains(notes, "leaves out html, logs, old of the same set") {
 		t.Errorf("a restore of one unit: %s", notes)
 	}
@@ -145,8 +145,8 @@ func TestARestoreWithoutAPlanNamesTheRestOfTheSet(t *testing.T) {
 	for volume, want := range map[string]string{
 		"db": "[this restore leaves out html, logs, old of the same set", "wiki": "[]", "one": "[]",
 	} {
-		in := volumeop.Request{Volumes: []string{volume}, Stop: true, Backup: &api.BackupRestore{Replace: true}}
-		o, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-"+volume), in)
+		in := volumecalls.OperationRequest{Volumes: []string{volume}, Stop: true, Backup: &api.BackupRestore{Replace: true}}
+		o, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, "op-"+volume), in)
 		if err != nil || !strings.HasPrefix(fmt.Sprint(o.Notes), want) {
 			t.Errorf("%s: got %q, %v; want %s", volume, o.Notes, err, want)
 		}

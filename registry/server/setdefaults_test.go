@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/policy/shortnames"
 	"github.com/clusterd/clusterd/unit"
@@ -16,9 +16,9 @@ import (
 // policyOfNew returns the policy of a set, after a new certificate for it has been used.
 func (r policyRig) policyOfNew(set string) string {
 	r.t.Helper()
-	list, err := rpc.Do(r.ctx, r.firstDeployer(set), grant.ListCall, api.None{})
+	list, err := rpc.Do(r.ctx, r.firstDeployer(set), appcalls.ListGrantsCall, api.None{})
 	must(r.t, err)
-	var p grant.Policy
+	var p appcalls.Policy
 	if len(list.Grants) > 0 {
 		p = list.Grants[0].Policy
 	}
@@ -35,16 +35,16 @@ func TestSetDefaults_NewSetIsIsolatedAndLimited(t *testing.T) {
 	const text = confinedBase + "DropCapability=NET_RAW\n"
 	r.servesToAll()
 	r.expect("a private image", r.applies(ci, startedIn("wiki", "wiki.service", text)), "5 --run-image")
-	images := grant.Grant{Set: "wiki", Policy: grant.Policy{RunImages: []string{"docker.io/library/*"}}}
-	must(t, rpc.Send(r.ctx, r.client, grant.AddCall, images))
+	images := appcalls.Grant{Set: "wiki", Policy: appcalls.Policy{RunImages: []string{"docker.io/library/*"}}}
+	must(t, rpc.Send(r.ctx, r.client, appcalls.AddGrantCall, images))
 	r.expect("a common name", r.tries(ci, startedIn("wiki", "nas.service", text)), "5 would hide an external host")
 	r.expect("a common secret", r.sets(ci, "wiki", "token", "1"), "5 call it wiki-token")
 	r.expect("on the only machine", r.applies(ci, startedIn("wiki", "wiki.service", text)), "0")
 
-	must(t, rpc.Send(r.ctx, r.client, grant.AddCall, grant.Grant{Set: "docs", Policy: grant.Policy{RecordBytes: 1 << 30}}))
+	must(t, rpc.Send(r.ctx, r.client, appcalls.AddGrantCall, appcalls.Grant{Set: "docs", Policy: appcalls.Policy{RecordBytes: 1 << 30}}))
 	r.expect("an earlier grant", r.policyOfNew("docs"), "0 isolated=true records=1024M images=20G")
-	removal := grant.Removal{Set: "docs", Policy: grant.Policy{Isolated: true}}
-	r.expect("grant remove", exitAndError(rpc.Do(r.ctx, r.client, grant.RemoveCall, removal)), "0")
+	removal := appcalls.GrantRemoval{Set: "docs", Policy: appcalls.Policy{Isolated: true}}
+	r.expect("grant remove", exitAndError(rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall, removal)), "0")
 	r.expect("a later grant outlasts the next certificate", r.policyOfNew("docs"), "0 isolated=false")
 }
 
@@ -69,7 +69,7 @@ func TestSetDefaults_ProtectedRouteIsNotRemoved(t *testing.T) {
 	removes := func(name string) string { return r.tries(r.ci, shopRuns("shop-"+name+".service", "")) }
 	r.expect("a set that is not isolated", removes("admin"), "0")
 
-	r.mustAllow(grant.Policy{Isolated: true, RunImages: []string{"docker.io/library/*"}})
+	r.mustAllow(appcalls.Policy{Isolated: true, RunImages: []string{"docker.io/library/*"}})
 	r.expect("a guard", removes("admin"), "5 may not remove a.s.example, which has"+fromOffice)
 	r.expect("confirm=", removes("web"), "5 may not remove b.s.example, which has confirm=replicated")
 	r.expect("by way of a redirect", r.tries(r.ci, webRoutes("b.s.example redirect=c.s.example")), "5 confirm=replicated")
@@ -77,9 +77,9 @@ func TestSetDefaults_ProtectedRouteIsNotRemoved(t *testing.T) {
 	renamed := shopRuns("shop-admin.service", "", "shop-office.service", shopRoutes("a.s.example"+fromOffice))
 	r.expect("a rename", r.tries(r.ci, renamed), "0")
 
-	r.mustAllow(grant.Policy{Guards: []string{"a.s.example" + fromOffice}})
+	r.mustAllow(appcalls.Policy{Guards: []string{"a.s.example" + fromOffice}})
 	r.expect("a guard that comes back with the route", removes("admin"), "0")
-	r.mustAllow(grant.Policy{MayUnprotect: true})
+	r.mustAllow(appcalls.Policy{MayUnprotect: true})
 	r.expect("when it may", removes("web"), "0 !may not remove")
 }
 
@@ -106,9 +106,9 @@ func TestSetDefaults_VolumeJoinsAGroupOnlyWithAGrant(t *testing.T) {
 	r.expect("an operator", r.tries(r.client, tied), "0")
 	r.expect("a volume by itself", r.tries(r.ci, shopRuns("shop-cache.service", keeping("shop-more", ""))), "0")
 	r.expect("an update", r.tries(r.ci, shopRuns("shop-db.service", "# new\n"+keeping("shop-pg", adminsKeys))), "0")
-	r.mustAllow(grant.Policy{Copies: 3})
+	r.mustAllow(appcalls.Policy{Copies: 3})
 	r.expect("with one grant", r.tries(r.ci, tied), "5 grant --set shop --backup backup")
-	r.mustAllow(grant.Policy{BackupSecrets: []string{"backup"}})
+	r.mustAllow(appcalls.Policy{BackupSecrets: []string{"backup"}})
 	r.expect("with both", r.tries(r.ci, tied), "0")
 }
 

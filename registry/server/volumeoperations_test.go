@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 )
@@ -66,12 +66,12 @@ func (v *reportedVolumes) Import(_ context.Context, _ string, _ api.VolumeImport
 	return err
 }
 
-func (v *reportedVolumes) Discard(_ context.Context, in volumeop.Lock) (volumeop.Discarded, error) {
+func (v *reportedVolumes) Discard(_ context.Context, in volumecalls.Lock) (volumecalls.Discarded, error) {
 	v.r.write(registry.Op{Delete: registry.Single(registry.VolumeKey(v.id, in.Volumes[0]))})
-	return volumeop.Discarded{Deleted: true}, nil
+	return volumecalls.Discarded{Deleted: true}, nil
 }
 
-func (*reportedVolumes) Lock(context.Context, volumeop.Lock) error                   { return nil }
+func (*reportedVolumes) Lock(context.Context, volumecalls.Lock) error                { return nil }
 func (*reportedVolumes) CheckImport(context.Context, string, api.VolumeImport) error { return nil }
 
 // operationRig has db.service of the set shop running on beta, with the volume rows.
@@ -98,30 +98,30 @@ func newOperationRig(t *testing.T) operationRig {
 	return operationRig{r, start(machineB, "beta"), start(machineC, "gamma")}
 }
 
-func moveRows() volumeop.Request {
-	return volumeop.Request{Volumes: []string{"rows"}, Stop: true, Move: &api.VolumeMove{Machine: "gamma"}}
+func moveRows() volumecalls.OperationRequest {
+	return volumecalls.OperationRequest{Volumes: []string{"rows"}, Stop: true, Move: &api.VolumeMove{Machine: "gamma"}}
 }
 
-func importRows() volumeop.Request {
-	return volumeop.Request{Volumes: []string{"rows"}, Stop: true, Import: &api.VolumeImport{}}
+func importRows() volumecalls.OperationRequest {
+	return volumecalls.OperationRequest{Volumes: []string{"rows"}, Stop: true, Import: &api.VolumeImport{}}
 }
 
 // begin returns once the unit has stopped. Its machine has carried out any later change, too.
-func (r operationRig) begin(request volumeop.Request) {
+func (r operationRig) begin(request volumecalls.OperationRequest) {
 	r.t.Helper()
-	_, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-1"), request)
+	_, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, "op-1"), request)
 	must(r.t, err)
-	r.reaches(volumeop.Stop)
+	r.reaches(volumecalls.PhaseStop)
 	r.put(registry.ObservedKey(machineB, "db.service"), &registry.Observed{Load: "loaded", Active: "inactive", Generation: 99, Incarnation: "boot-" + string(machineB)})
-	r.reaches(volumeop.Act)
+	r.reaches(volumecalls.PhaseAct)
 }
 
-func (r operationRig) until(holds func(volumeop.Operation) bool) (o volumeop.Operation) {
+func (r operationRig) until(holds func(volumecalls.Operation) bool) (o volumecalls.Operation) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
 	defer cancel()
 	for o.ID == "" || !holds(o) {
-		next, err := rpc.Do(ctx, r.client, rpc.With(rpc.At(volumeop.GetCall, "op-1"), "revision", fmt.Sprint(o.Revision)), api.None{})
+		next, err := rpc.Do(ctx, r.client, rpc.With(rpc.At(volumecalls.GetOperationCall, "op-1"), "revision", fmt.Sprint(o.Revision)), api.None{})
 		if err != nil {
 			r.t.Fatalf("%v; last seen: %+v", err, o)
 		}
@@ -132,12 +132,12 @@ func (r operationRig) until(holds func(volumeop.Operation) bool) (o volumeop.Ope
 
 func (r operationRig) reaches(phase string) {
 	r.t.Helper()
-	r.until(func(o volumeop.Operation) bool { return o.Phase == phase })
+	r.until(func(o volumecalls.Operation) bool { return o.Phase == phase })
 }
 
 func (r operationRig) failsAndStartsTheUnit() {
 	r.t.Helper()
-	if r.reaches(volumeop.Failed); r.unit("db.service").Target != registry.Target_LAUNCHED {
+	if r.reaches(volumecalls.PhaseFailed); r.unit("db.service").Target != registry.Target_LAUNCHED {
 		r.t.Errorf("the unit is %v", r.unit("db.service"))
 	}
 }
@@ -158,7 +158,7 @@ func TestLostTargetKeepsNoCopy(t *testing.T) {
 		}
 	}
 	r.alive(machineC)
-	if r.until(func(o volumeop.Operation) bool { return o.Waits == "" }); r.gamma.has("rows") || !r.beta.has("rows") {
+	if r.until(func(o volumecalls.Operation) bool { return o.Waits == "" }); r.gamma.has("rows") || !r.beta.has("rows") {
 		t.Error("the target's copy is not the one that was deleted")
 	}
 }
@@ -169,14 +169,14 @@ func TestNextControllerFindsTheCopyThatHasArrived(t *testing.T) {
 		request.Move.Keep = keep
 		r.begin(request)
 		<-r.gamma.busy
-		if again, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-2"), request); again.ID != "op-1" {
+		if again, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, "op-2"), request); again.ID != "op-1" {
 			t.Errorf("the repeated command gets %+v, %v", again, err)
 		}
 		r.stopOperations()
 		r.startOperations()
 		r.assign(machineC, "db.service", registry.Target_LOADED)
 		r.put(registry.ObservedKey(machineC, "db.service"), &registry.Observed{Generation: 99, Incarnation: "boot-" + string(machineC)})
-		if r.reaches(volumeop.Done); r.gamma.takes.Load() != 1 || r.beta.has("rows") != keep {
+		if r.reaches(volumecalls.PhaseDone); r.gamma.takes.Load() != 1 || r.beta.has("rows") != keep {
 			t.Errorf("keep %v: %d copies were made, and the source is there: %v", keep, r.gamma.takes.Load(), r.beta.has("rows"))
 		}
 	}
@@ -185,9 +185,9 @@ func TestNextControllerFindsTheCopyThatHasArrived(t *testing.T) {
 func TestMoveLeavesTheTargetsOwnVolumeAlone(t *testing.T) {
 	r := newOperationRig(t)
 	r.put(registry.VolumeKey(machineC, "rows"), &registry.Volume{})
-	_, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-1"), moveRows())
+	_, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, "op-1"), moveRows())
 	must(t, err)
-	if r.reaches(volumeop.Failed); !r.gamma.has("rows") || r.unit("db.service").Generation != 1 {
+	if r.reaches(volumecalls.PhaseFailed); !r.gamma.has("rows") || r.unit("db.service").Generation != 1 {
 		t.Errorf("the target has it: %v; the unit is %v", r.gamma.has("rows"), r.unit("db.service"))
 	}
 }
@@ -200,10 +200,10 @@ func TestImportWithoutItsClient(t *testing.T) {
 	defer more.Close()
 	var sending sync.WaitGroup
 	sending.Go(func() {
-		_ = api.SendArchive(ctx, r.client, rpc.Public(rpc.At(volumeop.FeedCall, "op-1")), api.None{}, archive)
+		_ = api.SendArchive(ctx, r.client, rpc.Public(rpc.At(volumecalls.FeedCall, "op-1")), api.None{}, archive)
 	})
 	<-r.beta.busy
-	if api.SendArchive(r.ctx, r.client, rpc.Public(rpc.At(volumeop.FeedCall, "op-1")), api.None{}, strings.NewReader("x")) == nil {
+	if api.SendArchive(r.ctx, r.client, rpc.Public(rpc.At(volumecalls.FeedCall, "op-1")), api.None{}, strings.NewReader("x")) == nil {
 		t.Error("a second archive was taken")
 	}
 	kill()
@@ -217,7 +217,7 @@ func TestOneOfConcurrentOperationsBegins(t *testing.T) {
 	var asking sync.WaitGroup
 	for i := range 8 {
 		asking.Go(func() {
-			if _, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, fmt.Sprint("op-", i)), importRows()); err == nil {
+			if _, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, fmt.Sprint("op-", i)), importRows()); err == nil {
 				begun.Add(1)
 			}
 		})
@@ -240,21 +240,21 @@ func TestRefusedOperations(t *testing.T) {
 	for name, c := range map[string]struct {
 		client  *api.Client
 		id      string
-		request volumeop.Request
+		request volumecalls.OperationRequest
 		exit    int
 	}{
 		"an operator's import":      {r.as(pki.Operator, "ada"), "op-1", importRows(), api.ExitRefused},
 		"a deployer's move":         {r.deployer("shop"), "op-1", moveRows(), api.ExitRefused},
 		"an ID with a slash":        {r.client, "op-a/b", moveRows(), api.ExitUsage},
-		"no kind":                   {r.client, "op-1", volumeop.Request{Volumes: rows}, api.ExitUsage},
-		"two kinds":                 {r.client, "op-1", volumeop.Request{Volumes: rows, Move: move, Import: &api.VolumeImport{}}, api.ExitUsage},
-		"no volume":                 {r.client, "op-1", volumeop.Request{Move: move}, api.ExitUsage},
-		"a volume without a name":   {r.client, "op-1", volumeop.Request{Volumes: []string{""}, Stop: true, Move: move}, api.ExitUsage},
-		"an empty restore":          {r.client, "op-1", volumeop.Request{Restores: []api.VolumeRestore{{}}}, api.ExitUsage},
-		"a plain volume's snapshot": {r.client, "op-1", volumeop.Request{Restores: []api.VolumeRestore{{Volumes: rows}}}, api.ExitFailed},
-		"a unit that may not stop":  {r.client, "op-1", volumeop.Request{Volumes: rows, Move: move}, api.ExitFailed},
+		"no kind":                   {r.client, "op-1", volumecalls.OperationRequest{Volumes: rows}, api.ExitUsage},
+		"two kinds":                 {r.client, "op-1", volumecalls.OperationRequest{Volumes: rows, Move: move, Import: &api.VolumeImport{}}, api.ExitUsage},
+		"no volume":                 {r.client, "op-1", volumecalls.OperationRequest{Move: move}, api.ExitUsage},
+		"a volume without a name":   {r.client, "op-1", volumecalls.OperationRequest{Volumes: []string{""}, Stop: true, Move: move}, api.ExitUsage},
+		"an empty restore":          {r.client, "op-1", volumecalls.OperationRequest{Restores: []api.VolumeRestore{{}}}, api.ExitUsage},
+		"a plain volume's snapshot": {r.client, "op-1", volumecalls.OperationRequest{Restores: []api.VolumeRestore{{Volumes: rows}}}, api.ExitFailed},
+		"a unit that may not stop":  {r.client, "op-1", volumecalls.OperationRequest{Volumes: rows, Move: move}, api.ExitFailed},
 	} {
-		if _, err := rpc.Do(r.ctx, c.client, rpc.At(volumeop.BeginCall, c.id), c.request); api.ExitCode(err) != c.exit {
+		if _, err := rpc.Do(r.ctx, c.client, rpc.At(volumecalls.BeginOperationCall, c.id), c.request); api.ExitCode(err) != c.exit {
 			t.Errorf("%s: %v, want exit code %d", name, err, c.exit)
 		}
 	}

@@ -8,21 +8,21 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 func TestReplacingSomeVolumesOfAUnit(t *testing.T) {
-	backup := func(id, volumes string) volumeop.Request {
-		return volumeop.Request{Volumes: strings.Fields(volumes), Stop: true, Backup: &api.BackupRestore{ID: id}}
+	backup := func(id, volumes string) volumecalls.OperationRequest {
+		return volumecalls.OperationRequest{Volumes: strings.Fields(volumes), Stop: true, Backup: &api.BackupRestore{ID: id}}
 	}
-	leavingOut := func(names ...string) volumeop.Request {
+	leavingOut := func(names ...string) volumecalls.OperationRequest {
 		request := backup("", "rows")
 		request.Backup.LeaveOut = names
 		return request
 	}
 	for _, tt := range []struct {
 		name    string
-		request volumeop.Request
+		request volumecalls.OperationRequest
 		unused  []string
 		want    string
 	}{
@@ -45,7 +45,7 @@ func TestReplacingSomeVolumesOfAUnit(t *testing.T) {
 			if tt.request.Backup != nil {
 				r.put(registry.DatasetKey("rows"), &registry.Dataset{Volumes: []string{"rows", "wal"}, Unused: tt.unused, Copies: 1, Started: true, Primary: string(machineB), Backup: &registry.BackupOrder{Secret: "backup"}})
 			}
-			o, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-1"), tt.request)
+			o, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, "op-1"), tt.request)
 			if got := fmt.Sprintf("%d parts, stops %v, notes %v: %v", len(o.Parts), o.Stops, o.Notes, err); !strings.Contains(got, tt.want) {
 				t.Errorf("got  %s\nwant %s", got, tt.want)
 			}

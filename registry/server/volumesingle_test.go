@@ -11,13 +11,13 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 // wantPhases compares the phases of all operations, the oldest first.
 func (r operationRig) wantPhases(want string) {
 	r.t.Helper()
-	list, err := rpc.Do(r.ctx, r.client, volumeop.ListCall, api.None{})
+	list, err := rpc.Do(r.ctx, r.client, volumecalls.ListOperationsCall, api.None{})
 	must(r.t, err)
 	var phases []string
 	for _, o := range list.Operations {
@@ -110,9 +110,9 @@ func TestRepeatedSingleRestoreOnlyWaits(t *testing.T) {
 
 func TestRestoreOfOneSnapshotVolumeIsRefusedWithStop(t *testing.T) {
 	r := newRestoreRig(t, "running")
-	request := volumeop.Request{Stop: true,
+	request := volumecalls.OperationRequest{Stop: true,
 		Restores: []api.VolumeRestore{{Volumes: []string{"rows"}, Snapshot: manualName}}}
-	_, err := rpc.Do(r.ctx, r.client, rpc.At(volumeop.BeginCall, "op-1"), request)
+	_, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, "op-1"), request)
 	if !strings.Contains(fmt.Sprint(err), "clusterctl volume restore rows wal --at "+manualName+" --stop") {
 		t.Errorf("got %v", err)
 	}

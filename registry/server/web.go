@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/session"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/sessions"
 )
@@ -29,9 +29,9 @@ func (s *Server) answerSession(r *handler.Request) error {
 	h := sessions.Handlers{Env: c.env, Writer: c.writer}
 	is := func(call api.Spec) bool { return r.Method == call.Method && r.URL.Path == api.PathPrefix+call.Path }
 	switch {
-	case is(api.Spec(session.BeginCall)):
+	case is(api.Spec(accesscalls.BeginSessionCall)):
 		return h.Begin().Handle(r)
-	case is(api.Spec(session.EndCall)):
+	case is(api.Spec(accesscalls.EndSessionCall)):
 		return h.End().Handle(r)
 	}
 	return h.AsCaller(r, func(ctx context.Context, who handler.Caller) {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/session"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/status/overview"
@@ -35,13 +35,13 @@ func withPage(t *testing.T, r *rig) pageRig {
 	go func() { served <- r.server.ServeSessions(t.Context(), l) }()
 	t.Cleanup(func() { must(t, <-served) })
 	r.put(registry.IngressKey, &registry.Ingress{})
-	r.routed(session.Unit, session.Set, "page.test", nil)
+	r.routed(accesscalls.WebUnit, accesscalls.WebSet, "page.test", nil)
 	return pageRig{r, r.dial("unix://"+path, nil)}
 }
 
 func (r pageRig) link(person *api.Client) string {
 	r.t.Helper()
-	link, err := rpc.Do(r.ctx, person, session.LinkCall, api.None{})
+	link, err := rpc.Do(r.ctx, person, accesscalls.LoginLinkCall, api.None{})
 	if err != nil || link.Host != "page.test" {
 		r.t.Fatalf("the link is %+v, %v", link, err)
 	}
@@ -49,7 +49,7 @@ func (r pageRig) link(person *api.Client) string {
 }
 
 func (r pageRig) redeem(code string) (*api.Client, error) {
-	begun, err := rpc.Do(r.ctx, r.page.WithToken(code), session.BeginCall, api.None{})
+	begun, err := rpc.Do(r.ctx, r.page.WithToken(code), accesscalls.BeginSessionCall, api.None{})
 	return r.page.WithToken(begun.Token), err
 }
 
@@ -94,7 +94,7 @@ func TestWebLinkWorksOnce(t *testing.T) {
 			t.Errorf("%s has no lease, or the code is stored or logged", rec.Key)
 		}
 	}
-	r.clock.move(session.LinkMinutes * time.Minute)
+	r.clock.move(accesscalls.LoginLinkMinutes * time.Minute)
 	if _, err := r.redeem(late); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("an expired link: %v", err)
 	}
@@ -111,18 +111,18 @@ func TestWebLinkOutlastsAnElection(t *testing.T) {
 
 func TestWebLinkOnlyToThePage(t *testing.T) {
 	for name, change := range map[string]func(pageRig){
-		"a unit of another set":     func(r pageRig) { r.routed(session.Unit, "shop", "page.test", nil) },
-		"a set that a deployer had": func(r pageRig) { r.put(registry.DeployedKey(session.Set), &registry.Owner{}) },
+		"a unit of another set":     func(r pageRig) { r.routed(accesscalls.WebUnit, "shop", "page.test", nil) },
+		"a set that a deployer had": func(r pageRig) { r.put(registry.DeployedKey(accesscalls.WebSet), &registry.Owner{}) },
 		"no ingress":                func(r pageRig) { r.write(registry.Op{Delete: registry.Single(registry.IngressKey)}) },
 	} {
 		r := withPage(t, newRig(t))
 		change(r)
-		if link, err := rpc.Do(r.ctx, r.client, session.LinkCall, api.None{}); err != nil || link != (session.Link{}) {
+		if link, err := rpc.Do(r.ctx, r.client, accesscalls.LoginLinkCall, api.None{}); err != nil || link != (accesscalls.LoginLink{}) {
 			t.Errorf("%s gets the link %+v, %v", name, link, err)
 		}
 	}
 	r := withPage(t, newRig(t))
-	if _, err := rpc.Do(r.ctx, r.as(pki.Machine, string(machineB)), session.LinkCall, api.None{}); api.ExitCode(err) != api.ExitRefused {
+	if _, err := rpc.Do(r.ctx, r.as(pki.Machine, string(machineB)), accesscalls.LoginLinkCall, api.None{}); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("a machine asks for a link: %v", err)
 	}
 }
@@ -133,12 +133,19 @@ func TestWebSessionEnds(t *testing.T) {
 			_, err := r.as(pki.Admin, "boss").RevokeOperator(r.ctx, "ada")
 			must(r.t, err)
 		},
-		"logged out": func(r pageRig, browser *api.Client) { must(r.t, rpc.Send(r.ctx, browser, session.EndCall, api.None{})) },
-		"renamed":    func(r pageRig, _ *api.Client) { r.routed(session.Unit, session.Set, "other.test", nil) },
-		"expired":    func(r pageRig, _ *api.Client) { r.clock.move(session.SessionHours * time.Hour); r.alive(machineA) },
+		"logged out": func(r pageRig, browser *api.Client) {
+			must(r.t, rpc.Send(r.ctx, browser, accesscalls.EndSessionCall, api.None{}))
+		},
+		"renamed": func(r pageRig, _ *api.Client) {
+			r.routed(accesscalls.WebUnit, accesscalls.WebSet, "other.test", nil)
+		},
+		"expired": func(r pageRig, _ *api.Client) {
+			r.clock.move(accesscalls.SessionHours * time.Hour)
+			r.alive(machineA)
+		},
 		"published anew": func(r pageRig, _ *api.Client) {
-			r.write(registry.Op{Delete: registry.Single(registry.UnitKey(session.Unit))})
-			r.routed(session.Unit, session.Set, "page.test", nil)
+			r.write(registry.Op{Delete: registry.Single(registry.UnitKey(accesscalls.WebUnit))})
+			r.routed(accesscalls.WebUnit, accesscalls.WebSet, "page.test", nil)
 		},
 		"pushed out": func(r pageRig, _ *api.Client) {
 			for range 20 {
@@ -197,8 +204,8 @@ func TestWebSessionRights(t *testing.T) {
 		"an admin restarts":          {apply(admin, restart), 0},
 		"an admin drains":            {admin.SetMachine(r.ctx, "alpha", api.SettingsChange{Drain: &yes}), 0},
 		"a deployer restarts":        {apply(deployer, restart), 0},
-		"an admin keeps a release":   {rpc.Send(r.ctx, admin, problems.RepairCall, problems.Repair{Set: "shop"}), 0},
-		"a viewer keeps a release":   {rpc.Send(r.ctx, viewer, problems.RepairCall, problems.Repair{Set: "shop"}), api.ExitRefused},
+		"an admin keeps a release":   {rpc.Send(r.ctx, admin, monitorcalls.RepairCall, monitorcalls.Repair{Set: "shop"}), 0},
+		"a viewer keeps a release":   {rpc.Send(r.ctx, viewer, monitorcalls.RepairCall, monitorcalls.Repair{Set: "shop"}), api.ExitRefused},
 		"an admin awaits guards":     {rpc.Send(r.ctx, admin, ingress.ConfirmCall, api.None{}), 0},
 		"a viewer restarts":          {apply(viewer, restart), api.ExitRefused},
 		"a deployer drains":          {deployer.SetMachine(r.ctx, "alpha", api.SettingsChange{Drain: &yes}), api.ExitRefused},
@@ -209,7 +216,7 @@ func TestWebSessionRights(t *testing.T) {
 		"destroy":                    {apply(admin, api.Change{Name: ownUnit, Target: api.TargetGone}), api.ExitRefused},
 		"metadata":                   {admin.SetMachine(r.ctx, "alpha", api.SettingsChange{Unset: []string{"a"}}), api.ExitRefused},
 		"a new release":              {api.ReleaseCall.At("shop").Send(r.ctx, admin, api.ReleaseRequest{}), api.ExitRefused},
-		"another link":               {rpc.Send(r.ctx, admin, session.LinkCall, api.None{}), api.ExitRefused},
+		"another link":               {rpc.Send(r.ctx, admin, accesscalls.LoginLinkCall, api.None{}), api.ExitRefused},
 		"a command":                  {api.ExecCall.At(string(ownUnit)).Send(r.ctx, admin, api.Exec{Argv: []string{"id"}}), api.ExitRefused},
 		"secrets":                    {api.SecretsCall.Send(r.ctx, admin, api.None{}), api.ExitRefused},
 		"a snapshot":                 {api.SnapshotCall.Send(r.ctx, admin, api.None{}), api.ExitRefused},

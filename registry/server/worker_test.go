@@ -9,8 +9,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/worker"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -26,7 +26,7 @@ func newWorkerRig(t *testing.T) *rig {
 
 func (r *rig) workerToken() string {
 	r.t.Helper()
-	reply, err := rpc.Do(r.ctx, r.client, worker.TokenCall, api.TokenRequest{})
+	reply, err := rpc.Do(r.ctx, r.client, machinecalls.WorkerTokenCall, api.TokenRequest{})
 	must(r.t, err)
 	return reply.Token
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -79,8 +79,8 @@ func (p *Snapshot) BusyError(o *registry.Operation) error {
 }
 
 // DescribeOperation returns an operation in the API's types.
-func (p *Snapshot) DescribeOperation(o *registry.Operation) volumeop.Operation {
-	out := volumeop.Operation{
+func (p *Snapshot) DescribeOperation(o *registry.Operation) volumecalls.Operation {
+	out := volumecalls.Operation{
 		To: o.To, Keep: o.Keep,
 		ID: o.Id, Title: OperationTitle(p, o), Who: o.Who, Begun: time.UnixMilli(o.BegunUnixMs),
 		Phase:    strings.ToLower(strings.TrimPrefix(o.Phase.String(), "OPERATION_")),
@@ -89,9 +89,9 @@ func (p *Snapshot) DescribeOperation(o *registry.Operation) volumeop.Operation {
 	}
 	switch {
 	case o.Ended() && o.Failure != "":
-		out.Phase = volumeop.Failed
+		out.Phase = volumecalls.PhaseFailed
 	case o.Ended():
-		out.Phase = volumeop.Done
+		out.Phase = volumecalls.PhaseDone
 	}
 	if o.Ended() && len(o.Spares) > 0 {
 		out.Waits = cmp.Or(o.Waits, "the spare copy on "+p.Called(registry.MachineID(o.Spares[0].Machine))+" is yet to be deleted")
@@ -106,7 +106,7 @@ func (p *Snapshot) DescribeOperation(o *registry.Operation) volumeop.Operation {
 		for _, name := range part.Waiting {
 			out.Waiting = append(out.Waiting, unit.Name(name))
 		}
-		out.Parts = append(out.Parts, volumeop.Part{Volumes: part.Volumes, Machine: p.Called(registry.MachineID(part.Machine)), Done: part.Done,
+		out.Parts = append(out.Parts, volumecalls.Part{Volumes: part.Volumes, Machine: p.Called(registry.MachineID(part.Machine)), Done: part.Done,
 			Source: part.Source, Backups: BackupsOfPart(part), Kept: part.Kept, Bytes: part.Bytes, Of: part.SizeBytes})
 	}
 	_ = json.Unmarshal(o.Released, &out.Released) // it stays nil without a release
@@ -124,7 +124,7 @@ func (p *Snapshot) operationProblems() (found []api.CopyProblem) {
 			continue
 		}
 		now := p.DescribeOperation(o)
-		problem := api.CopyProblem{Volume: strings.Join(o.Volumes(), ", "), Units: []unit.Name{}, Kind: volumeop.ProblemKind,
+		problem := api.CopyProblem{Volume: strings.Join(o.Volumes(), ", "), Units: []unit.Name{}, Kind: volumecalls.OperationProblemKind,
 			What: fmt.Sprintf("is busy: the %s by %s is in the phase %s", now.Title, o.Who, now.Phase), Next: "clusterctl volume operations"}
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(o.Stop, o.Users)))) {
 			problem.Units = append(problem.Units, unit.Name(name))

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -27,9 +27,9 @@ func (p *Snapshot) VolumesNamedBy(name unit.Name) []string {
 }
 
 // BackupsOfPart returns the backups of an operation's part in the API's type.
-func BackupsOfPart(part *registry.OperationPart) (all []volumeop.Backup) {
+func BackupsOfPart(part *registry.OperationPart) (all []volumecalls.Backup) {
 	for _, b := range part.Backups {
-		one := volumeop.Backup{Volume: b.Volume, Of: b.Of, ID: b.Id, Bytes: b.SizeBytes, Tags: b.Tags, LatestTags: b.LatestTags}
+		one := volumecalls.Backup{Volume: b.Volume, Of: b.Of, ID: b.Id, Bytes: b.SizeBytes, Tags: b.Tags, LatestTags: b.LatestTags}
 		if b.UnixMs != 0 {
 			one.Time = time.UnixMilli(b.UnixMs)
 		}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/calls/fences"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -282,7 +282,7 @@ func TestFenceHasItsCauseWhenAStandbyAnswersBeforeTheRegistry(t *testing.T) {
 	}
 	m.check(errors.Join(m.Feed(8, m.now), m.Settle()))
 	m.NoteStopped("db")
-	if f := m.Conclude(); f.Cause != fences.NoAnswer || f.Duration.Round(time.Second) != 4*time.Second {
+	if f := m.Conclude(); f.Cause != calls.FenceNoAnswer || f.Duration.Round(time.Second) != 4*time.Second {
 		t.Errorf("the fence is reported as %+v", f)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/calls/fences"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -22,7 +22,7 @@ type lapses struct {
 	ran     Moment // when it was last seen to run
 	stalled bool   // it has not run for a lease's time, since the deadline last moved
 
-	cause    fences.Cause // empty: there is no lapse
+	cause    calls.FenceCause // empty: there is no lapse
 	from, to Moment
 }
 
@@ -57,14 +57,14 @@ func (l *lapses) check(now, until Moment) {
 	}
 }
 
-func (l *lapses) presentCause() fences.Cause {
+func (l *lapses) presentCause() calls.FenceCause {
 	switch {
 	case !l.fed:
-		return fences.Stopped
+		return calls.FenceStopped
 	case l.stalled:
-		return fences.Stalled
+		return calls.FenceStalled
 	}
-	return fences.NoAnswer
+	return calls.FenceNoAnswer
 }
 
 // Running is to be called every second, to tell a clusterd that stood still from one without answers.
@@ -115,14 +115,14 @@ func (s *Switch) NoteStopped(u unit.Name) {
 }
 
 // Conclude describes a fence that is over, once. It has no units if there is none.
-func (s *Switch) Conclude() fences.Fence {
+func (s *Switch) Conclude() calls.Fence {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.stopped) == 0 || !s.Held() || s.Ended() {
-		return fences.Fence{}
+		return calls.Fence{}
 	}
 	slices.Sort(s.stopped)
-	f := fences.Fence{Units: slices.Compact(s.stopped), Cause: fences.Watchdog}
+	f := calls.Fence{Units: slices.Compact(s.stopped), Cause: calls.FenceWatchdog}
 	if l := s.lapses; l.cause != "" {
 		f.Cause, f.Duration = l.cause, time.Duration(l.to-l.from)
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/fences"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -85,20 +85,20 @@ func TestAFenceHasACauseAndADuration(t *testing.T) {
 func TestReportsWaitForAControlMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		back, arrived := time.Now().Add(time.Minute), make(chan int, 9)
-		r := NewReporter(func(_ context.Context, f fences.Fence) error {
+		r := NewReporter(func(_ context.Context, f calls.Fence) error {
 			switch {
 			case time.Now().Before(back):
 				return registry.ErrNoAnswer
-			case f.Cause == fences.Watchdog:
+			case f.Cause == calls.FenceWatchdog:
 				return errors.New("always refused")
 			}
 			arrived <- len(f.Units)
 			return nil
 		}, slog.New(slog.DiscardHandler))
 		go r.Run(t.Context())
-		r.Report(fences.Fence{Units: make([]unit.Name, fences.UnitsMax+1)})
-		r.Report(fences.Fence{Units: make([]unit.Name, 2), Cause: fences.Watchdog})
-		r.Report(fences.Fence{Units: make([]unit.Name, 3)})
+		r.Report(calls.Fence{Units: make([]unit.Name, calls.FencedUnitsMax+1)})
+		r.Report(calls.Fence{Units: make([]unit.Name, 2), Cause: calls.FenceWatchdog})
+		r.Report(calls.Fence{Units: make([]unit.Name, 3)})
 		if got := fmt.Sprint(<-arrived, <-arrived, <-arrived); got != "1000 1 3" {
 			t.Errorf("units of the reports: %s", got)
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/calls/fences"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -18,19 +18,19 @@ const (
 
 // Reporter tells the cluster of this machine's fences. Make it with NewReporter.
 type Reporter struct {
-	send    func(context.Context, fences.Fence) error
-	waiting chan fences.Fence
+	send    func(context.Context, calls.Fence) error
+	waiting chan calls.Fence
 	log     *slog.Logger
 }
 
-// NewReporter returns a Reporter whose send makes [fences.ReportCall].
-func NewReporter(send func(context.Context, fences.Fence) error, log *slog.Logger) *Reporter {
-	return &Reporter{send, make(chan fences.Fence, reportsWaitingMax), log}
+// NewReporter returns a Reporter whose send makes [calls.ReportFenceCall].
+func NewReporter(send func(context.Context, calls.Fence) error, log *slog.Logger) *Reporter {
+	return &Reporter{send, make(chan calls.Fence, reportsWaitingMax), log}
 }
 
 // Report logs a fence on this machine, and queues it for the cluster. It does not block.
-func (r *Reporter) Report(f fences.Fence) {
-	for units := range slices.Chunk(f.Units, fences.UnitsMax) {
+func (r *Reporter) Report(f calls.Fence) {
+	for units := range slices.Chunk(f.Units, calls.FencedUnitsMax) {
 		f.Units = units
 		r.log.Warn("units were fenced", "units", units, "reason", f.Reason())
 		select {
@@ -55,7 +55,7 @@ func (r *Reporter) Run(ctx context.Context) {
 	}
 }
 
-func (r *Reporter) deliver(ctx context.Context, f fences.Fence) (err error) {
+func (r *Reporter) deliver(ctx context.Context, f calls.Fence) (err error) {
 	var pause time.Duration
 	for range reportTries {
 		pause = backoff.Double(pause, time.Second, 30*time.Second)

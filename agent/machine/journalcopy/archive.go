@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -73,11 +73,11 @@ type line struct {
 func OpenArchive(c ArchiveConfig) *Archive {
 	a := &Archive{ArchiveConfig: c, opened: time.Now().Truncate(time.Microsecond), isNew: true,
 		wake: make(chan struct{}, 1), tried: make(chan struct{}), followers: map[*follower]bool{}}
-	changes := eventMatches(journals.Audit)
+	changes := eventMatches(monitorcalls.AuditStream)
 	a.audit = &series{name: "audit", what: "entries of the audit log", matches: changes}
 	a.deployers = &series{name: "deployers", what: "changes by deployers",
 		matches: slices.Concat(changes, []string{"CLUSTERD_ROLE=" + string(pki.Deployer)})}
-	a.events = &series{name: "events", what: "events other than changes", matches: eventMatches(journals.Events)}
+	a.events = &series{name: "events", what: "events other than changes", matches: eventMatches(monitorcalls.EventStream)}
 	for _, s := range a.all() {
 		s.dir = filepath.Join(c.Dir, s.name)
 		if err := s.load(); err != nil {
@@ -117,8 +117,8 @@ func (a *Archive) Add(message string, priority int, fields map[string]string) {
 		now = a.last.Add(time.Microsecond)
 	}
 	a.last = now
-	fields[cursorField] = journals.CursorAt(now)
-	l := a.encode(entry, now, journals.CursorAt(now))
+	fields[cursorField] = monitorcalls.CursorAt(now)
+	l := a.encode(entry, now, monitorcalls.CursorAt(now))
 	a.seriesOf(entry).enqueue(l)
 	for f := range a.followers {
 		f.enqueue(l)
@@ -138,7 +138,7 @@ func (a *Archive) encode(entry map[string]string, at time.Time, cursor string) l
 	entry["__CURSOR"] = cursor
 	entry[timeField] = strconv.FormatInt(at.UnixMicro(), 10)
 	entry["_MACHINE_ID"] = string(a.Machine)
-	entry["_SYSTEMD_UNIT"] = string(journals.Daemon)
+	entry["_SYSTEMD_UNIT"] = string(monitorcalls.DaemonStream)
 	text, _ := json.Marshal(entry) // texts always have a JSON form
 	return line{at, []byte(cutTo(text, archivedBytesMax))}
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/clusterd/clusterd/functional/testutil/needs"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 )
 
 const day = 24 * time.Hour
@@ -76,21 +76,21 @@ func (a *archivist) log(event, role, message string) {
 	}
 	time.Sleep(time.Millisecond)
 	fields["MESSAGE"] = message
-	fields["_SYSTEMD_UNIT"] = string(journals.Daemon)
+	fields["_SYSTEMD_UNIT"] = string(monitorcalls.DaemonStream)
 	fields[timeField] = fmt.Sprint(time.Now().UnixMicro())
-	fields["__CURSOR"] = "s=1;" + journals.CursorAt(time.Now())
+	fields["__CURSOR"] = "s=1;" + monitorcalls.CursorAt(time.Now())
 	a.journal = append(a.journal, fields)
 	time.Sleep(time.Millisecond)
 }
 
 func forEvents(lines int, more ...string) api.JournalRequest {
-	fields := slices.Concat(eventMatches(journals.Audit), eventMatches(journals.Events), more)
+	fields := slices.Concat(eventMatches(monitorcalls.AuditStream), eventMatches(monitorcalls.EventStream), more)
 	return api.JournalRequest{Units: []string{"clusterd.service"}, Control: true, Fields: [][]string{fields}, Lines: lines}
 }
 
 func (a *archivist) messages(r api.JournalRequest) (all []string) {
 	a.Helper()
-	for e, err := range journals.Read(a.Context(), a.Entries, r) {
+	for e, err := range monitorcalls.ReadJournal(a.Context(), a.Entries, r) {
 		if err != nil {
 			a.Fatal(err)
 		}
@@ -153,15 +153,15 @@ func TestArchiveFiltersAsJournalctl(t *testing.T) {
 		r := forEvents(3)
 		r.Reverse = true
 		a.shows(r, "4 3 2")
-		r.Since = journals.Time(times[1])
-		r.Until = journals.Time(times[2])
+		r.Since = monitorcalls.JournalTime(times[1])
+		r.Until = monitorcalls.JournalTime(times[2])
 		a.shows(r, "2 1")
 
 		r = forEvents(-1)
 		r.Follow = true
-		r.After = map[registry.MachineID]string{"a": journals.CursorAt(times[3])}
+		r.After = map[registry.MachineID]string{"a": monitorcalls.CursorAt(times[3])}
 		var followed []string
-		for e := range journals.Read(a.Context(), a.Entries, r) {
+		for e := range monitorcalls.ReadJournal(a.Context(), a.Entries, r) {
 			followed = append(followed, fieldIn(e.JSON, "MESSAGE"))
 			if len(followed) == 2 {
 				break
@@ -197,7 +197,7 @@ func TestFloodsDisplaceOnlyTheirOwnKindAndSaySo(t *testing.T) {
 			t.Error("the last events come with a note about earlier ones")
 		}
 		early := forEvents(-1, "CLUSTERD_UNIT=x<&>")
-		early.Until = journals.Time(began.Add(time.Second))
+		early.Until = monitorcalls.JournalTime(began.Add(time.Second))
 		if got := a.messages(early); len(got) != 2 || !saysCut(got[0]) {
 			t.Errorf("a period that was deleted has %.100q", got)
 		}
@@ -213,20 +213,20 @@ func TestEventsEndWithTheirRetention(t *testing.T) {
 	withArchive(t, t.TempDir(), func(a *archivist) {
 		a.restart()
 		copied := logged{time: time.Now()}.line(1)
-		if _, err := a.Copies.Keep(journals.StoredJournal{Machine: "b"}, entries{journals.Audit: {copied}}); err != nil {
+		if _, err := a.Copies.Keep(monitorcalls.StoredJournal{Machine: "b"}, entries{monitorcalls.AuditStream: {copied}}); err != nil {
 			t.Fatal(err)
 		}
 		a.log("change", "admin", "first")
 		time.Sleep(365 * day)
 		a.log("change", "admin", "second")
 		a.shows(forEvents(-1), "first second")
-		copies, _ := a.Copies.Lines("b", journals.Audit)
+		copies, _ := a.Copies.Lines("b", monitorcalls.AuditStream)
 		time.Sleep(2 * day)
 		a.shows(forEvents(-1), "second")
 		time.Sleep(segmentSpan)
 		a.restart() // the journal still has the first
 		files, _ := filepath.Glob(a.Dir + "/*/*")
-		if left, _ := a.Copies.Lines("b", journals.Audit); len(files) != 1 || len(copies) != 1 || len(left) != 0 {
+		if left, _ := a.Copies.Lines("b", monitorcalls.AuditStream); len(files) != 1 || len(copies) != 1 || len(left) != 0 {
 			t.Errorf("the files are %q; a copy had %d entries, and has %d", files, len(copies), len(left))
 		}
 	})
@@ -290,15 +290,15 @@ func TestALogHostHasAnEventOnceFromJournalAndArchive(t *testing.T) {
 		a.restart()
 		a.log("change", "admin", "once")
 		fromJournal, _ := json.Marshal(a.journal[0])
-		found, err := Journal(a.Entries).last(a.Context(), []journals.Stream{journals.Audit}, time.Time{})
-		if err != nil || len(found[journals.Audit]) != 1 {
+		found, err := Journal(a.Entries).last(a.Context(), []monitorcalls.JournalStream{monitorcalls.AuditStream}, time.Time{})
+		if err != nil || len(found[monitorcalls.AuditStream]) != 1 {
 			t.Fatal(found, err)
 		}
-		found[journals.Audit] = append(found[journals.Audit], shortened(fromJournal))
-		if _, err := a.Copies.Keep(journals.StoredJournal{Machine: "a"}, found); err != nil {
+		found[monitorcalls.AuditStream] = append(found[monitorcalls.AuditStream], shortened(fromJournal))
+		if _, err := a.Copies.Keep(monitorcalls.StoredJournal{Machine: "a"}, found); err != nil {
 			t.Fatal(err)
 		}
-		if lines, _ := a.Copies.Lines("a", journals.Audit); len(lines) != 1 {
+		if lines, _ := a.Copies.Lines("a", monitorcalls.AuditStream); len(lines) != 1 {
 			t.Errorf("the copy has %s", bytes.Join(lines, nil))
 		}
 	})

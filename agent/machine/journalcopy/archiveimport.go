@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -59,18 +59,18 @@ func (a *Archive) importInto(ctx context.Context, s *series) error {
 	if start := time.Now().Add(-a.Retention); start.After(since) {
 		since = start
 	}
-	r := api.JournalRequest{Units: []string{string(journals.Daemon)}, Fields: [][]string{s.matches}, Lines: -1}
+	r := api.JournalRequest{Units: []string{string(monitorcalls.DaemonStream)}, Fields: [][]string{s.matches}, Lines: -1}
 	if since.Unix() > 0 {
-		r.Since = journals.Time(since)
+		r.Since = monitorcalls.JournalTime(since)
 	}
 	var batch []line
-	for e, err := range journals.Read(ctx, a.Journal, r) {
+	for e, err := range monitorcalls.ReadJournal(ctx, a.Journal, r) {
 		if err != nil {
 			return fmt.Errorf("%w: %w", errNoJournal, err)
 		}
 		entry, ownCursor := importedFields(e)
 		if ownCursor != "" {
-			e.Time = journals.TimeOfCursor(ownCursor)
+			e.Time = monitorcalls.TimeOfCursor(ownCursor)
 		}
 		isOfThisRun := ownCursor != "" && !e.Time.Before(a.opened)
 		if isOfThisRun || !e.Time.After(since) || a.seriesOf(entry) != s {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 )
 
 // followerLinesMax is how far a reader of new events may fall behind.
@@ -32,16 +32,16 @@ type selection struct {
 
 // selectionOf returns false for a request that only the journal can answer.
 func selectionOf(r api.JournalRequest) (s selection, ok bool) {
-	since, sinceOK := journals.ParseTime(r.Since)
-	until, untilOK := journals.ParseTime(r.Until)
-	ofDaemon := r.Control && slices.Equal(r.Units, []string{string(journals.Daemon)})
+	since, sinceOK := monitorcalls.ParseTime(r.Since)
+	until, untilOK := monitorcalls.ParseTime(r.Until)
+	ofDaemon := r.Control && slices.Equal(r.Units, []string{string(monitorcalls.DaemonStream)})
 	isPlain := sinceOK && untilOK && r.Priority+r.Grep+r.Boot == "" && len(r.Fields) > 0
 	if !ofDaemon || !isPlain {
 		return s, false
 	}
 	s = selection{since: since, until: until}
 	for _, cursor := range r.After { // there is only this machine's
-		s.since = journals.TimeOfCursor(cursor).Add(time.Microsecond)
+		s.since = monitorcalls.TimeOfCursor(cursor).Add(time.Microsecond)
 	}
 	for _, fields := range r.Fields {
 		byKey := map[string][][]byte{}
@@ -165,8 +165,8 @@ func (a *Archive) gapEntry(wanted selection, unixMicro int64, hostname, what, wh
 			at = wanted.until.Add(time.Microsecond) // a reader that goes on from an entry's time skips what is later
 		}
 		entry, _ := json.Marshal(map[string]string{ // texts always have a JSON form
-			"__CURSOR": journals.CursorAt(at), timeField: strconv.FormatInt(at.UnixMicro(), 10),
-			"_MACHINE_ID": string(a.Machine), "_HOSTNAME": hostname, "MESSAGE": text, journals.GapField: text,
+			"__CURSOR": monitorcalls.CursorAt(at), timeField: strconv.FormatInt(at.UnixMicro(), 10),
+			"_MACHINE_ID": string(a.Machine), "_HOSTNAME": hostname, "MESSAGE": text, monitorcalls.GapField: text,
 			"CLUSTERD_EVENT": registry.EventMachine, "CLUSTERD_MACHINE": string(a.Machine),
 		})
 		yield(line{at, entry}, nil)

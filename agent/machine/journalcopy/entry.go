@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -22,7 +22,7 @@ func copiedFields() []string {
 
 // streamsOf returns the streams that an entry belongs to. Any program can write fields without a
 // leading underscore, so they count only where they do for journalctl --unit.
-func streamsOf(entry []byte) (streams []journals.Stream) {
+func streamsOf(entry []byte) (streams []monitorcalls.JournalStream) {
 	var f struct {
 		PID    string    `json:"_PID"`
 		UID    string    `json:"_UID"`
@@ -42,17 +42,17 @@ func streamsOf(entry []byte) (streams []journals.Stream) {
 	}
 	for _, name := range names {
 		name, _ = name.StandsInFor()
-		if s := journals.Stream(name); s.Valid() && !s.OfEvents() && !slices.Contains(streams, s) {
+		if s := monitorcalls.JournalStream(name); s.Valid() && !s.OfEvents() && !slices.Contains(streams, s) {
 			streams = append(streams, s)
 		}
 	}
 	switch {
-	case journals.Stream(f.Writer) != journals.Daemon || f.Event == "":
+	case monitorcalls.JournalStream(f.Writer) != monitorcalls.DaemonStream || f.Event == "":
 		return streams
 	case f.Event == registry.EventChange:
-		return append(streams, journals.Audit)
+		return append(streams, monitorcalls.AuditStream)
 	}
-	return append(streams, journals.Events)
+	return append(streams, monitorcalls.EventStream)
 }
 
 const cutMark = " [cut]"
@@ -60,10 +60,10 @@ const cutMark = " [cut]"
 // shortened returns an entry as a copy has it. An event gets its cursor in the [Archive], so that
 // a log host which gets it from there and from the journal has it once.
 func shortened(entry []byte) string {
-	if own := fieldIn(entry, cursorField); own != "" && fieldIn(entry, "_SYSTEMD_UNIT") == string(journals.Daemon) {
+	if own := fieldIn(entry, cursorField); own != "" && fieldIn(entry, "_SYSTEMD_UNIT") == string(monitorcalls.DaemonStream) {
 		entry = bytes.Replace(entry, []byte(`"__CURSOR":"`+cursorOf(entry)), []byte(`"__CURSOR":"`+own), 1)
 	}
-	return cutTo(entry, journals.EntryBytesMax)
+	return cutTo(entry, monitorcalls.EntryBytesMax)
 }
 
 // cutTo returns an entry whose longest fields are cut until it has at most bytesMax.

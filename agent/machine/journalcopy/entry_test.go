@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -43,7 +43,7 @@ func TestLongEntriesAreCut(t *testing.T) {
 			var got struct{ Message string }
 			short := []byte(shortened([]byte(entry + "}")))
 			_ = json.Unmarshal(short, &got)
-			if len(short) > journals.EntryBytesMax || cursorOf(short) != "c" || !strings.HasSuffix(got.Message, cutMark) {
+			if len(short) > monitorcalls.EntryBytesMax || cursorOf(short) != "c" || !strings.HasSuffix(got.Message, cutMark) {
 				t.Errorf("%.20s in %d fields: %d bytes: %.200s", value, len(long), len(short), short)
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 )
 
 // ExpireEvents deletes the copied events from before a time. clusterd's own lines include events.
@@ -19,7 +19,7 @@ func (s *Store) ExpireEvents(before time.Time) error {
 		return bad != nil || e.Time.Before(before)
 	}
 	for _, c := range s.copies {
-		for _, stream := range []journals.Stream{journals.Audit, journals.Events, journals.Daemon} {
+		for _, stream := range []monitorcalls.JournalStream{monitorcalls.AuditStream, monitorcalls.EventStream, monitorcalls.DaemonStream} {
 			lines, failed := s.Lines(c.Machine, stream)
 			if len(lines) > 0 && isOld(lines[len(lines)-1]) {
 				failed = s.rewrite(c.file(stream), slices.DeleteFunc(lines, isOld))

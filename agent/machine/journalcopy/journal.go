@@ -12,14 +12,14 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 )
 
 // Journal writes entries of this machine's journal, a line of JSON each.
 type Journal func(context.Context, api.JournalRequest, io.Writer) error
 
 // entries has those of some streams, the oldest first.
-type entries = map[journals.Stream][]string
+type entries = map[monitorcalls.JournalStream][]string
 
 // position is that of an entry in the journal; zero: before the first one.
 type position struct {
@@ -30,7 +30,7 @@ type position struct {
 // read passes on entries until more returns false.
 func (j Journal) read(ctx context.Context, r api.JournalRequest, more func(api.JournalEntry) bool) error {
 	r.Show = copiedFields()
-	for e, err := range journals.Read(ctx, j, r) {
+	for e, err := range monitorcalls.ReadJournal(ctx, j, r) {
 		if err != nil || !more(e) {
 			return err
 		}
@@ -74,9 +74,9 @@ const surplusMax = 200
 
 // last returns the last entries since a time, of one of the [groups]. It reads backwards, and
 // asks again without the streams that are full: the cost does not depend on how much a unit writes.
-func (j Journal) last(ctx context.Context, group []journals.Stream, since time.Time) (entries, error) {
+func (j Journal) last(ctx context.Context, group []monitorcalls.JournalStream, since time.Time) (entries, error) {
 	found := entries{}
-	full := func(s journals.Stream) bool { return len(found[s]) == s.Kept() }
+	full := func(s monitorcalls.JournalStream) bool { return len(found[s]) == s.Kept() }
 	for open := slices.Clone(group); len(open) > 0; open = slices.DeleteFunc(open, full) {
 		for _, s := range open {
 			delete(found, s)
@@ -111,11 +111,11 @@ func (j Journal) last(ctx context.Context, group []journals.Stream, since time.T
 const groupMax = 32
 
 // groups divides streams into those that one request can ask for, events first.
-func groups(streams []journals.Stream) (all [][]journals.Stream) {
-	var units []journals.Stream
+func groups(streams []monitorcalls.JournalStream) (all [][]monitorcalls.JournalStream) {
+	var units []monitorcalls.JournalStream
 	for _, s := range slices.Sorted(slices.Values(streams)) {
 		if s.OfEvents() {
-			all = append(all, []journals.Stream{s})
+			all = append(all, []monitorcalls.JournalStream{s})
 		} else {
 			units = append(units, s)
 		}
@@ -124,10 +124,10 @@ func groups(streams []journals.Stream) (all [][]journals.Stream) {
 }
 
 // backwards asks for the entries of a group, the newest first.
-func backwards(group []journals.Stream, since time.Time) api.JournalRequest {
+func backwards(group []monitorcalls.JournalStream, since time.Time) api.JournalRequest {
 	r := api.JournalRequest{Lines: -1, Reverse: true}
 	if !since.IsZero() {
-		r.Since = journals.Time(since)
+		r.Since = monitorcalls.JournalTime(since)
 	}
 	if !group[0].OfEvents() {
 		for _, s := range group {
@@ -136,10 +136,10 @@ func backwards(group []journals.Stream, since time.Time) api.JournalRequest {
 		return r
 	}
 	if !since.IsZero() {
-		r.Since = journals.Time(since.Add(-journalDelayMax))
+		r.Since = monitorcalls.JournalTime(since.Add(-journalDelayMax))
 	}
 	r.Control = true // an [Archive] answers that
-	r.Units = []string{string(journals.Daemon)}
+	r.Units = []string{string(monitorcalls.DaemonStream)}
 	r.Fields = [][]string{eventMatches(group[0])}
 	return r
 }
@@ -148,9 +148,9 @@ func backwards(group []journals.Stream, since time.Time) api.JournalRequest {
 const journalDelayMax = time.Second
 
 // eventMatches are the fields of which each entry of a stream of events has one.
-func eventMatches(stream journals.Stream) (kinds []string) {
+func eventMatches(stream monitorcalls.JournalStream) (kinds []string) {
 	for _, kind := range registry.Events() {
-		if (kind == registry.EventChange) == (stream == journals.Audit) {
+		if (kind == registry.EventChange) == (stream == monitorcalls.AuditStream) {
 			kinds = append(kinds, "CLUSTERD_EVENT="+kind)
 		}
 	}

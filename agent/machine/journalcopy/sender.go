@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -47,32 +47,32 @@ type Config struct {
 	// Neither may use the network.
 	Alone func() bool
 	Boot  func(registry.MachineID) string
-	// LogHosts and Send make [journals.LogHostsCall] and [journals.KeepCall].
-	LogHosts func(context.Context) (journals.LogHosts, error)
-	Send     func(context.Context, journals.LogHost, journals.Batch) (journals.Receipt, error)
+	// LogHosts and Send make [monitorcalls.LogHostsCall] and [monitorcalls.KeepJournalCall].
+	LogHosts func(context.Context) (monitorcalls.LogHosts, error)
+	Send     func(context.Context, monitorcalls.LogHost, monitorcalls.JournalBatch) (monitorcalls.JournalReceipt, error)
 	Log      *slog.Logger
 }
 
 // Sender keeps a copy of this machine's last lines on another machine.
 type Sender struct {
 	Config
-	candidates  []journals.LogHost // the last ones named; they serve while no control machine answers
-	logHost     journals.LogHost   // zero: none
-	logHostBoot string             // Config.Boot of the log host when it was chosen
-	review      time.Time          // when to choose again
-	pause       time.Duration      // before the last search; 0 after a round that succeeded
+	candidates  []monitorcalls.LogHost // the last ones named; they serve while no control machine answers
+	logHost     monitorcalls.LogHost   // zero: none
+	logHostBoot string                 // Config.Boot of the log host when it was chosen
+	review      time.Time              // when to choose again
+	pause       time.Duration          // before the last search; 0 after a round that succeeded
 	sent        progress
 }
 
 // progress is what one log host has got during one run of its clusterd.
 type progress struct {
 	machine registry.MachineID
-	receipt journals.Receipt
+	receipt monitorcalls.JournalReceipt
 	stamp   string   // of the journal, before it was last read
 	end     position // all new entries up to here were sent
 	// filled has the streams of the last round, and whether their earlier lines were sent; nil
 	// before the first round.
-	filled map[journals.Stream]bool
+	filled map[monitorcalls.JournalStream]bool
 }
 
 // Run sends until ctx ends. While the journal does not change, it starts no program and sends no lines.
@@ -106,7 +106,7 @@ func (s *Sender) round(ctx context.Context) (err error) {
 	}
 	if err != nil || s.logHost.Machine == "" {
 		s.pause = backoff.Double(s.pause, time.Second, retryMax)
-		s.logHost, s.review = journals.LogHost{}, time.Now().Add(s.pause)
+		s.logHost, s.review = monitorcalls.LogHost{}, time.Now().Add(s.pause)
 		return err
 	}
 	s.pause = 0
@@ -137,7 +137,7 @@ func (s *Sender) chooseLogHost(ctx context.Context) error {
 		s.review = time.Now().Add(backoff.Jitter(reviewEach))
 		return nil
 	}
-	s.logHost = journals.LogHost{}
+	s.logHost = monitorcalls.LogHost{}
 	return failed
 }
 
@@ -153,12 +153,12 @@ func (s *Sender) update(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	filled := make(map[journals.Stream]bool, len(streams))
+	filled := make(map[monitorcalls.JournalStream]bool, len(streams))
 	for _, stream := range streams {
 		filled[stream] = s.sent.filled[stream]
 	}
 	s.sent.stamp, s.sent.end, s.sent.filled = stamp, end, filled
-	lacking := groups(slices.DeleteFunc(streams, func(stream journals.Stream) bool { return filled[stream] }))
+	lacking := groups(slices.DeleteFunc(streams, func(stream monitorcalls.JournalStream) bool { return filled[stream] }))
 	for _, group := range lacking[:min(len(lacking), fillGroupsMax)] {
 		if err := s.sendLast(ctx, group, time.Time{}); err != nil {
 			return err
@@ -170,11 +170,11 @@ func (s *Sender) update(ctx context.Context) (err error) {
 	return nil
 }
 
-func (s *Sender) streams() []journals.Stream {
-	streams := []journals.Stream{journals.Audit, journals.Events, journals.Daemon}
+func (s *Sender) streams() []monitorcalls.JournalStream {
+	streams := []monitorcalls.JournalStream{monitorcalls.AuditStream, monitorcalls.EventStream, monitorcalls.DaemonStream}
 	for _, name := range s.Units() {
 		if name, _ = name.StandsInFor(); name.Type() != "slice" { // a slice's lines are those of its units
-			streams = append(streams, journals.Stream(name))
+			streams = append(streams, monitorcalls.JournalStream(name))
 		}
 	}
 	return streams
@@ -185,7 +185,7 @@ func (s *Sender) sendNew(ctx context.Context) (position, error) {
 	streams := s.sent.filled
 	found, end, err := s.Journal.after(ctx, s.sent.end, scanMin+scanPerStream*len(streams))
 	if err == nil && found != nil {
-		maps.DeleteFunc(found, func(stream journals.Stream, _ []string) bool { _, ours := streams[stream]; return !ours })
+		maps.DeleteFunc(found, func(stream monitorcalls.JournalStream, _ []string) bool { _, ours := streams[stream]; return !ours })
 		return end, s.send(ctx, found)
 	}
 	// There are too many entries, or the cursor is no longer valid.
@@ -204,7 +204,7 @@ func (s *Sender) sendNew(ctx context.Context) (position, error) {
 	return end, nil
 }
 
-func (s *Sender) sendLast(ctx context.Context, group []journals.Stream, since time.Time) error {
+func (s *Sender) sendLast(ctx context.Context, group []monitorcalls.JournalStream, since time.Time) error {
 	found, err := s.Journal.last(ctx, group, since)
 	if err != nil {
 		return err
@@ -240,10 +240,10 @@ func batches(found entries) (all []entries) {
 	return all
 }
 
-func (s *Sender) call(ctx context.Context, batch entries) (journals.Receipt, error) {
+func (s *Sender) call(ctx context.Context, batch entries) (monitorcalls.JournalReceipt, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()
-	receipt, err := s.Send(ctx, s.logHost, journals.Batch{Hostname: s.Hostname, Entries: batch})
+	receipt, err := s.Send(ctx, s.logHost, monitorcalls.JournalBatch{Hostname: s.Hostname, Entries: batch})
 	if err != nil {
 		err = fmt.Errorf("machine %s: %w", s.logHost.Machine.Short(), err)
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -51,12 +51,12 @@ func inWorld(t *testing.T, test func(w *world)) {
 			Control: func() bool { return false },
 			Alone:   func() bool { defer w.lock()(); return len(w.boots) == 0 },
 			Boot:    func(m registry.MachineID) string { defer w.lock()(); return w.boots[m] },
-			LogHosts: func(context.Context) (journals.LogHosts, error) {
+			LogHosts: func(context.Context) (monitorcalls.LogHosts, error) {
 				defer w.lock()()
 				if w.noControl != nil {
-					return journals.LogHosts{}, w.noControl
+					return monitorcalls.LogHosts{}, w.noControl
 				}
-				return journals.LogHosts{LogHosts: []journals.LogHost{{Machine: "b"}, {Machine: "c"}}}, nil
+				return monitorcalls.LogHosts{LogHosts: []monitorcalls.LogHost{{Machine: "b"}, {Machine: "c"}}}, nil
 			},
 		}}
 		defer w.lock()()
@@ -76,15 +76,15 @@ func (w *world) wait(d time.Duration) {
 	w.mu.Lock()
 }
 
-func (w *world) send(_ context.Context, k journals.LogHost, b journals.Batch) (journals.Receipt, error) {
+func (w *world) send(_ context.Context, k monitorcalls.LogHost, b monitorcalls.JournalBatch) (monitorcalls.JournalReceipt, error) {
 	defer w.lock()()
 	if err := w.refuses[k.Machine]; err != nil {
-		return journals.Receipt{}, err
+		return monitorcalls.JournalReceipt{}, err
 	}
 	for _, lines := range b.Entries {
 		w.sent += len(lines)
 	}
-	return w.stores[k.Machine].Keep(journals.StoredJournal{Machine: "a", Hostname: b.Hostname}, b.Entries)
+	return w.stores[k.Machine].Keep(monitorcalls.StoredJournal{Machine: "a", Hostname: b.Hostname}, b.Entries)
 }
 
 // entries answers as journalctl does. An entry's cursor is its number.
@@ -128,7 +128,7 @@ func (w *world) writes(name, event string, first, last int) {
 }
 
 // summary has the messages of a stream, which are numbers, as ranges.
-func summary(t *testing.T, s *Store, m registry.MachineID, stream journals.Stream) string {
+func summary(t *testing.T, s *Store, m registry.MachineID, stream monitorcalls.JournalStream) string {
 	lines, err := s.Lines(m, stream)
 	if err != nil {
 		t.Fatal(err)
@@ -150,7 +150,7 @@ func summary(t *testing.T, s *Store, m registry.MachineID, stream journals.Strea
 	return strings.Join(ranges, " ")
 }
 
-func (w *world) has(logHost registry.MachineID, stream journals.Stream, want string) {
+func (w *world) has(logHost registry.MachineID, stream monitorcalls.JournalStream, want string) {
 	w.Helper()
 	if got := summary(w.T, w.stores[logHost], "a", stream); got != want {
 		w.Errorf("%s has of %s: %q, want %q", logHost, stream, got, want)
@@ -170,9 +170,9 @@ func TestEarlierAndNewLinesAreCopiedAndThenNothing(t *testing.T) {
 		w.writes("ssh.service", "", 1, 2)
 		w.wait(promised)
 		w.has("b", "web.service", "103-302")
-		w.has("b", journals.Audit, "1-2 301-301")
-		w.has("b", journals.Events, "3-300")
-		w.has("b", journals.Daemon, "102-301")
+		w.has("b", monitorcalls.AuditStream, "1-2 301-301")
+		w.has("b", monitorcalls.EventStream, "3-300")
+		w.has("b", monitorcalls.DaemonStream, "102-301")
 		w.has("b", "ssh.service", "")
 		w.has("c", "web.service", "")
 		w.runs, w.sent = 0, 0
@@ -192,7 +192,7 @@ func TestAChattyUnitHidesNoOtherAndIsNotReadWhole(t *testing.T) {
 		w.wait(promised)
 		w.has("b", "web.service", "19801-20000")
 		w.has("b", "db.service", "1-1")
-		w.has("b", journals.Audit, "1-1")
+		w.has("b", monitorcalls.AuditStream, "1-1")
 		if w.read > 1100 || w.sent > 203 {
 			t.Errorf("%d entries were read, and %d sent", w.read, w.sent)
 		}
@@ -211,7 +211,7 @@ func TestUnitsComeAndGo(t *testing.T) {
 		w.wait(promised)
 		w.has("b", "web.service", "1-2")
 		for _, name := range w.units {
-			w.has("b", journals.Stream(name), "1-1")
+			w.has("b", monitorcalls.JournalStream(name), "1-1")
 		}
 	})
 }

@@ -19,7 +19,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
@@ -38,7 +38,7 @@ const (
 
 // Store has the copies that this machine keeps: a directory for each machine, and in it a file of
 // JSON lines for each stream. A file is appended to, and trimmed when its size has doubled. Nothing
-// is synced; see [journals.Receipt]. It is safe for concurrent use.
+// is synced; see [monitorcalls.JournalReceipt]. It is safe for concurrent use.
 type Store struct {
 	dir, run                   string
 	copyMax, storeMax, freeMin int64
@@ -49,14 +49,14 @@ type Store struct {
 }
 
 type machineCopy struct {
-	journals.StoredJournal
-	files map[journals.Stream]*streamFile
+	monitorcalls.StoredJournal
+	files map[monitorcalls.JournalStream]*streamFile
 	bytes int64
 }
 
 type streamFile struct {
 	of             *machineCopy
-	stream         journals.Stream
+	stream         monitorcalls.JournalStream
 	bytes, trimmed int64 // now, and after it was last trimmed
 	written        time.Time
 }
@@ -67,37 +67,39 @@ func NewStore(dir string) *Store {
 }
 
 // Keep adds entries to a machine's copy. It fails if the disk is nearly full, also without entries.
-func (s *Store) Keep(from journals.StoredJournal, batch map[journals.Stream][]string) (journals.Receipt, error) {
+func (s *Store) Keep(from monitorcalls.StoredJournal, batch map[monitorcalls.JournalStream][]string) (monitorcalls.JournalReceipt, error) {
 	if err := checkBatch(from, batch); err != nil {
-		return journals.Receipt{}, err
+		return monitorcalls.JournalReceipt{}, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.keep(from, batch); err != nil {
-		return journals.Receipt{}, fmt.Errorf("keep the last lines of %s: %w", from.Hostname, err)
+		return monitorcalls.JournalReceipt{}, fmt.Errorf("keep the last lines of %s: %w", from.Hostname, err)
 	}
-	return journals.Receipt{Run: s.run}, nil
+	return monitorcalls.JournalReceipt{Run: s.run}, nil
 }
 
 func isFileName(m registry.MachineID) bool { return m != "" && !strings.ContainsAny(string(m), "./") }
 
-func checkBatch(from journals.StoredJournal, batch entries) error {
+func checkBatch(from monitorcalls.StoredJournal, batch entries) error {
 	if !isFileName(from.Machine) || len(from.Hostname) > hostnameBytesMax {
 		return api.BadRequest("keep lines: the machine's id or host name is not valid")
 	}
-	malformed := func(line string) bool { return len(line) > journals.EntryBytesMax || strings.Contains(line, "\n") }
+	malformed := func(line string) bool {
+		return len(line) > monitorcalls.EntryBytesMax || strings.Contains(line, "\n")
+	}
 	for stream, lines := range batch {
 		if !stream.Valid() {
 			return api.BadRequest("keep lines: %.80q is not a unit's name", stream)
 		}
 		if len(lines) > stream.Kept() || slices.ContainsFunc(lines, malformed) {
-			return api.BadRequest("keep lines of %s: send at most %d entries, each a line of at most %d bytes", stream, stream.Kept(), journals.EntryBytesMax)
+			return api.BadRequest("keep lines of %s: send at most %d entries, each a line of at most %d bytes", stream, stream.Kept(), monitorcalls.EntryBytesMax)
 		}
 	}
 	return nil
 }
 
-func (s *Store) keep(from journals.StoredJournal, batch entries) error {
+func (s *Store) keep(from monitorcalls.StoredJournal, batch entries) error {
 	if err := cmp.Or(s.load(), s.checkSpace()); err != nil || len(batch) == 0 {
 		return err
 	}
@@ -149,7 +151,7 @@ func (s *Store) load() error {
 			_ = json.Unmarshal(text, &c.StoredJournal) // if it is damaged, the next batch replaces it
 			c.Machine = registry.MachineID(machine)
 		} else if info, err := os.Stat(s.path(c.Machine, name)); err == nil {
-			s.resize(c.file(journals.Stream(name)), info.Size()+blockBytes, info.ModTime())
+			s.resize(c.file(monitorcalls.JournalStream(name)), info.Size()+blockBytes, info.ModTime())
 		}
 	}
 	return nil
@@ -157,12 +159,12 @@ func (s *Store) load() error {
 
 func (s *Store) copyOf(m registry.MachineID) *machineCopy {
 	if s.copies[m] == nil {
-		s.copies[m] = &machineCopy{StoredJournal: journals.StoredJournal{Machine: m}, files: map[journals.Stream]*streamFile{}}
+		s.copies[m] = &machineCopy{StoredJournal: monitorcalls.StoredJournal{Machine: m}, files: map[monitorcalls.JournalStream]*streamFile{}}
 	}
 	return s.copies[m]
 }
 
-func (c *machineCopy) file(stream journals.Stream) *streamFile {
+func (c *machineCopy) file(stream monitorcalls.JournalStream) *streamFile {
 	if c.files[stream] == nil {
 		c.files[stream] = &streamFile{of: c, stream: stream}
 	}
@@ -180,7 +182,7 @@ func (s *Store) path(m registry.MachineID, name string) string {
 }
 
 // describe saves whose copy c is. The events of a former control machine stay valid.
-func (s *Store) describe(c *machineCopy, from journals.StoredJournal) error {
+func (s *Store) describe(c *machineCopy, from monitorcalls.StoredJournal) error {
 	from.Control = from.Control || c.Control
 	path := s.path(c.Machine, aboutFile)
 	if _, err := os.Stat(path); err == nil && from == c.StoredJournal {
@@ -194,7 +196,7 @@ func (s *Store) describe(c *machineCopy, from journals.StoredJournal) error {
 	return err
 }
 
-func (s *Store) add(c *machineCopy, stream journals.Stream, lines []string) error {
+func (s *Store) add(c *machineCopy, stream monitorcalls.JournalStream, lines []string) error {
 	f, path := c.file(stream), s.path(c.Machine, string(stream))
 	out, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
@@ -272,11 +274,11 @@ func (s *Store) free(bytes int64, among ...*machineCopy) error {
 }
 
 // List returns the copies, by machine.
-func (s *Store) List() ([]journals.StoredJournal, error) {
+func (s *Store) List() ([]monitorcalls.StoredJournal, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.load()
-	all := []journals.StoredJournal{}
+	all := []monitorcalls.StoredJournal{}
 	for _, m := range slices.Sorted(maps.Keys(s.copies)) {
 		all = append(all, s.copies[m].StoredJournal)
 	}
@@ -285,7 +287,7 @@ func (s *Store) List() ([]journals.StoredJournal, error) {
 
 // Lines returns the entries of a stream, the newest first; none if there is no such stream. After
 // a power cut, some may not be valid JSON.
-func (s *Store) Lines(m registry.MachineID, stream journals.Stream) (lines [][]byte, err error) {
+func (s *Store) Lines(m registry.MachineID, stream monitorcalls.JournalStream) (lines [][]byte, err error) {
 	if !isFileName(m) || !stream.Valid() {
 		return nil, nil
 	}

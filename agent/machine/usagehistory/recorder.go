@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/calls/usage"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -67,7 +67,7 @@ func (r *Recorder) Run(ctx context.Context) {
 	for {
 		var expired <-chan time.Time
 		if r.expire() > 0 {
-			expired = time.After(usage.Kept + fineEach)
+			expired = time.After(monitorcalls.UsageKept + fineEach)
 		}
 		select {
 		case <-ctx.Done():
@@ -170,21 +170,21 @@ func (r *Recorder) dropLongestStopped() bool {
 func (r *Recorder) expire() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	oldest := seconds(time.Since(r.made) - usage.Kept)
+	oldest := seconds(time.Since(r.made) - monitorcalls.UsageKept)
 	maps.DeleteFunc(r.series, func(_ unit.Name, s *series) bool { return s.end < oldest })
 	return len(r.series)
 }
 
 // Past returns the series that q selects, by name.
-func (r *Recorder) Past(q usage.Query) usage.Past {
+func (r *Recorder) Past(q monitorcalls.UsageQuery) monitorcalls.UsageHistory {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
 	age := now.Sub(r.made)
-	from := seconds(age - min(q.Since, usage.Kept))
+	from := seconds(age - min(q.Since, monitorcalls.UsageKept))
 	wanted := func(name unit.Name) bool { return selects(q, name) }
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(r.series)), func(name unit.Name) bool { return r.series[name].end <= from || !wanted(name) })
-	past := usage.Past{Series: []usage.Series{}}
+	past := monitorcalls.UsageHistory{Series: []monitorcalls.UsageSeries{}}
 	if r.failure != nil {
 		past.Missing = append(past.Missing, fmt.Sprintf("it takes no samples: %v", r.failure))
 	}
@@ -200,9 +200,9 @@ func (r *Recorder) Past(q usage.Query) usage.Past {
 		points := slices.DeleteFunc(slices.Concat(r.series[name].coarse, r.series[name].fine), func(p point) bool {
 			return p.end <= from || limited && p.begin < seconds(age-owned+time.Second-1)
 		})
-		s := usage.Series{Unit: name}
+		s := monitorcalls.UsageSeries{Unit: name}
 		for _, p := range thin(points, min(q.SamplesEach, q.SamplesTotal/len(names))) {
-			s.Samples = append(s.Samples, usage.Sample{
+			s.Samples = append(s.Samples, monitorcalls.UsageSample{
 				Time: now.Add(time.Duration(p.end)*time.Second - age).Round(time.Second).UTC(),
 				Span: time.Duration(float64(p.ran) * float64(time.Second)).Round(time.Millisecond),
 				CPUs: float64(p.cpus), CPUsPeak: float64(p.cpusPeak), Memory: uint64(p.memoryPeak), MemoryMean: uint64(p.memory),
@@ -215,7 +215,7 @@ func (r *Recorder) Past(q usage.Query) usage.Past {
 	return past
 }
 
-func selects(q usage.Query, name unit.Name) bool {
+func selects(q monitorcalls.UsageQuery, name unit.Name) bool {
 	if _, owned := q.Owned[name]; len(q.Owned) > 0 && !owned {
 		return false
 	}

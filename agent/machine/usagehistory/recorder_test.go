@@ -12,7 +12,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/clusterd/clusterd/registry/calls/usage"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -37,10 +37,12 @@ func pass(d time.Duration) {
 	synctest.Wait()
 }
 
-func all() usage.Query { return usage.Query{Since: usage.Kept, SamplesEach: 1e6, SamplesTotal: 1e6} }
+func all() monitorcalls.UsageQuery {
+	return monitorcalls.UsageQuery{Since: monitorcalls.UsageKept, SamplesEach: 1e6, SamplesTotal: 1e6}
+}
 
 // describe gives each sample as span, CPUs and memory.
-func describe(past usage.Past) string {
+func describe(past monitorcalls.UsageHistory) string {
 	var words []string
 	for _, series := range past.Series {
 		words = append(words, string(series.Unit))
@@ -120,7 +122,7 @@ func TestADayFitsAndKeepsMeansAndPeaks(t *testing.T) {
 		q := all()
 		q.SamplesEach = 1
 		day := r.Past(q).Series[0].Samples[0]
-		if (day.Span-usage.Kept).Abs() > coarseEach || math.Abs(day.CPUs-0.25) > 0.001 || day.CPUsPeak != 1.25 || day.Memory != 99_940 || day.MemoryMean != 1011 {
+		if (day.Span-monitorcalls.UsageKept).Abs() > coarseEach || math.Abs(day.CPUs-0.25) > 0.001 || day.CPUsPeak != 1.25 || day.Memory != 99_940 || day.MemoryMean != 1011 {
 			t.Errorf("the day: %+v", day)
 		}
 		q.Since = time.Hour
@@ -158,12 +160,14 @@ func TestQuerySelects(t *testing.T) {
 			return readings{"a": {1, now, 1}, "b": {2, 0, 2}}, nil
 		})
 		pass(40 * time.Second)
-		for want, change := range map[string]func(*usage.Query){
-			"b 10s/0.00/2":              func(q *usage.Query) { q.Since, q.Globs = 5*time.Second, []string{"[b-z]*"} },
-			"a 10s/1.00/1":              func(q *usage.Query) { q.Owned = map[unit.Name]time.Duration{"a": 19500 * time.Millisecond} },
-			"a 30s/1.00/1 b 30s/0.00/2": func(q *usage.Query) { q.SamplesTotal = 3 },
-			"a 30s/1.00/1 only 1 of its 2 units are listed; name fewer units": func(q *usage.Query) { q.SamplesTotal = 1 },
-			"": func(q *usage.Query) { q.Owned = map[unit.Name]time.Duration{"a": time.Second} },
+		for want, change := range map[string]func(*monitorcalls.UsageQuery){
+			"b 10s/0.00/2": func(q *monitorcalls.UsageQuery) { q.Since, q.Globs = 5*time.Second, []string{"[b-z]*"} },
+			"a 10s/1.00/1": func(q *monitorcalls.UsageQuery) {
+				q.Owned = map[unit.Name]time.Duration{"a": 19500 * time.Millisecond}
+			},
+			"a 30s/1.00/1 b 30s/0.00/2":                                       func(q *monitorcalls.UsageQuery) { q.SamplesTotal = 3 },
+			"a 30s/1.00/1 only 1 of its 2 units are listed; name fewer units": func(q *monitorcalls.UsageQuery) { q.SamplesTotal = 1 },
+			"": func(q *monitorcalls.UsageQuery) { q.Owned = map[unit.Name]time.Duration{"a": time.Second} },
 		} {
 			q := all()
 			if change(&q); describe(r.Past(q)) != want {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/calls/usage"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 )
 
 const (
@@ -13,7 +13,7 @@ const (
 	coarseEach = 5 * time.Minute
 
 	fineMax   = int(fineKept / fineEach)
-	coarseMax = int((usage.Kept-fineKept)/coarseEach) + 2 // the first and the last are partial
+	coarseMax = int((monitorcalls.UsageKept-fineKept)/coarseEach) + 2 // the first and the last are partial
 )
 
 // point is a sample in 28 bytes.

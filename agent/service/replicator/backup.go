@@ -17,7 +17,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/setbackup"
+	"github.com/clusterd/clusterd/registry/volume/setbackup"
 )
 
 // historyFile has a random name that all backups of a volume carry. It is replicated with the

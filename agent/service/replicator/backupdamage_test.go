@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/functional/testutil/needs"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 //test:slow it runs the real restic
@@ -49,7 +49,7 @@ func TestRepositoryThatIsDamagedFailsBackupsUntilItIsRepaired(t *testing.T) {
 			return err
 		}
 		restore := func() error {
-			return d.unpack(r.a.ctx, repo, volumeop.Backup{Volume: "wal", Of: "wal", ID: good}, r.TempDir(), func(int64) {})
+			return d.unpack(r.a.ctx, repo, volumecalls.Backup{Volume: "wal", Of: "wal", ID: good}, r.TempDir(), func(int64) {})
 		}
 		namesDamage := func(step string, err error) {
 			r.Logf("%s: %v", step, err)

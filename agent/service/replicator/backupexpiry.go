@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/setbackup"
+	"github.com/clusterd/clusterd/registry/volume/setbackup"
 	"github.com/clusterd/clusterd/unit"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/registry/volume/repository"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 

@@ -8,20 +8,19 @@ import (
 
 	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
-	"github.com/clusterd/clusterd/registry/calls/credential"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 )
 
 // listBackups runs in this service, because clusterd's sandbox has another view of directories. It
 // needs no pool.
-func (k *replicator) listBackups(ctx context.Context, in backuplist.Repository) (list backuplist.List, err error) {
+func (k *replicator) listBackups(ctx context.Context, in backupcalls.Repository) (list backupcalls.List, err error) {
 	repo, err := restic.Parse(in.Secret)
 	if err != nil {
 		return list, api.Conflict("%v", err)
 	}
 	repo.CacheDir, repo.Urgent = k.listCacheDir(), true
-	silence := fmt.Errorf("%w; check its address, and try again", errNoAnswerIn(backuplist.ListMax))
-	ctx, cancel := context.WithTimeoutCause(ctx, backuplist.ListMax, silence)
+	silence := fmt.Errorf("%w; check its address, and try again", errNoAnswerIn(backupcalls.ListMax))
+	ctx, cancel := context.WithTimeoutCause(ctx, backupcalls.ListMax, silence)
 	defer cancel()
 	all, err := repo.Snapshots(ctx, "")
 	if err != nil {
@@ -29,7 +28,7 @@ func (k *replicator) listBackups(ctx context.Context, in backuplist.Repository) 
 	}
 	for _, s := range all {
 		size, _ := s.Size() // 0 for a snapshot without a size
-		list.Backups = append(list.Backups, backuplist.Backup{
+		list.Backups = append(list.Backups, backupcalls.Backup{
 			Volume: s.Volume(), ID: s.ID, Time: s.Time, Instant: s.Instant(), Bytes: size, Cluster: s.Cluster(), History: s.History(), Tags: s.Tags,
 		})
 	}
@@ -37,16 +36,16 @@ func (k *replicator) listBackups(ctx context.Context, in backuplist.Repository) 
 }
 
 // tryRepository runs in this service for the same reason.
-func tryRepository(r *http.Request, in backuplist.Repository) (credential.Result, error) {
+func tryRepository(r *http.Request, in backupcalls.Repository) (backupcalls.CredentialResult, error) {
 	repo, err := restic.Parse(in.Secret)
 	if err == nil {
 		repo.Urgent = true
-		err = repo.Try(r.Context(), credential.ServiceWait)
+		err = repo.Try(r.Context(), backupcalls.ServiceWait)
 	}
 	if errors.Is(err, restic.ErrNoBucket) {
-		return credential.Result{NoBucket: true}, nil
+		return backupcalls.CredentialResult{NoBucket: true}, nil
 	}
-	return credential.ResultOf(err), nil
+	return backupcalls.CredentialResultOf(err), nil
 }
 
 // listCacheDir is restic's cache for lists of backups. It is outside the pool.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/registry/volume/repository"
 )
 
 func TestWhoContinuesASeries(t *testing.T) {

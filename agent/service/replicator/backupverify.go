@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/agent/volume/restic"
-	"github.com/clusterd/clusterd/registry/calls/verification"
+	"github.com/clusterd/clusterd/registry/volume/verification"
 )
 
 // verifyMax ends a read that hangs, which would hold up the cluster's other repositories.

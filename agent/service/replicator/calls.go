@@ -12,13 +12,11 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
-	"github.com/clusterd/clusterd/registry/calls/credential"
-	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/setbackup"
-	"github.com/clusterd/clusterd/registry/calls/verification"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
+	"github.com/clusterd/clusterd/registry/volume/setbackup"
+	"github.com/clusterd/clusterd/registry/volume/verification"
 )
 
 // serveCalls answers the calls that clusterd passes on, until ctx ends. clusterd has checked the
@@ -40,21 +38,21 @@ func (k *replicator) callRoutes() http.Handler {
 	handle(k, routes, calls.LocalRestoreCall, (*dataset).restoreForCaller)
 	handle(k, routes, calls.LocalDeleteKeptCall, (*dataset).deleteKept)
 	handle(k, routes, calls.LocalScrubCall, (*dataset).scrubForCaller)
-	handle(k, routes, volumeop.LocalRevertCall, (*dataset).revertForCaller)
-	handle(k, routes, volumeop.LocalDownloadCall, (*dataset).downloadForCaller)
-	handle(k, routes, volumeop.LocalSwapCall, (*dataset).swapForCaller)
+	handle(k, routes, volumecalls.LocalRevertCall, (*dataset).revertForCaller)
+	handle(k, routes, volumecalls.LocalDownloadCall, (*dataset).downloadForCaller)
+	handle(k, routes, volumecalls.LocalSwapCall, (*dataset).swapForCaller)
 	handle(k, routes, calls.LocalBackUpCall, (*dataset).backUpForCaller)
 	handle(k, routes, calls.LocalRestoreBackupCall, (*dataset).restoreBackupForCaller)
 	handle(k, routes, calls.LocalCheckBackupCall, (*dataset).checkForCaller)
-	handle(k, routes, lastbackup.LocalCall, (*dataset).backUpLastForCaller)
+	handle(k, routes, volumecalls.LocalLastBackupCall, (*dataset).backUpLastForCaller)
 	handle(k, routes, setbackup.LocalOfferCall, (*dataset).offerForSet)
 	handle(k, routes, setbackup.LocalTakeCall, (*dataset).takeForSet)
 	handle(k, routes, setbackup.LocalSendCall, (*dataset).sendForSet)
-	bind(routes, backuplist.LocalCall, func(r *http.Request, in backuplist.Repository) (backuplist.List, error) {
+	bind(routes, backupcalls.LocalListCall, func(r *http.Request, in backupcalls.Repository) (backupcalls.List, error) {
 		return k.listBackups(r.Context(), in)
 	})
 	bind(routes, verification.LocalCall, k.verifyForCaller)
-	bind(routes, credential.LocalRepositoryCall, tryRepository)
+	bind(routes, backupcalls.LocalTryRepositoryCall, tryRepository)
 	return routes
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -73,7 +73,7 @@ type dataset struct {
 	share     shareState
 	flushing  flushState
 	backingUp slowCall[api.VolumeBackups]
-	restoring slowCall[volumeop.Downloaded]
+	restoring slowCall[volumecalls.Downloaded]
 	download  *download // the last one; nil: there was none
 	checking  slowCall[api.BackupChecked]
 

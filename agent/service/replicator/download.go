@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -36,14 +36,14 @@ func (k *disk) downloadSubvolume() string { return filepath.Join(k.dir, "downloa
 
 // download is backups that are unpacked beside their volumes. A dataset has one at a time.
 type download struct {
-	volumeop.Download // Backups is complete once unpacked is closed
-	volumes           []string
-	bytes, sizeBytes  atomic.Int64
-	cancel            context.CancelFunc
-	canceled          <-chan struct{}
-	unpacked, removed chan struct{}
-	err               error
-	using             sync.Mutex // held while the files are moved into place, or removed
+	volumecalls.Download // Backups is complete once unpacked is closed
+	volumes              []string
+	bytes, sizeBytes     atomic.Int64
+	cancel               context.CancelFunc
+	canceled             <-chan struct{}
+	unpacked, removed    chan struct{}
+	err                  error
+	using                sync.Mutex // held while the files are moved into place, or removed
 
 	// The dataset's lock guards these.
 	dir  string
@@ -66,13 +66,13 @@ func (l *download) isIntact(term *registry.Term) bool {
 	return !isClosed(l.canceled) && (l.term == nil || l.term.Compare(term) == 0)
 }
 
-func (l *download) isFor(in volumeop.Download) bool {
+func (l *download) isFor(in volumecalls.Download) bool {
 	operation := operationOf(in.Attempt)
 	sameOperation := operation != "" && operation == operationOf(l.Attempt)
 	return l.Attempt == in.Attempt || sameOperation && slices.Equal(l.volumes, volumesOf(in))
 }
 
-func volumesOf(in volumeop.Download) (volumes []string) {
+func volumesOf(in volumecalls.Download) (volumes []string) {
 	for _, b := range in.Backups {
 		volumes = append(volumes, b.Volume)
 	}
@@ -80,8 +80,8 @@ func volumesOf(in volumeop.Download) (volumes []string) {
 }
 
 // checkDownload keeps paths and options out of what restic gets.
-func checkDownload(in volumeop.Download) error {
-	isWrong := func(b volumeop.Backup) bool {
+func checkDownload(in volumecalls.Download) error {
+	isWrong := func(b volumecalls.Backup) bool {
 		badID := !b.Time.IsZero() && strings.Trim(b.ID, "0123456789abcdef") != ""
 		return !run.IsName(b.Volume) || !run.IsName(b.Of) || badID
 	}
@@ -91,27 +91,27 @@ func checkDownload(in volumeop.Download) error {
 	return nil
 }
 
-func (d *dataset) downloadForCaller(ctx context.Context, in volumeop.Download) (volumeop.Downloaded, error) {
+func (d *dataset) downloadForCaller(ctx context.Context, in volumecalls.Download) (volumecalls.Downloaded, error) {
 	if err := checkDownload(in); err != nil {
-		return volumeop.Downloaded{}, err
+		return volumecalls.Downloaded{}, err
 	}
-	l, out := d.beginDownload(ctx, in), volumeop.Downloaded{UnderWay: true}
+	l, out := d.beginDownload(ctx, in), volumecalls.Downloaded{UnderWay: true}
 	select {
 	case <-ctx.Done():
 	case <-time.After(progressEvery):
 	case <-l.unpacked:
 		if l.err != nil {
 			l.cancel()
-			return volumeop.Downloaded{}, l.err
+			return volumecalls.Downloaded{}, l.err
 		}
-		out = volumeop.Downloaded{Backups: l.Backups}
+		out = volumecalls.Downloaded{Backups: l.Backups}
 	}
 	out.Bytes, out.Of = l.bytes.Load(), l.sizeBytes.Load()
 	return out, nil
 }
 
 // beginDownload returns the download for a request, which displaces any other.
-func (d *dataset) beginDownload(ctx context.Context, in volumeop.Download) *download {
+func (d *dataset) beginDownload(ctx context.Context, in volumecalls.Download) *download {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	former := d.download

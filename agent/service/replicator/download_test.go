@@ -10,20 +10,20 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
-func downloadOf(volumes ...string) volumeop.Download {
-	in := volumeop.Download{Attempt: "op-1/0/1", Replace: true, Secrets: map[string][]byte{}}
+func downloadOf(volumes ...string) volumecalls.Download {
+	in := volumecalls.Download{Attempt: "op-1/0/1", Replace: true, Secrets: map[string][]byte{}}
 	for _, volume := range volumes {
-		in.Backups = append(in.Backups, volumeop.Backup{Volume: volume, Of: volume, ID: "abc", Time: time.Now()})
+		in.Backups = append(in.Backups, volumecalls.Backup{Volume: volume, Of: volume, ID: "abc", Time: time.Now()})
 		in.Secrets[volume] = []byte("RESTIC_REPOSITORY=/nonexistent\nRESTIC_PASSWORD=x\n")
 	}
 	return in
 }
 
 // hasDownloaded leaves the machine as restic would, with "saved" in each backup.
-func (m *rigMachine) hasDownloaded(in volumeop.Download) {
+func (m *rigMachine) hasDownloaded(in volumecalls.Download) {
 	ctx, cancel := context.WithCancel(m.ctx)
 	d, done := m.replicator.find("data"), make(chan struct{})
 	l := &download{Download: in, volumes: volumesOf(in), cancel: cancel, canceled: ctx.Done(), unpacked: done, removed: make(chan struct{})}
@@ -40,7 +40,7 @@ func (m *rigMachine) hasDownloaded(in volumeop.Download) {
 	d.download = l
 }
 
-func (m *rigMachine) swap(in volumeop.Download) error {
+func (m *rigMachine) swap(in volumecalls.Download) error {
 	defer m.enter()()
 	_, err := m.replicator.find("data").swapForCaller(m.ctx, in)
 	return err
@@ -103,12 +103,12 @@ func TestFormerMembersKeepTheirDataAfterARescue(t *testing.T) {
 
 func TestDownloadIsRefused(t *testing.T) {
 	const huge = "1000000000000000"
-	for words, spoil := range map[string]func(*volumeop.Download){
-		"make room on its disk": func(in *volumeop.Download) { in.Backups[0].Tags = []string{"size=" + huge, "length=" + huge} },
-		"is not empty":          func(in *volumeop.Download) { in.Replace = false },
-		"lacks RESTIC_":         func(in *volumeop.Download) { clear(in.Secrets) },
-		"IDs of their backups":  func(in *volumeop.Download) { in.Backups[0].ID = "--help" },
-		"names of volumes":      func(in *volumeop.Download) { in.Backups[0].Of = "../data" },
+	for words, spoil := range map[string]func(*volumecalls.Download){
+		"make room on its disk": func(in *volumecalls.Download) { in.Backups[0].Tags = []string{"size=" + huge, "length=" + huge} },
+		"is not empty":          func(in *volumecalls.Download) { in.Replace = false },
+		"lacks RESTIC_":         func(in *volumecalls.Download) { clear(in.Secrets) },
+		"IDs of their backups":  func(in *volumecalls.Download) { in.Backups[0].ID = "--help" },
+		"names of volumes":      func(in *volumecalls.Download) { in.Backups[0].Of = "../data" },
 	} {
 		withRig(t, func(r *rig) {
 			r.replicate("one")

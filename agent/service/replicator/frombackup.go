@@ -13,11 +13,11 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 // resolveBackup completes a backup that no plan has chosen, and gives it the size that it takes here.
-func resolveBackup(ctx context.Context, repo *restic.Repository, b volumeop.Backup) (_ volumeop.Backup, err error) {
+func resolveBackup(ctx context.Context, repo *restic.Repository, b volumecalls.Backup) (_ volumecalls.Backup, err error) {
 	if b.Time.IsZero() {
 		all, err := repo.Snapshots(ctx, b.Of)
 		matches := slices.DeleteFunc(slices.Clone(all), func(s restic.Snapshot) bool { return !strings.HasPrefix(s.ID, b.ID) })
@@ -49,7 +49,7 @@ func (k *replicator) makeSpace(bytes int64) error {
 }
 
 // unpack writes a backup to dir/VOLUME. restic checks each block against its hash.
-func (d *dataset) unpack(ctx context.Context, repo *restic.Repository, b volumeop.Backup, dir string, progress func(bytes int64)) error {
+func (d *dataset) unpack(ctx context.Context, repo *restic.Repository, b volumecalls.Backup, dir string, progress func(bytes int64)) error {
 	target := filepath.Join(dir, ".unpacking") // the backup has the name of its own volume
 	if err := repo.RestoreWithProgress(ctx, b.ID, target, progress); err != nil {
 		if ctx.Err() == nil { // whatever the message: each version of restic has its own for damage
@@ -64,12 +64,12 @@ func (d *dataset) unpack(ctx context.Context, repo *restic.Repository, b volumeo
 }
 
 // unpackLatest writes a volume's latest backup into restoreDir.
-func (d *dataset) unpackLatest(ctx context.Context, o order, volume string, spareBytes int64) (b volumeop.Backup, err error) {
+func (d *dataset) unpackLatest(ctx context.Context, o order, volume string, spareBytes int64) (b volumecalls.Backup, err error) {
 	repo, err := d.repository(o.backupOf(volume))
 	if err != nil {
 		return b, err
 	}
-	if b, err = resolveBackup(ctx, repo, volumeop.Backup{Volume: volume, Of: volume}); err != nil {
+	if b, err = resolveBackup(ctx, repo, volumecalls.Backup{Volume: volume, Of: volume}); err != nil {
 		return b, err
 	}
 	if err := errors.Join(d.replicator.makeSpace(b.Bytes+spareBytes), os.MkdirAll(d.restoreDir(), 0o700)); err != nil {
@@ -78,7 +78,7 @@ func (d *dataset) unpackLatest(ctx context.Context, o order, volume string, spar
 	return b, d.unpack(ctx, repo, b, d.restoreDir(), func(int64) {})
 }
 
-func (d *dataset) checkEmpty(in volumeop.Download) error {
+func (d *dataset) checkEmpty(in volumecalls.Download) error {
 	for _, b := range in.Backups {
 		hasData := exists(d.live()) && !d.isEmpty(b.Volume) && !d.isNew(b.Volume)
 		if hasData && !in.Replace {
@@ -88,18 +88,18 @@ func (d *dataset) checkEmpty(in volumeop.Download) error {
 	return nil
 }
 
-func (d *dataset) swapForCaller(ctx context.Context, in volumeop.Download) (volumeop.Downloaded, error) {
+func (d *dataset) swapForCaller(ctx context.Context, in volumecalls.Download) (volumecalls.Downloaded, error) {
 	if err := checkDownload(in); err != nil {
-		return volumeop.Downloaded{}, err
+		return volumecalls.Downloaded{}, err
 	}
-	out, done, err := d.restoring.await(ctx, d.replicator, in.Attempt, func(ctx context.Context) (volumeop.Downloaded, error) { return d.swapIn(ctx, in) })
+	out, done, err := d.restoring.await(ctx, d.replicator, in.Attempt, func(ctx context.Context) (volumecalls.Downloaded, error) { return d.swapIn(ctx, in) })
 	out.UnderWay = !done
 	return out, err
 }
 
 // swapIn replaces volumes with their backups, at most once for an operation. After a restart or a
 // failover it downloads them again.
-func (d *dataset) swapIn(ctx context.Context, in volumeop.Download) (out volumeop.Downloaded, err error) {
+func (d *dataset) swapIn(ctx context.Context, in volumecalls.Download) (out volumecalls.Downloaded, err error) {
 	r := replacement{volumes: volumesOf(in), consumes: true, receipt: receipt{Operation: operationOf(in.Attempt)}, backupHistories: map[string]string{}}
 	d.mu.Lock()
 	made, err := d.receiptOf(r.Operation, r.volumes[0])
@@ -108,7 +108,7 @@ func (d *dataset) swapIn(ctx context.Context, in volumeop.Download) (out volumeo
 	case err != nil:
 		return out, err
 	case made != nil && !made.Reverted:
-		return volumeop.Downloaded{Backups: in.Backups, Kept: made.Kept}, nil
+		return volumecalls.Downloaded{Backups: in.Backups, Kept: made.Kept}, nil
 	case slices.ContainsFunc(r.volumes, func(v string) bool { return !d.linked(v) }):
 		return out, api.Conflict("not all of %s are in the pool; see clusterctl volume problems", strings.Join(r.volumes, ", "))
 	}
@@ -129,7 +129,7 @@ func (d *dataset) swapIn(ctx context.Context, in volumeop.Download) (out volumeo
 		}
 	}
 	kept, err := d.restoreDownload(l, r)
-	return volumeop.Downloaded{Backups: l.Backups, Kept: kept}, err
+	return volumecalls.Downloaded{Backups: l.Backups, Kept: kept}, err
 }
 
 func (d *dataset) restoreDownload(l *download, r replacement) (kept string, err error) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -26,7 +26,7 @@ type lastBackups struct {
 }
 
 // backUpLastForCaller waits for an earlier request, whose caller may have left.
-func (d *dataset) backUpLastForCaller(ctx context.Context, in lastbackup.Order) (api.VolumeBackups, error) {
+func (d *dataset) backUpLastForCaller(ctx context.Context, in volumecalls.LastBackupOrder) (api.VolumeBackups, error) {
 	if d.lastBackups.call.isBusyWithOther(in.Attempt) {
 		backoff.Sleep(ctx, time.Second)
 		return d.backupUnderWay(), nil
@@ -46,7 +46,7 @@ func (d *dataset) backUpLastForCaller(ctx context.Context, in lastbackup.Order) 
 }
 
 // backUpLast succeeds only if the repositories have all the present data of the volumes.
-func (d *dataset) backUpLast(ctx context.Context, in lastbackup.Order) (api.VolumeBackups, error) {
+func (d *dataset) backUpLast(ctx context.Context, in volumecalls.LastBackupOrder) (api.VolumeBackups, error) {
 	ctx, job, err := d.awaitJob(ctx, func() (isReady bool, _ error) { return true, nil })
 	if err != nil {
 		return api.VolumeBackups{}, err
@@ -79,7 +79,7 @@ func (d *dataset) backUpLast(ctx context.Context, in lastbackup.Order) (api.Volu
 }
 
 // stampsToBackUp returns the changeStamp of each volume of an order that has data to save.
-func (d *dataset) stampsToBackUp(in lastbackup.Order) (map[string]int64, error) {
+func (d *dataset) stampsToBackUp(in volumecalls.LastBackupOrder) (map[string]int64, error) {
 	stamps := map[string]int64{}
 	for volume := range in.Repositories {
 		if !slices.Contains(d.next.Load().GetVolumes(), volume) {
@@ -116,7 +116,7 @@ func (d *dataset) checkAllIsBackedUp(volume string, before int64) error {
 }
 
 // withRepositories returns the order with the repositories of a call, in place of those of its units.
-func (o order) withRepositories(byVolume map[string]lastbackup.Repository) order {
+func (o order) withRepositories(byVolume map[string]volumecalls.LastBackupRepository) order {
 	o.Dataset = proto.CloneOf(o.Dataset)
 	o.Backup = &registry.BackupOrder{Elsewhere: map[string]*registry.BackupOrder{}}
 	o.sentSecrets = map[string][]byte{}

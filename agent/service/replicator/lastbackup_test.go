@@ -9,18 +9,18 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/lastbackup"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/setbackup"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
+	"github.com/clusterd/clusterd/registry/volume/setbackup"
 )
 
 func (s *setRig) backUpLast(volume string, secret []byte, ifChanged bool) error {
-	order := lastbackup.Order{
+	order := volumecalls.LastBackupOrder{
 		Attempt: rand.Text(), IfChanged: ifChanged, Mark: setbackup.Mark{Instant: time.Now(), Volumes: []string{volume}},
-		Repositories: map[string]lastbackup.Repository{volume: {Secret: "far", Value: secret}},
+		Repositories: map[string]volumecalls.LastBackupRepository{volume: {Secret: "far", Value: secret}},
 	}
 	primary := api.Within("holder", s.primary(volume).replicator.callRoutes())
-	_, err := rpc.Do(s.Context(), primary, rpc.At(lastbackup.LocalCall, volume), order)
+	_, err := rpc.Do(s.Context(), primary, rpc.At(volumecalls.LocalLastBackupCall, volume), order)
 	return err
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/version"
 )
 
@@ -20,7 +20,7 @@ func reportRelease(r *registry.DatasetReplica) { r.Release = uint32(version.Curr
 func (d *dataset) restoreBackupForCaller(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
 	out, done, err := d.restoring.await(ctx, d.replicator, in.Attempt, func(
 		ctx context.Context,
-	) (out volumeop.Downloaded, err error) {
+	) (out volumecalls.Downloaded, err error) {
 		_, job, err := d.awaitBackupJob(ctx, in.Volume) // it waits for the secret
 		if err != nil {
 			return out, err
@@ -32,8 +32,8 @@ func (d *dataset) restoreBackupForCaller(ctx context.Context, in api.BackupResto
 		if err := errors.Join(d.replicator.checkNoContainer(in.Volume), err); err != nil {
 			return out, api.Conflict("%s", oneLine(err))
 		}
-		return d.swapIn(ctx, volumeop.Download{Attempt: in.Attempt, Replace: in.Replace,
-			Backups: []volumeop.Backup{{Volume: in.Volume, Of: in.Volume, ID: in.ID}},
+		return d.swapIn(ctx, volumecalls.Download{Attempt: in.Attempt, Replace: in.Replace,
+			Backups: []volumecalls.Backup{{Volume: in.Volume, Of: in.Volume, ID: in.ID}},
 			Secrets: map[string][]byte{in.Volume: secret}})
 	})
 	if !done || err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 // beforeRestore leaves "two" in both volumes, and returns the request that brings "one" back.
@@ -151,7 +151,7 @@ func TestUndoneRestoreOfABackupLeavesItsSeries(t *testing.T) {
 		_, err := d.restore(replacement{source: d.historyDir() + "/" + in.Snapshot, volumes: in.Volumes, backupHistories: map[string]string{"data": "SERIES"},
 			receipt: receipt{Operation: "op-1", Backup: api.VolumeBackup{ID: "abc"}}})
 		must(r.T, err)
-		again, err := d.swapForCaller(r.a.ctx, volumeop.Download{Attempt: in.ID, Backups: []volumeop.Backup{{Volume: "data", Of: "data"}}})
+		again, err := d.swapForCaller(r.a.ctx, volumecalls.Download{Attempt: in.ID, Backups: []volumecalls.Backup{{Volume: "data", Of: "data"}}})
 		if series, _ := d.backupHistory("data"); err != nil || again.Kept == "" || series != "SERIES" {
 			r.Fatalf("repeated, it answers %v, %v; the series is %q", again, err, series)
 		}

@@ -18,9 +18,9 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
-	"github.com/clusterd/clusterd/registry/calls/repository"
-	"github.com/clusterd/clusterd/registry/calls/setbackup"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
+	"github.com/clusterd/clusterd/registry/volume/repository"
+	"github.com/clusterd/clusterd/registry/volume/setbackup"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -172,7 +172,7 @@ func (s *setRig) wantAfter(wait time.Duration, want ...string) {
 		if m.volumes > 0 {
 			m.instant = b.Instant()
 		}
-		if slices.Contains(b.Tags, backuplist.OmitsTag) {
+		if slices.Contains(b.Tags, backupcalls.OmitsTag) {
 			text += "(omits)"
 		}
 		byMark[m] = append(byMark[m], b.Volume()+"="+text)

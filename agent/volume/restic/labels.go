@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
-	"github.com/clusterd/clusterd/registry/calls/setbackup"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
+	"github.com/clusterd/clusterd/registry/volume/setbackup"
 )
 
 const (
@@ -57,7 +57,7 @@ func (l Labels) tags(u usage) []string {
 		tags = append(tags, setbackup.Tag(l.Together))
 	}
 	if l.Omits {
-		tags = append(tags, backuplist.OmitsTag)
+		tags = append(tags, backupcalls.OmitsTag)
 	}
 	return tags
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
-	"github.com/clusterd/clusterd/registry/calls/setbackup"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
+	"github.com/clusterd/clusterd/registry/volume/setbackup"
 )
 
 func succeeds(t *testing.T, err error) {
@@ -40,7 +40,7 @@ func TestTagsDescribeTheVolume(t *testing.T) {
 	s := describe(false)
 	got := Labels{
 		s.History(), s.Cluster(), s.Instant(), s.term(),
-		setbackup.VolumesIn(s.Tags), slices.Contains(s.Tags, backuplist.OmitsTag),
+		setbackup.VolumesIn(s.Tags), slices.Contains(s.Tags, backupcalls.OmitsTag),
 	}
 	if !reflect.DeepEqual(got, labels) || s.Volume() != "data" {
 		t.Errorf("%s are read as %v", s.Tags, got)

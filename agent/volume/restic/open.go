@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/registry/volume/repository"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/functional/testutil/needs"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/registry/volume/repository"
 )
 
 // A repository that counts as absent lets a new volume's units start without a warning.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/functional/testutil/needs"
-	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/registry/volume/repository"
 )
 
 func newRealRepository(t *testing.T) (*Repository, string) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/model"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
-	"github.com/clusterd/clusterd/registry/calls/declare"
+	"github.com/clusterd/clusterd/registry/ingress/declare"
 )
 
 var (

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/ingress/routes"
-	"github.com/clusterd/clusterd/registry/calls/declare"
+	"github.com/clusterd/clusterd/registry/ingress/declare"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 

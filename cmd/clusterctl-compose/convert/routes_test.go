@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/cmd/internal/compose"
-	"github.com/clusterd/clusterd/registry/calls/declare"
+	"github.com/clusterd/clusterd/registry/ingress/declare"
 )
 
 const labelHash = "{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g="

@@ -15,8 +15,8 @@ import (
 	"github.com/clusterd/clusterd/agent/linux/filetree"
 	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/paths"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/volume/edits"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -40,7 +40,7 @@ func Edits(ctx context.Context, client *api.Client, all []Sent) (warnings, errs 
 	defer cancel()
 	for _, s := range all {
 		certain, possible := s.edits(ctx, func(q edits.Query) (edits.Answer, error) {
-			return rpc.Do(ctx, client, rpc.At(paths.CompareCall, s.Volume), q)
+			return rpc.Do(ctx, client, rpc.At(volumecalls.CompareCall, s.Volume), q)
 		})
 		if s.IsGuessed {
 			errs = append(errs, certain...)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
-	"github.com/clusterd/clusterd/registry/calls/usage"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
@@ -40,7 +40,7 @@ type chart struct {
 type frame struct {
 	end    time.Time // in the reader's zone
 	period time.Duration
-	reach  usage.Sample // the scales go at least so high
+	reach  monitorcalls.UsageSample // the scales go at least so high
 }
 
 // x is between 0 and 1.
@@ -60,7 +60,7 @@ func (f frame) ticks() (ticks []string) {
 }
 
 // firstSample says when the samples begin, if the frame begins clearly earlier; empty otherwise.
-func (f frame) firstSample(all []usage.Series) string {
+func (f frame) firstSample(all []monitorcalls.UsageSeries) string {
 	first := f.end
 	for _, series := range all {
 		if len(series.Samples) > 0 && series.Samples[0].Time.Before(first) {
@@ -76,25 +76,25 @@ func (f frame) firstSample(all []usage.Series) string {
 // quantity is what a chart measures.
 type quantity struct {
 	title   string
-	of      func(usage.Sample) float64
+	of      func(monitorcalls.UsageSample) float64
 	text    func(float64) string
 	ceiling func(peak float64) float64
 }
 
 var quantities = []quantity{{
 	title:   "CPU",
-	of:      func(s usage.Sample) float64 { return s.CPUs },
+	of:      func(s monitorcalls.UsageSample) float64 { return s.CPUs },
 	text:    percent,
 	ceiling: func(peak float64) float64 { return roundUp(max(peak, 0.01)) },
 }, {
 	title:   "Memory",
-	of:      func(s usage.Sample) float64 { return float64(s.Memory) },
+	of:      func(s monitorcalls.UsageSample) float64 { return float64(s.Memory) },
 	text:    func(n float64) string { return phrase.Size(uint64(n)) },
 	ceiling: func(peak float64) float64 { return math.Exp2(math.Ceil(math.Log2(max(peak, 1<<20)))) },
 }}
 
-func chartsOf(all []usage.Series, f frame) []chart {
-	all = slices.DeleteFunc(slices.Clone(all), func(s usage.Series) bool { return len(s.Samples) == 0 })
+func chartsOf(all []monitorcalls.UsageSeries, f frame) []chart {
+	all = slices.DeleteFunc(slices.Clone(all), func(s monitorcalls.UsageSeries) bool { return len(s.Samples) == 0 })
 	if len(all) == 0 {
 		return nil
 	}
@@ -112,7 +112,7 @@ func roundUp(n float64) float64 {
 	return 10 * power
 }
 
-func (q quantity) draw(all []usage.Series, f frame) chart {
+func (q quantity) draw(all []monitorcalls.UsageSeries, f frame) chart {
 	newest := all[0].Samples[0]
 	peak := 0.0
 	for _, series := range all {
@@ -132,7 +132,7 @@ func (q quantity) draw(all []usage.Series, f frame) chart {
 	return c
 }
 
-func (q quantity) paths(all []usage.Series, f frame, top float64) (string, string) {
+func (q quantity) paths(all []monitorcalls.UsageSeries, f frame, top float64) (string, string) {
 	var line, area strings.Builder
 	for _, series := range all {
 		for rest := series.Samples; len(rest) > 0; {
@@ -153,7 +153,7 @@ func (q quantity) paths(all []usage.Series, f frame, top float64) (string, strin
 	return line.String(), area.String()
 }
 
-func (q quantity) readings(all []usage.Series, f frame) []string {
+func (q quantity) readings(all []monitorcalls.UsageSeries, f frame) []string {
 	readings := make([]string, chartColumns)
 	var highest [chartColumns]float64
 	for _, series := range all {

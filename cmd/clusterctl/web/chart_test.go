@@ -6,16 +6,16 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/usage"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 )
 
-func sampleAt(minute int64, cores float64, memory uint64) usage.Sample {
-	return usage.Sample{Time: time.Unix(60*minute, 0), Span: time.Minute, CPUs: cores, Memory: memory}
+func sampleAt(minute int64, cores float64, memory uint64) monitorcalls.UsageSample {
+	return monitorcalls.UsageSample{Time: time.Unix(60*minute, 0), Span: time.Minute, CPUs: cores, Memory: memory}
 }
 
 func TestChartLeavesAGapWhereTheUnitDidNotRun(t *testing.T) {
-	samples := []usage.Sample{sampleAt(1, 0, 0), sampleAt(2, 0.9, 0), sampleAt(6, 0.5, 0)}
-	charts := chartsOf([]usage.Series{{}, {Samples: samples}}, frame{end: time.Unix(360, 0), period: 6 * time.Minute})
+	samples := []monitorcalls.UsageSample{sampleAt(1, 0, 0), sampleAt(2, 0.9, 0), sampleAt(6, 0.5, 0)}
+	charts := chartsOf([]monitorcalls.UsageSeries{{}, {Samples: samples}}, frame{end: time.Unix(360, 0), period: 6 * time.Minute})
 	cpu := charts[0]
 	want := []string{"M0 100 100 100 200 10M500 50 600 50", "50 %", "90 %", "100 %"}
 	if !slices.Equal([]string{cpu.Line, cpu.Now, cpu.Peak, cpu.Top}, want) {
@@ -27,12 +27,12 @@ func TestChartLeavesAGapWhereTheUnitDidNotRun(t *testing.T) {
 }
 
 func TestChartHasTimesValuesAndTheScaleOfItsFrame(t *testing.T) {
-	small := usage.Series{MachineName: api.MachineName{Hostname: "m1"}}
-	small.Samples = []usage.Sample{sampleAt(30, 0, 1<<20)}
-	large := usage.Series{Samples: []usage.Sample{sampleAt(1, 0, 58<<20)}}
+	small := monitorcalls.UsageSeries{MachineName: api.MachineName{Hostname: "m1"}}
+	small.Samples = []monitorcalls.UsageSample{sampleAt(30, 0, 1<<20)}
+	large := monitorcalls.UsageSeries{Samples: []monitorcalls.UsageSample{sampleAt(1, 0, 58<<20)}}
 	f := frame{end: time.Unix(3600, 0).In(time.FixedZone("", 7200)), period: time.Hour}
-	f.reach = highestOf([]usage.Series{small, large})
-	memory := chartsOf([]usage.Series{small}, f)[1]
+	f.reach = highestOf([]monitorcalls.UsageSeries{small, large})
+	memory := chartsOf([]monitorcalls.UsageSeries{small}, f)[1]
 	if memory.Top != "64 MiB" || memory.Line != "M290 98 300 98" {
 		t.Errorf("1 MiB beside 58 MiB: the top is %s, and the line %s", memory.Top, memory.Line)
 	}
@@ -42,10 +42,10 @@ func TestChartHasTimesValuesAndTheScaleOfItsFrame(t *testing.T) {
 	if got := memory.Readings[chartColumns/2]; got != "1.0 MiB on m1 · 01 Jan, 02:30:00" || memory.Readings[0] != "" {
 		t.Errorf("the values are %q", memory.Readings)
 	}
-	if got := f.firstSample([]usage.Series{small}); got != "01 Jan, 02:30:00" {
+	if got := f.firstSample([]monitorcalls.UsageSeries{small}); got != "01 Jan, 02:30:00" {
 		t.Errorf("the samples begin at %q", got)
 	}
-	if got := f.firstSample([]usage.Series{small, {Samples: []usage.Sample{sampleAt(0, 0, 0)}}}); got != "" {
+	if got := f.firstSample([]monitorcalls.UsageSeries{small, {Samples: []monitorcalls.UsageSample{sampleAt(0, 0, 0)}}}); got != "" {
 		t.Errorf("a whole hour of samples begins at %q", got)
 	}
 }

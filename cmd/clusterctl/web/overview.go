@@ -11,8 +11,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/journalcmd"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/registry/status/overview"
 )
@@ -30,7 +30,7 @@ type overviewPage struct {
 	Apps     []appRow
 	Order    order // of Apps
 	Moves    []journalcmd.Sentence
-	Survives survival.Report // without Machines while there is no answer
+	Survives machinecalls.SurvivalReport // without Machines while there is no answer
 }
 
 type machineCard struct {
@@ -60,7 +60,7 @@ func openOverview(v *visit) func() (page, error) {
 		p := overviewPage{Overview: o, Order: orderOf(v.Request)}
 		p.showProblems(groupsOf(report.Problems))
 		if len(o.Machines) > 0 && o.Stale == 0 { // a deployer sees no machines
-			p.Survives = survives(survival.Request{})
+			p.Survives = survives(machinecalls.SurvivalRequest{})
 			p.Moves = moves("")
 		}
 		p.Apps = v.appRows(o.Sets, sets.Sets, uses(o.Units.Total()), o.Stale > 0)
@@ -75,9 +75,9 @@ func openOverview(v *visit) func() (page, error) {
 }
 
 // watchSurvival returns a function for what the cluster survives.
-func watchSurvival(v *visit) func(survival.Request) survival.Report {
-	return slowly(v, 5*time.Second, func(ctx context.Context, request survival.Request) survival.Report {
-		report, _ := rpc.Do(ctx, v.client, survival.Call, request) // the page then makes no claim
+func watchSurvival(v *visit) func(machinecalls.SurvivalRequest) machinecalls.SurvivalReport {
+	return slowly(v, 5*time.Second, func(ctx context.Context, request machinecalls.SurvivalRequest) machinecalls.SurvivalReport {
+		report, _ := rpc.Do(ctx, v.client, machinecalls.SurvivalCall, request) // the page then makes no claim
 		return report
 	})
 }

@@ -6,8 +6,8 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -28,9 +28,9 @@ func watchPast(v *visit) func(unit.Name) past {
 	chosen := past{Day: v.URL.Query().Get("since") == "24h", OwnScale: v.URL.Query().Get("scale") == "own"}
 	f := frame{period: time.Hour}
 	if chosen.Day {
-		f.period = usage.Kept
+		f.period = monitorcalls.UsageKept
 	}
-	call := rpc.With(usage.PastCall, "since", f.period.String())
+	call := rpc.With(monitorcalls.UsageHistoryCall, "since", f.period.String())
 	var reached time.Time
 	return slowly(v, 10*time.Second, func(ctx context.Context, name unit.Name) past {
 		used, err := rpc.Do(ctx, v.client, rpc.With(call, "name", cli.QuoteGlob(name)), api.None{})
@@ -48,7 +48,7 @@ func watchPast(v *visit) func(unit.Name) past {
 }
 
 // highestOf returns a sample that no other exceeds.
-func highestOf(all []usage.Series) (highest usage.Sample) {
+func highestOf(all []monitorcalls.UsageSeries) (highest monitorcalls.UsageSample) {
 	for _, series := range all {
 		for _, s := range series.Samples {
 			highest.CPUs = max(highest.CPUs, s.CPUsPeak)

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/registry/status/overview"
 )
@@ -29,16 +29,16 @@ func TestOverviewBeginsWithTheOutage(t *testing.T) {
 }
 
 func TestOverviewSaysWhatTheClusterSurvives(t *testing.T) {
-	draw := func(r survival.Report) string {
+	draw := func(r machinecalls.SurvivalReport) string {
 		return fmt.Sprint(newPage("", "overview.html", overviewPage{Survives: r}).render(overview.Caller{}))
 	}
-	if got := draw(survival.Report{}); strings.Contains(got, "Survives") {
+	if got := draw(machinecalls.SurvivalReport{}); strings.Contains(got, "Survives") {
 		t.Errorf("without an answer:\n%s", got)
 	}
 	m1 := api.MachineName{Hostname: "<m1>"}
-	got := draw(survival.Report{Machines: 2, Checked: 2,
-		Losses: []survival.Loss{{Machines: []api.MachineName{m1}, Reasons: []survival.Reason{{Text: "why"}}}},
-		Shared: []survival.Shared{{Template: "web@.service", MachineName: m1, Here: 2, Total: 2}}})
+	got := draw(machinecalls.SurvivalReport{Machines: 2, Checked: 2,
+		Losses: []machinecalls.Loss{{Machines: []api.MachineName{m1}, Reasons: []machinecalls.LossReason{{Text: "why"}}}},
+		Shared: []machinecalls.Shared{{Template: "web@.service", MachineName: m1, Here: 2, Total: 2}}})
 	if !regexp.MustCompile(`not the loss of &lt;m1&gt; \(why\).*2 of 2 of web@ share &lt;m1&gt;`).MatchString(got) {
 		t.Errorf("the page:\n%s", got)
 	}
@@ -46,7 +46,7 @@ func TestOverviewSaysWhatTheClusterSurvives(t *testing.T) {
 
 func TestOverviewShowsAnAcknowledgedProblemWithoutCountingIt(t *testing.T) {
 	var p overviewPage
-	intended := &problems.Acknowledgement{Who: "ann", Why: "<spare>"}
+	intended := &monitorcalls.Acknowledgement{Who: "ann", Why: "<spare>"}
 	p.showProblems(groupsOf([]attention.Problem{{About: "m1", What: "dead", Bad: true, Acknowledged: intended}}))
 	got := fmt.Sprint(newPage("", "overview.html", p).render(overview.Caller{}))
 	if !regexp.MustCompile(`(?s)state good">All is well.*dead.*acknowledged by ann.*&lt;spare&gt;`).MatchString(got) {

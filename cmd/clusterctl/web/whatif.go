@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/whatif"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/status/overview"
 )
 
@@ -17,7 +17,7 @@ type whatIfPage struct {
 	Machines []api.Machine // to choose from
 	Total    int
 	Lost     *api.Machine // nil: none is chosen
-	Loss     survival.Loss
+	Loss     machinecalls.Loss
 	Moves    []moveRow
 	Stranded []api.WouldDefer
 	Sites    []whatif.Site

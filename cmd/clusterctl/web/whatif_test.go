@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/status/overview"
 )
 
@@ -25,8 +25,8 @@ func TestWhatIfCountsAllVolumesWhileTheirPrimaryIsSilent(t *testing.T) {
 			_ = out.Encode(api.Machines{Machines: []api.Machine{{ID: "m1"}}})
 		case strings.HasSuffix(r.URL.Path, "/volumes"):
 			_ = out.Encode(api.Volumes{Volumes: volumes})
-		case strings.HasSuffix(r.URL.Path, survival.Call.Path):
-			_ = out.Encode(survival.Report{Losses: []survival.Loss{{}}})
+		case strings.HasSuffix(r.URL.Path, machinecalls.SurvivalCall.Path):
+			_ = out.Encode(machinecalls.SurvivalReport{Losses: []machinecalls.Loss{{}}})
 		case strings.Contains(r.URL.Path, "/copied/"):
 			<-r.Context().Done()
 		default:

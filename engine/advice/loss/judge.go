@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/store/membership"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -18,7 +18,7 @@ import (
 // judgement is the state of one call of Judge.
 type judgement struct {
 	*Facts
-	survival.Loss
+	machinecalls.Loss
 	c        *placement.Cluster
 	lost     []registry.MachineID
 	subjects map[cause][]string
@@ -28,25 +28,25 @@ type judgement struct {
 
 // cause is a reason without its subjects, which take the place of %s.
 type cause struct {
-	kind survival.Kind
+	kind machinecalls.LossKind
 	text string
 }
 
 var (
-	fenced      = cause{survival.Fenced, "fencing would stop %s on other machines"}
-	noMajority  = cause{survival.Majority, "quorum %s would have no majority"}
-	onlyCopy    = cause{survival.Data, "no other machine has the data of %s"}
-	notInSync   = cause{survival.Data, "no standby is in sync for %s"}
-	notReady    = cause{survival.Data, "no standby is ready for %s"}
-	noIngress   = cause{survival.Ingress, "no other machine serves the %s"}
-	pinned      = cause{survival.Pinned, "MachineID= pins %s"}
-	noRoom      = cause{survival.NoPlace, "no other machine has room for %s"}
-	noProgram   = cause{survival.NoPlace, "no other machine has the program of %s"}
-	noFit       = cause{survival.NoPlace, "no other machine fits %s"}
-	unconfirmed = cause{survival.Confirmation, "%s would wait for an operator to confirm the loss"}
-	noStandby   = cause{survival.NoStandby, "writes to %s would pause, with no machine for a standby"}
-	onlyImage   = cause{survival.Image, "no other machine keeps the pushed %s"}
-	leftBehind  = cause{survival.Directory, "units would start elsewhere without the files in %s"}
+	fenced      = cause{machinecalls.CauseFenced, "fencing would stop %s on other machines"}
+	noMajority  = cause{machinecalls.CauseMajority, "quorum %s would have no majority"}
+	onlyCopy    = cause{machinecalls.CauseData, "no other machine has the data of %s"}
+	notInSync   = cause{machinecalls.CauseData, "no standby is in sync for %s"}
+	notReady    = cause{machinecalls.CauseData, "no standby is ready for %s"}
+	noIngress   = cause{machinecalls.CauseIngress, "no other machine serves the %s"}
+	pinned      = cause{machinecalls.CausePinned, "MachineID= pins %s"}
+	noRoom      = cause{machinecalls.CauseNoPlace, "no other machine has room for %s"}
+	noProgram   = cause{machinecalls.CauseNoPlace, "no other machine has the program of %s"}
+	noFit       = cause{machinecalls.CauseNoPlace, "no other machine fits %s"}
+	unconfirmed = cause{machinecalls.CauseConfirmation, "%s would wait for an operator to confirm the loss"}
+	noStandby   = cause{machinecalls.CauseNoStandby, "writes to %s would pause, with no machine for a standby"}
+	onlyImage   = cause{machinecalls.CauseImage, "no other machine keeps the pushed %s"}
+	leftBehind  = cause{machinecalls.CauseDirectory, "units would start elsewhere without the files in %s"}
 
 	worstFirst = []cause{
 		fenced, noMajority, onlyCopy, notInSync, noIngress, pinned, noRoom, noProgram, noFit, unconfirmed,
@@ -56,12 +56,12 @@ var (
 
 // Judge says what would follow if machines were lost together. It leaves c as it was. tooMuch and
 // done are as in [placement.Cluster.SimulateUnless].
-func (f *Facts) Judge(c *placement.Cluster, lost []registry.MachineID, tooMuch func(units int) bool) (_ survival.Loss, done bool) {
+func (f *Facts) Judge(c *placement.Cluster, lost []registry.MachineID, tooMuch func(units int) bool) (_ machinecalls.Loss, done bool) {
 	j := judgement{Facts: f, c: c, lost: slices.Compact(slices.Sorted(slices.Values(lost))), subjects: map[cause][]string{}}
 	j.judgeControl()
 	outcome, done := c.SimulateLoss(j.lost, tooMuch)
 	if !done {
-		return survival.Loss{}, false
+		return machinecalls.Loss{}, false
 	}
 	j.judgeUnits(outcome)
 	j.judgeStandbys()
@@ -79,13 +79,13 @@ func (f *Facts) Judge(c *placement.Cluster, lost []registry.MachineID, tooMuch f
 	}
 	for _, why := range worstFirst {
 		if subjects := slices.Compact(slices.Sorted(slices.Values(j.subjects[why]))); len(subjects) > 0 {
-			j.Reasons = append(j.Reasons, survival.Reason{Kind: why.kind, Text: fmt.Sprintf(why.text, phrase.SomeOf(subjects))})
+			j.Reasons = append(j.Reasons, machinecalls.LossReason{Kind: why.kind, Text: fmt.Sprintf(why.text, phrase.SomeOf(subjects))})
 		}
 	}
 	for _, id := range j.lost {
 		j.Machines = append(j.Machines, f.name(id))
 	}
-	slices.SortFunc(j.Stops, func(a, b survival.Stop) int {
+	slices.SortFunc(j.Stops, func(a, b machinecalls.LossStop) int {
 		return cmp.Or(cmp.Compare(a.Unit, b.Unit), cmp.Compare(a.Machine, b.Machine))
 	})
 	return j.Loss, true
@@ -96,29 +96,29 @@ func (j *judgement) add(why cause, subject string) {
 }
 
 func (j *judgement) stop(name unit.Name, on registry.MachineID, why string) {
-	j.Stops = append(j.Stops, survival.Stop{Unit: name, MachineName: j.name(on), Why: why})
+	j.Stops = append(j.Stops, machinecalls.LossStop{Unit: name, MachineName: j.name(on), Why: why})
 }
 
 func short(name unit.Name) string { return strings.TrimSuffix(string(name), ".service") }
 
 // judgeControl finds out whether an engine would still move units.
 func (j *judgement) judgeControl() {
-	freeze := func(kind survival.Kind, text string) {
-		j.Frozen, j.Reasons = true, append(j.Reasons, survival.Reason{Kind: kind, Text: text})
+	freeze := func(kind machinecalls.LossKind, text string) {
+		j.Frozen, j.Reasons = true, append(j.Reasons, machinecalls.LossReason{Kind: kind, Text: text})
 	}
 	left := j.reachable.left(j.lost)
 	switch {
 	case left == 0:
-		freeze(survival.LastMachine, "no machine would be left")
+		freeze(machinecalls.CauseLastMachine, "no machine would be left")
 	case j.members > 0 && j.voters.left(j.lost) <= j.members/2:
-		freeze(survival.Quorum, "the registry would lose its quorum")
+		freeze(machinecalls.CauseQuorum, "the registry would lose its quorum")
 		j.Recovery = j.recovery()
 		j.judgeFences()
 	case j.members == 0 && j.engines.endWith(j.lost):
-		freeze(survival.Quorum, "no control machine would be left")
+		freeze(machinecalls.CauseQuorum, "no control machine would be left")
 		j.judgeFences()
 	case float64(len(j.names)-left) > j.brake*float64(len(j.names)):
-		freeze(survival.Brake, "too many machines would be missing for units to move")
+		freeze(machinecalls.CauseBrake, "too many machines would be missing for units to move")
 	}
 }
 
@@ -262,7 +262,7 @@ func (j *judgement) judgeStranded(u placement.Unit, on registry.MachineID, refus
 		text += ", but quorum " + quorum + " would keep its majority"
 	} else if isSpare {
 		text += ", but other instances would go on"
-	} else if runs || why.kind == survival.Data {
+	} else if runs || why.kind == machinecalls.CauseData {
 		j.add(why, subject)
 	}
 	if runs {
@@ -278,12 +278,12 @@ func isOnlyRule(refusals []placement.Refusal, rule string) bool {
 }
 
 // Shared returns the replicas that share a machine. With one machine, that is no news.
-func (f *Facts) Shared(c *placement.Cluster, id registry.MachineID) (all []survival.Shared) {
+func (f *Facts) Shared(c *placement.Cluster, id registry.MachineID) (all []machinecalls.Shared) {
 	if len(f.Candidates) < 2 {
 		return nil
 	}
 	for _, crowd := range c.Crowds(id) {
-		all = append(all, survival.Shared{Template: crowd.Template, MachineName: f.name(id), Here: crowd.Here, Total: crowd.Total, Separable: crowd.Separable, Tied: crowd.Tied})
+		all = append(all, machinecalls.Shared{Template: crowd.Template, MachineName: f.name(id), Here: crowd.Here, Total: crowd.Total, Separable: crowd.Separable, Tied: crowd.Tied})
 	}
 	return all
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -35,7 +35,7 @@ func (j *judgement) judgePauses() {
 		}
 		if isConcerned && members.left(j.lost) < 2 && j.c.StandbyFor(d.Volumes, taken, nil) == "" {
 			j.add(noStandby, d.Volumes[0])
-			j.Pauses = append(j.Pauses, survival.Pause{Dataset: d.Name, Volumes: d.Volumes})
+			j.Pauses = append(j.Pauses, machinecalls.LossPause{Dataset: d.Name, Volumes: d.Volumes})
 		}
 	}
 }

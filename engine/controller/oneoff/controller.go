@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/engine/placement"
 	"github.com/clusterd/clusterd/engine/state"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/oneoff"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -29,7 +29,7 @@ func New(s *state.State) *Controller {
 
 // Attach implements [controller.Controller].
 func (oc *Controller) Attach(h *controller.Hooks) {
-	h.Watch(oneoff.Prefix, func(_ string, e registry.Event) {
+	h.Watch(unitcalls.OneOffPrefix, func(_ string, e registry.Event) {
 		key := strings.Clone(e.Key)
 		state.SetMember(oc.leases, key, !e.Deleted)
 		if name := unit.Name(path.Base(key)); oc.units[name] {
@@ -55,14 +55,14 @@ func (oc *Controller) whyOver(u *state.Unit) string {
 	switch {
 	case !isLive(u):
 		return ""
-	case !oc.leases[oneoff.Key(u.Record.Set, u.Name)]:
+	case !oc.leases[unitcalls.OneOffKey(u.Record.Set, u.Name)]:
 		return "its client is gone"
 	case oc.Machines.HoldsAnywhere(u, hasEnded):
 		return "its command has ended"
 	}
 	for id := range u.Assigned.All() {
 		if m := oc.Machines.ByID[id]; m == nil || m.Known.State == placement.Lost {
-			return oneoff.MachineLost
+			return unitcalls.OneOffMachineLost
 		}
 	}
 	return ""

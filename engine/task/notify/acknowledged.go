@@ -6,20 +6,20 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/status/attention"
 )
 
 // absences says since when acknowledged problems are known to be absent. An acknowledgement ends with
 // its problem, so that it can't hide the next one of the same kind.
-type absences map[problems.ID]time.Time
+type absences map[monitorcalls.AcknowledgementID]time.Time
 
 // after returns the absences after a look at the cluster.
-func (was absences) after(intended problems.Acknowledgements, found []attention.Problem, now time.Time) absences {
+func (was absences) after(intended monitorcalls.Acknowledgements, found []attention.Problem, now time.Time) absences {
 	if len(intended.ByID) == 0 {
 		return nil
 	}
-	present := map[problems.ID]bool{}
+	present := map[monitorcalls.AcknowledgementID]bool{}
 	undecided := map[string]bool{}
 	silent := map[registry.MachineID]bool{} // these can't report their problems
 	for _, p := range found {

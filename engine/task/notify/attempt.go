@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/calls/delivery"
 )
 
 // errOutdated is no failure of the receiver. The message's problems stay owed.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/problems"
-	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/calls/delivery"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -50,7 +50,7 @@ func Run(ctx context.Context, c Config) {
 		view := c.Cache.View()
 		c.updateCouriers(view, couriers)
 		pause := lookEvery
-		if len(couriers) == 0 && len(problems.Read(view).ByID) == 0 {
+		if len(couriers) == 0 && len(monitorcalls.ReadAcknowledgements(view).ByID) == 0 {
 			seen = tracker{}
 			select {
 			case <-changed:
@@ -84,7 +84,7 @@ func (c Config) look(ctx context.Context, view registry.View, seen tracker) (_ t
 		return seen.unsure(), false
 	}
 	next := seen.after(found, time.Now())
-	next.absences = seen.absences.after(problems.Read(view), found, next.now)
+	next.absences = seen.absences.after(monitorcalls.ReadAcknowledgements(view), found, next.now)
 	c.endAcknowledgements(limited, view, next)
 	c.narrowAcknowledgements(limited, view, found)
 	return next, true

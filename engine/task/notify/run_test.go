@@ -14,8 +14,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
-	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/calls/delivery"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/registry/store/mem"
 	"github.com/clusterd/clusterd/registry/version"
@@ -73,7 +73,7 @@ func (w *world) elect() {
 				defer w.mu.Unlock()
 				found := slices.Clone(w.problems)
 				for i, p := range found {
-					found[i] = p.Marked(problems.Read(copied.View()))
+					found[i] = p.Marked(monitorcalls.ReadAcknowledgements(copied.View()))
 				}
 				return found, nil
 			}})
@@ -138,11 +138,11 @@ func play(t *testing.T, steps string) *world {
 			continue
 		}
 		if words[0] == "acknowledge" {
-			p := w.problems[0].Marked(problems.Acknowledgements{})
+			p := w.problems[0].Marked(monitorcalls.Acknowledgements{})
 			a := &registry.Acknowledgement{Code: string(p.Code), Subject: p.Subject, Machine: string(p.Machine), Bad: p.Bad}
 			if len(words) > 1 { // as in 0.5, whose IDs had the text
 				a.Code = ""
-				p.ID = problems.NewID(p.What)
+				p.ID = monitorcalls.NewAcknowledgementID(p.What)
 			}
 			w.put(p.ID.Key(), a)
 			continue

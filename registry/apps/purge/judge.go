@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/status"
@@ -98,13 +98,13 @@ const (
 )
 
 // Divide returns the contents that may be deleted now, and those that must stay.
-func (j Judge) Divide() (doomed *registry.SetContents, kept []setpurge.Item) {
+func (j Judge) Divide() (doomed *registry.SetContents, kept []appcalls.PurgeItem) {
 	o := j.others()
 	declared := ownership.DeclaredBy(j.View, j.Set)
 	doomed = &registry.SetContents{Units: j.Contents.GetUnits(), Secrets: map[string]uint64{}, Images: map[string]int64{}}
-	goes := func(kind setpurge.Kind, name, why string) bool {
+	goes := func(kind appcalls.PurgeKind, name, why string) bool {
 		if why != "" {
-			kept = append(kept, setpurge.Item{Kind: kind, Name: name, Why: why})
+			kept = append(kept, appcalls.PurgeItem{Kind: kind, Name: name, Why: why})
 		}
 		return why == ""
 	}
@@ -117,13 +117,13 @@ func (j Judge) Divide() (doomed *registry.SetContents, kept []setpurge.Item) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(j.Contents.GetSecrets())) {
-		if j.Secret(name) != nil && goes(setpurge.Secret, name, j.whySecretStays(name, o, declared)) {
+		if j.Secret(name) != nil && goes(appcalls.PurgeSecret, name, j.whySecretStays(name, o, declared)) {
 			doomed.Secrets[name] = j.Contents.Secrets[name]
 		}
 	}
 	all := images.Records(j.View)
 	for _, r := range all {
-		if _, isOwn := j.Contents.GetImages()[r.ID]; isOwn && goes(setpurge.Image, imageName(r), j.whyImageStays(r, all, o)) {
+		if _, isOwn := j.Contents.GetImages()[r.ID]; isOwn && goes(appcalls.PurgeImage, imageName(r), j.whyImageStays(r, all, o)) {
 			doomed.Images[r.ID] = r.AddedUnixMs
 		}
 	}
@@ -142,7 +142,7 @@ func (j Judge) whyVolumeStays(volume string, place Place, o others, declared own
 	isImplicit := implicit.Is(volume) && (isGiven || slices.ContainsFunc(j.Contents.GetUnits(), isMadeFor))
 	switch {
 	case declared.IsExternalVolume(volume):
-		return setpurge.WhyExternal
+		return appcalls.WhyExternal
 	case declared.IsForeignVolume(volume):
 		return ownedOutside
 	case o.nameVolume(volume), j.isTakenOver(volume):
@@ -170,7 +170,7 @@ func (j Judge) whySecretStays(name string, o others, declared ownership.Declared
 	ofAddress := registry.Lookup[registry.Ingress](j.View, registry.IngressKey).GetAddressSecret()
 	switch {
 	case declared.IsExternalSecret(name):
-		return setpurge.WhyExternal
+		return appcalls.WhyExternal
 	case secret.Set != "" && secret.Set != j.Set:
 		return ownedOutside
 	case o.secrets[name]:
@@ -203,12 +203,14 @@ func (j Judge) whyImageStays(r *images.Record, all []*images.Record, o others) s
 }
 
 // Items lists what exists of the contents, for people. hasCertificate says that of a host.
-func (j Judge) Items(c *registry.SetContents, hasCertificate func(host string) bool) []setpurge.Item {
-	items := []setpurge.Item{}
-	add := func(kind setpurge.Kind, name string) { items = append(items, setpurge.Item{Kind: kind, Name: name}) }
+func (j Judge) Items(c *registry.SetContents, hasCertificate func(host string) bool) []appcalls.PurgeItem {
+	items := []appcalls.PurgeItem{}
+	add := func(kind appcalls.PurgeKind, name string) {
+		items = append(items, appcalls.PurgeItem{Kind: kind, Name: name})
+	}
 	present, leaving := j.Members()
 	for _, name := range slices.Concat(present, leaving) {
-		add(setpurge.Unit, string(name))
+		add(appcalls.PurgeUnit, string(name))
 	}
 	stored := Stored(j.Snapshot)
 	for _, volume := range c.Volumes {
@@ -217,28 +219,28 @@ func (j Judge) Items(c *registry.SetContents, hasCertificate func(host string) b
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Secrets)) {
-		add(setpurge.Secret, name)
+		add(appcalls.PurgeSecret, name)
 	}
 	for _, r := range images.Records(j.View) {
 		if _, goes := c.Images[r.ID]; goes {
-			add(setpurge.Image, imageName(r))
+			add(appcalls.PurgeImage, imageName(r))
 		}
 	}
 	for _, host := range c.Hosts {
 		if hasCertificate(host) {
-			add(setpurge.Certificate, host)
+			add(appcalls.PurgeCertificate, host)
 		}
 	}
 	return items
 }
 
 // Visible takes the items that a deployer does not see out of a list.
-func (j Judge) Visible(items []setpurge.Item) []setpurge.Item {
-	return slices.DeleteFunc(items, func(item setpurge.Item) bool {
+func (j Judge) Visible(items []appcalls.PurgeItem) []appcalls.PurgeItem {
+	return slices.DeleteFunc(items, func(item appcalls.PurgeItem) bool {
 		switch item.Kind {
-		case setpurge.Volume, setpurge.Directory, setpurge.Backups:
+		case appcalls.PurgeVolume, appcalls.PurgeDirectory, appcalls.PurgeBackups:
 			return status.VolumeOwner(j.View, item.Name) != j.Set
-		case setpurge.Secret:
+		case appcalls.PurgeSecret:
 			return j.Secret(item.Name).GetSet() != j.Set
 		}
 		return false

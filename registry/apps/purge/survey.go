@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/apps"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/status"
@@ -84,14 +84,14 @@ type surveyor struct {
 	digests                        map[string]bool
 
 	found *registry.SetContents
-	kept  []setpurge.Item
+	kept  []appcalls.PurgeItem
 }
 
 // Survey returns what may be a set's own, and what stays because it is not. members are the set's present
 // units, sorted. former is what an earlier survey has found; it may be nil.
 func Survey(
 	p *status.Snapshot, set string, members []unit.Name, former *registry.SetContents,
-) (*registry.SetContents, []setpurge.Item) {
+) (*registry.SetContents, []appcalls.PurgeItem) {
 	s := &surveyor{
 		p: p, set: set, members: members, declared: ownership.DeclaredBy(p.View, set), digests: map[string]bool{},
 		units: setOf(former.GetUnits()), volumes: setOf(former.GetVolumes()), hosts: setOf(former.GetHosts()),
@@ -105,7 +105,7 @@ func Survey(
 	s.findSecrets()
 	s.findImages()
 	if _, granted := p.View.Get(registry.GrantKey(set)); granted {
-		s.keep(setpurge.Grant, set, "it also holds for a later set of this name; see clusterctl grant list")
+		s.keep(appcalls.PurgeGrant, set, "it also holds for a later set of this name; see clusterctl grant list")
 	}
 	return s.found, s.kept
 }
@@ -118,8 +118,8 @@ func setOf(names []string) map[string]bool {
 	return set
 }
 
-func (s *surveyor) keep(kind setpurge.Kind, name, why string) {
-	s.kept = append(s.kept, setpurge.Item{Kind: kind, Name: name, Why: why})
+func (s *surveyor) keep(kind appcalls.PurgeKind, name, why string) {
+	s.kept = append(s.kept, appcalls.PurgeItem{Kind: kind, Name: name, Why: why})
 }
 
 func (s *surveyor) isMember(name unit.Name, u *registry.Unit, _ registry.Record) bool {
@@ -194,7 +194,7 @@ func (s *surveyor) findVolumes() {
 		switch {
 		case s.declared.IsExternalVolume(volume):
 			if exists {
-				s.keep(KindOf(volume), volume, setpurge.WhyExternal)
+				s.keep(KindOf(volume), volume, appcalls.WhyExternal)
 			}
 		case isUsed && isNamed, s.hasImplicit(volume):
 			s.found.Volumes = append(s.found.Volumes, volume)
@@ -208,11 +208,11 @@ func (s *surveyor) findVolumes() {
 }
 
 // KindOf tells a volume from a directory of a machine.
-func KindOf(volume string) setpurge.Kind {
+func KindOf(volume string) appcalls.PurgeKind {
 	if unit.IsDirectory(volume) {
-		return setpurge.Directory
+		return appcalls.PurgeDirectory
 	}
-	return setpurge.Volume
+	return appcalls.PurgeVolume
 }
 
 func removal(volume string) string {
@@ -240,15 +240,15 @@ func (s *surveyor) findSecrets() {
 		mayBeExternal := s.secrets[name] || len(s.units) == 0
 		switch {
 		case s.declared.IsExternalSecret(name):
-			s.keep(setpurge.Secret, name, setpurge.WhyExternal)
+			s.keep(appcalls.PurgeSecret, name, appcalls.WhyExternal)
 		case isCandidate && mayBeExternal && !s.declared.HasSecret(name):
-			s.keep(setpurge.Secret, name, undeclared+secretRemoval(name))
+			s.keep(appcalls.PurgeSecret, name, undeclared+secretRemoval(name))
 		case isCandidate:
 			s.found.Secrets[name] = secret.GetRevision()
 		case isUsed:
-			s.keep(setpurge.Secret, name, "it is not named after the set")
+			s.keep(appcalls.PurgeSecret, name, "it is not named after the set")
 		case isNamed && isIdle:
-			s.keep(setpurge.Secret, name, "no unit of the set names it"+secretRemoval(name))
+			s.keep(appcalls.PurgeSecret, name, "no unit of the set names it"+secretRemoval(name))
 		}
 	}
 }
@@ -258,7 +258,7 @@ func (s *surveyor) findImages() {
 		if r.Set == s.set {
 			s.found.Images[r.ID] = r.AddedUnixMs
 		} else if r.Set == "" && r.IsPushed() && s.digests[r.Digest] {
-			s.keep(setpurge.Image, imageName(r), "it was pushed without --set, and expires once it is unused")
+			s.keep(appcalls.PurgeImage, imageName(r), "it was pushed without --set, and expires once it is unused")
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -115,7 +115,7 @@ func (l *Ledger) judge(m Member, need confine.Need, held []confine.Claim) (what,
 			return "", ""
 		}
 		return fmt.Sprintf("the %s %s is not granted to the set %s", need.Kind, need.Name, m.Set),
-			fmt.Sprintf("ask an admin to run: clusterctl grant --set %s --%s %s", m.Set, need.Kind, grant.Quoted(need.Name))
+			fmt.Sprintf("ask an admin to run: clusterctl grant --set %s --%s %s", m.Set, need.Kind, appcalls.Quoted(need.Name))
 	}
 	return fmt.Sprintf("a deployer may not use the %s %s", need.Kind, need.Name), "leave it out"
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -27,7 +27,7 @@ func (l *Ledger) judgeRoute(set string, r route.Rule) (what, fix string) {
 	isNewHost := routes.before[r.Host] == nil && !slices.Contains(routes.grant.GetHosts(), string(r.Host))
 	if isNewHost && routes.grant.CoversHost(r.Host) && l.decidesLogins(set, r.Host) {
 		return fmt.Sprintf("the host %s answers the auth= of other routes, so a grant of a wildcard does not cover it", r.Host),
-			fmt.Sprintf("choose another name, or %s --host %s", ask, grant.Quoted(string(r.Host)))
+			fmt.Sprintf("choose another name, or %s --host %s", ask, appcalls.Quoted(string(r.Host)))
 	}
 	foreign := l.foreignGuards(set, r, routes.after)
 	for _, old := range routes.before.match(r.Route) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/expiry"
@@ -16,7 +16,7 @@ import (
 )
 
 // Foresee returns what a rotation would leave to people if it began now.
-func Foresee(p *status.Snapshot) rekey.Effects {
+func Foresee(p *status.Snapshot) accesscalls.RotationEffects {
 	effects := readable(p.View)
 	for m := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
 		if p.Machine(m).State == api.StateDead {
@@ -33,7 +33,7 @@ func Foresee(p *status.Snapshot) rekey.Effects {
 }
 
 // Left returns what the last rotation has left to people, apart from the ingress's root.
-func Left(p *status.Snapshot) rekey.Effects {
+func Left(p *status.Snapshot) accesscalls.RotationEffects {
 	effects := readable(p.View)
 	for _, m := range missed(p) {
 		effects.Machines = append(effects.Machines, p.Called(m))
@@ -45,8 +45,8 @@ func Left(p *status.Snapshot) rekey.Effects {
 }
 
 // readable names all that is sealed.
-func readable(view registry.View) rekey.Effects {
-	effects := rekey.Effects{Machines: []string{}, People: []string{}, Secrets: []string{}, Receivers: []string{}}
+func readable(view registry.View) accesscalls.RotationEffects {
+	effects := accesscalls.RotationEffects{Machines: []string{}, People: []string{}, Secrets: []string{}, Receivers: []string{}}
 	for name := range registry.Under[string](view, registry.SecretsPrefix) {
 		if !strings.Contains(name, "/") {
 			effects.Secrets = append(effects.Secrets, name)
@@ -109,13 +109,13 @@ func lockedOut(p *status.Snapshot) []person {
 const stallTime = 2 * time.Minute
 
 // Problems returns the problems with the cluster's keys, apart from the ingress's root.
-func Problems(p *status.Snapshot) []rekey.Problem {
-	all := []rekey.Problem{}
+func Problems(p *status.Snapshot) []accesscalls.RotationProblem {
+	all := []accesscalls.RotationProblem{}
 	if r := Current(p.View); r != nil {
 		all = append(all, progress(p, r))
 	}
 	if undone := registry.Lookup[registry.UndoneRotation](p.View, registry.UndoneRotationKey); undone.GetByItself() {
-		all = append(all, rekey.Problem{Kind: rekey.KindUndone, About: "keys", Next: rotateCommand,
+		all = append(all, accesscalls.RotationProblem{Kind: accesscalls.KindUndone, About: "keys", Next: rotateCommand,
 			What: "were not replaced, and the rotation is undone: " + undone.Why})
 	}
 	var removed []string
@@ -124,16 +124,16 @@ func Problems(p *status.Snapshot) []rekey.Problem {
 		removed = append(removed, nameOr(mark.GetHostname(), m))
 	}
 	if len(removed) > 0 {
-		all = append(all, rekey.Problem{Kind: rekey.KindExposed, About: "keys", Next: rotateCommand,
+		all = append(all, accesscalls.RotationProblem{Kind: accesscalls.KindExposed, About: "keys", Next: rotateCommand,
 			What: "have left the cluster on the disk of " + phrase.SomeOf(removed) + ", and give full access to whoever reads that disk"})
 	}
 	for _, m := range missed(p) {
-		all = append(all, rekey.Problem{Kind: rekey.KindMissed, About: p.Called(m), Machine: m,
+		all = append(all, accesscalls.RotationProblem{Kind: accesscalls.KindMissed, About: p.Called(m), Machine: m,
 			What: "was off when the cluster's keys were replaced, and is locked out",
 			Next: pki.RejoinAdvice(p.Machine(m).Record.IsWorker())})
 	}
 	for _, who := range lockedOut(p) {
-		all = append(all, rekey.Problem{Kind: rekey.KindPerson, About: "certificate of " + who.Name,
+		all = append(all, accesscalls.RotationProblem{Kind: accesscalls.KindPerson, About: "certificate of " + who.Name,
 			What: "has ended with the cluster's old keys",
 			Next: who.Advice()})
 	}
@@ -150,8 +150,8 @@ func nameOr(hostname string, m registry.MachineID) string {
 }
 
 // progress describes a rotation that is under way.
-func progress(p *status.Snapshot, r *registry.Rotation) rekey.Problem {
-	problem := rekey.Problem{Kind: rekey.KindUnderWay, About: "keys", Next: "to follow it: " + rotateCommand}
+func progress(p *status.Snapshot, r *registry.Rotation) accesscalls.RotationProblem {
+	problem := accesscalls.RotationProblem{Kind: accesscalls.KindUnderWay, About: "keys", Next: "to follow it: " + rotateCommand}
 	problem.What = "are being replaced, " + PhaseWords(r)
 	awaited := Awaits(p, r)
 	if len(awaited) == 0 {
@@ -160,7 +160,7 @@ func progress(p *status.Snapshot, r *registry.Rotation) rekey.Problem {
 	problem.What += "; that waits for " + Describe(awaited)
 	isStalled := p.Now.Sub(time.UnixMilli(r.PhaseUnixMs)) > stallTime
 	if isStalled {
-		problem.Kind = rekey.KindStalled
+		problem.Kind = accesscalls.KindStalled
 	}
 	isAbsent := func(a Awaited) bool { return a.Absence != "" }
 	switch {

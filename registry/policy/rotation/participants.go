@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -43,8 +43,8 @@ func Admit(view registry.View, m registry.MachineID, cert *x509.Certificate) []r
 }
 
 // ordered returns the keys that everybody is to hold in the rotation's phase.
-func ordered(r *registry.Rotation) rekey.Order {
-	order := rekey.Order{Rotation: rekey.ID(r.BegunUnixMs), Active: r.To}
+func ordered(r *registry.Rotation) accesscalls.RotationOrder {
+	order := accesscalls.RotationOrder{Rotation: accesscalls.RotationID(r.BegunUnixMs), Active: r.To}
 	switch r.Phase {
 	case registry.RotationPhase_TRUST_BOTH:
 		order.Active = r.From
@@ -56,11 +56,11 @@ func ordered(r *registry.Rotation) rekey.Order {
 }
 
 // OrderFor returns the order for a machine, or for the person who has begun the rotation if m is empty.
-func OrderFor(p *status.Snapshot, r *registry.Rotation, m registry.MachineID) rekey.Order {
+func OrderFor(p *status.Snapshot, r *registry.Rotation, m registry.MachineID) accesscalls.RotationOrder {
 	order := ordered(r)
 	if r.To == "" {
 		isSource := string(m) == r.Source
-		return rekey.Order{Rotation: order.Rotation, Make: isSource, Wait: !isSource}
+		return accesscalls.RotationOrder{Rotation: order.Rotation, Make: isSource, Wait: !isSource}
 	}
 	order.Wait = runsEtcd(p.View, m) && !isTurnOf(p, r, m)
 	return order
@@ -194,7 +194,7 @@ func Awaits(p *status.Snapshot, r *registry.Rotation) (all []Awaited) {
 
 // Note returns the step that records a report under a key from [ReportKeyOf]. If the report brings the
 // pin of the new keys, r has that afterwards.
-func Note(view registry.View, r *registry.Rotation, key string, m registry.MachineID, in rekey.Report) Step {
+func Note(view registry.View, r *registry.Rotation, key string, m registry.MachineID, in accesscalls.RotationReport) Step {
 	step := Step{Preconditions: []registry.Precondition{view.Unchanged(registry.RotationKey), view.Unchanged(key)}}
 	isMade := string(m) == r.Source && int64(in.MadeFor) == r.BegunUnixMs
 	if r.To == "" && isMade {

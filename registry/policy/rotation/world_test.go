@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/status"
@@ -189,13 +189,13 @@ func (w *world) begin() {
 }
 
 // report is one report of a machine. It returns the order.
-func (w *world) report(m registry.MachineID) rekey.Order {
+func (w *world) report(m registry.MachineID) accesscalls.RotationOrder {
 	p := w.snapshot()
 	r := Current(p.View)
 	if r == nil {
-		return rekey.Order{Wait: true}
+		return accesscalls.RotationOrder{Wait: true}
 	}
-	in := rekey.Report{InForce: w.holdings[m], Made: pki.Pin(w.next.Certificate), MadeFor: rekey.ID(r.BegunUnixMs)}
+	in := accesscalls.RotationReport{InForce: w.holdings[m], Made: pki.Pin(w.next.Certificate), MadeFor: accesscalls.RotationID(r.BegunUnixMs)}
 	w.commit(Note(p.View, r, registry.KeyReportKey(m), m, in))
 	return OrderFor(p, r, m)
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -17,20 +17,20 @@ const (
 )
 
 // list does not wait for the registry: its caller has just read the problems, which did.
-func (h handlers) list(r *handler.Request, _ api.None) (*problems.Acknowledgements, error) {
-	all := problems.Read(h.Cached().View)
+func (h handlers) list(r *handler.Request, _ api.None) (*monitorcalls.Acknowledgements, error) {
+	all := monitorcalls.ReadAcknowledgements(h.Cached().View)
 	if r.Caller.IsDeployer() {
 		all.CarriedOver = nil // its keys would confirm a guess of a name in another set
 		for id, a := range all.ByID {
-			all.ByID[id] = problems.Acknowledgement{Bad: a.Bad}
+			all.ByID[id] = monitorcalls.Acknowledgement{Bad: a.Bad}
 		}
 	}
 	return &all, nil
 }
 
-func (h handlers) acknowledge(r *handler.Request, in problems.Acknowledgement) error {
-	id := problems.ID(r.PathValue("id"))
-	if raw, err := hex.DecodeString(string(id)); err != nil || len(raw) != problems.IDBytes {
+func (h handlers) acknowledge(r *handler.Request, in monitorcalls.Acknowledgement) error {
+	id := monitorcalls.AcknowledgementID(r.PathValue("id"))
+	if raw, err := hex.DecodeString(string(id)); err != nil || len(raw) != monitorcalls.AcknowledgementIDBytes {
 		return api.BadRequest("%.40q is not the ID of a problem; the status in JSON has them", id)
 	}
 	value := registry.Encode(&registry.Acknowledgement{
@@ -41,7 +41,7 @@ func (h handlers) acknowledge(r *handler.Request, in problems.Acknowledgement) e
 		return api.BadRequest("an acknowledgement may have %d bytes; shorten its texts", recordBytesMax)
 	}
 	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
-		if len(problems.Read(p.View).ByID) >= acknowledgedMax {
+		if len(monitorcalls.ReadAcknowledgements(p.View).ByID) >= acknowledgedMax {
 			return nil, nil, api.Conflict("%d problems are acknowledged already; repair some first", acknowledgedMax)
 		}
 		return nil, []registry.Op{{Key: id.Key(), Value: value}}, nil
@@ -53,7 +53,7 @@ func (h handlers) acknowledge(r *handler.Request, in problems.Acknowledgement) e
 }
 
 func (h handlers) takeBack(r *handler.Request, _ api.None) error {
-	id := problems.ID(r.PathValue("id"))
+	id := monitorcalls.AcknowledgementID(r.PathValue("id"))
 	var was *registry.Acknowledgement
 	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		was = registry.Lookup[registry.Acknowledgement](p.View, id.Key())

@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -16,7 +16,7 @@ import (
 // unitsPerCommit fits into a transaction of any etcd.
 const unitsPerCommit = 100
 
-func (h handlers) repair(r *handler.Request, in problems.Repair) error {
+func (h handlers) repair(r *handler.Request, in monitorcalls.Repair) error {
 	if in.Release != "" {
 		if err := h.repairRelease(r, in); err != nil {
 			return err
@@ -31,7 +31,7 @@ func (h handlers) repair(r *handler.Request, in problems.Repair) error {
 	return nil
 }
 
-func (h handlers) repairRelease(r *handler.Request, in problems.Repair) error {
+func (h handlers) repairRelease(r *handler.Request, in monitorcalls.Repair) error {
 	if !r.Caller.Sees(in.Set) {
 		return api.Refused("this set is refused to %s; name one of your sets", r.Caller)
 	}
@@ -53,7 +53,7 @@ func (h handlers) repairRelease(r *handler.Request, in problems.Repair) error {
 	return err
 }
 
-func (h handlers) repairUnits(r *handler.Request, in problems.Repair, names []unit.Name) error {
+func (h handlers) repairUnits(r *handler.Request, in monitorcalls.Repair, names []unit.Name) error {
 	var repaired []unit.Name
 	plan := func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, _ error) {
 		repaired = nil

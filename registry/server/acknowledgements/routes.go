@@ -1,7 +1,7 @@
 package acknowledgements
 
 import (
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
@@ -14,9 +14,9 @@ type handlers struct {
 func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
 	h := handlers{e, w}
 	return []handler.Route{
-		handler.Action(problems.RepairCall, h.repair),
-		handler.JSON(problems.ListCall, h.list),
-		handler.Action(problems.AcknowledgeCall, h.acknowledge),
-		handler.Action(problems.TakeBackCall, h.takeBack),
+		handler.Action(monitorcalls.RepairCall, h.repair),
+		handler.JSON(monitorcalls.ListAcknowledgementsCall, h.list),
+		handler.Action(monitorcalls.AcknowledgeCall, h.acknowledge),
+		handler.Action(monitorcalls.UnacknowledgeCall, h.takeBack),
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/worker"
 	"github.com/clusterd/clusterd/registry/network/nat"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/rotation"
@@ -53,11 +53,11 @@ func Routes(remover machines.Remover, keys Keys) []handler.Route {
 	h := handlers{remover, keys}
 	return []handler.Route{
 		handler.JSON(rpc.Of(api.CreateTokenCall), h.createToken),
-		handler.JSON(worker.TokenCall, h.createWorkerToken),
+		handler.JSON(machinecalls.WorkerTokenCall, h.createWorkerToken),
 		handler.JSON(calls.JoinCall, h.join),
 		handler.JSON(rpc.Of(api.RenewCall), h.renew),
 		handler.JSON(calls.ControlCredentialsCall, h.controlCredentials),
-		handler.JSON(rekey.FetchCall, h.fetchKeySet),
+		handler.JSON(accesscalls.FetchKeysCall, h.fetchKeySet),
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/rotation"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -13,7 +13,7 @@ import (
 
 // fetchKeySet hands out one generation of keys. It reads them from the disk, because the machine that has
 // made them gives them to others before it uses them itself.
-func (h handlers) fetchKeySet(r *handler.Request, asked rekey.Fetch) (*pki.KeySet, error) {
+func (h handlers) fetchKeySet(r *handler.Request, asked accesscalls.KeyRequest) (*pki.KeySet, error) {
 	who := r.Caller
 	if err := h.checkFetcher(r, asked); err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (h handlers) fetchKeySet(r *handler.Request, asked rekey.Fetch) (*pki.KeySe
 }
 
 // checkFetcher leaves the test of the key on record to reissue, which makes it for all certificates.
-func (h handlers) checkFetcher(r *handler.Request, asked rekey.Fetch) error {
+func (h handlers) checkFetcher(r *handler.Request, asked accesscalls.KeyRequest) error {
 	key, err := pki.ParseCSR(asked.CSR)
 	if err != nil {
 		return api.BadRequest("fetch keys: %v", err)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/paths"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
@@ -95,7 +95,7 @@ func (h Applier) askSpaces(ctx context.Context, p *status.Snapshot) func() map[s
 
 // askForecasts is askForecast for all machines.
 func (h Applier) askForecasts(ctx context.Context, p *status.Snapshot, volumes []string,
-) map[registry.MachineID]paths.DiskForecast {
+) map[registry.MachineID]volumecalls.DiskForecast {
 	ctx, cancel := context.WithTimeout(ctx, foreseeMax)
 	defer cancel()
 	var machines []host
@@ -103,7 +103,7 @@ func (h Applier) askForecasts(ctx context.Context, p *status.Snapshot, volumes [
 		machines = append(machines, host{id: id, machine: p.Called(id)})
 	}
 	var mu sync.Mutex
-	answers := map[registry.MachineID]paths.DiskForecast{}
+	answers := map[registry.MachineID]volumecalls.DiskForecast{}
 	ask := func(ctx context.Context, p *status.Snapshot, m host) error {
 		answer := h.askForecast(ctx, p, m.id, volumes)
 		mu.Lock()
@@ -119,13 +119,13 @@ func (h Applier) askForecasts(ctx context.Context, p *status.Snapshot, volumes [
 
 // askForecast returns nothing for a machine that is away. The plan then says that the space
 // is not known, or only that the volumes start empty.
-func (h Applier) askForecast(ctx context.Context, p *status.Snapshot, m registry.MachineID, of []string) paths.DiskForecast {
+func (h Applier) askForecast(ctx context.Context, p *status.Snapshot, m registry.MachineID, of []string) volumecalls.DiskForecast {
 	client, err := h.Peer(p, m)
 	if err != nil || !p.Machine(m).Reachable() {
-		return paths.DiskForecast{}
+		return volumecalls.DiskForecast{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, foreseeMax)
 	defer cancel()
-	answer, _ := rpc.Do(ctx, client, paths.LocalForecastCall, paths.NewVolumes{Names: of})
+	answer, _ := rpc.Do(ctx, client, volumecalls.LocalForecastCall, volumecalls.NewVolumes{Names: of})
 	return answer
 }

@@ -6,14 +6,14 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/clusterbackup"
-	"github.com/clusterd/clusterd/registry/calls/repository"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/store/backup"
+	"github.com/clusterd/clusterd/registry/volume/repository"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -34,21 +34,21 @@ type handlers struct {
 func Routes(e *handler.Env, w *handler.Writer, authority *pki.Authority) []handler.Route {
 	h := handlers{e, w, authority}
 	return []handler.Route{
-		handler.JSON(clusterbackup.ShowCall, h.show),
-		handler.Action(clusterbackup.SetCall, h.set),
-		handler.Action(clusterbackup.EndCall, h.end),
-		handler.Action(clusterbackup.RunCall, h.run),
+		handler.JSON(backupcalls.ShowScheduleCall, h.show),
+		handler.Action(backupcalls.SetScheduleCall, h.set),
+		handler.Action(backupcalls.EndScheduleCall, h.end),
+		handler.Action(backupcalls.RunScheduleCall, h.run),
 	}
 }
 
-func (h handlers) show(r *handler.Request, _ api.None) (*clusterbackup.State, error) {
+func (h handlers) show(r *handler.Request, _ api.None) (*backupcalls.ScheduleState, error) {
 	p, err := h.Recent(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	rec, scheduled := p.View.Get(registry.BackupScheduleKey)
 	if !scheduled {
-		return &clusterbackup.State{}, nil
+		return &backupcalls.ScheduleState{}, nil
 	}
 	s, err := registry.Decode[registry.BackupSchedule](rec)
 	if err != nil {
@@ -61,31 +61,31 @@ func (h handlers) show(r *handler.Request, _ api.None) (*clusterbackup.State, er
 	return state, nil
 }
 
-func describe(p *status.Snapshot, s *registry.BackupSchedule) *clusterbackup.State {
+func describe(p *status.Snapshot, s *registry.BackupSchedule) *backupcalls.ScheduleState {
 	result := registry.Lookup[registry.BackupResult](p.View, registry.BackupResultKey)
-	state := &clusterbackup.State{Settings: &clusterbackup.Settings{Calendar: s.Calendar, Secret: s.Secret, Keep: s.Keep},
+	state := &backupcalls.ScheduleState{Settings: &backupcalls.ScheduleSettings{Calendar: s.Calendar, Secret: s.Secret, Keep: s.Keep},
 		Pending: result.GetRequest() != s.Request, Due: time.UnixMilli(result.GetDueUnixMs())}
 	if state.Pending {
 		state.Due = time.UnixMilli(s.RequestedUnixMs)
 		state.Progress = result.GetProgress()
 	}
 	if result.GetSnapshot() != "" {
-		state.Last = clusterbackup.Backup{ID: result.Snapshot, Time: time.UnixMilli(result.LastUnixMs), Images: int(result.Images), Local: result.Local}
+		state.Last = backupcalls.ClusterBackup{ID: result.Snapshot, Time: time.UnixMilli(result.LastUnixMs), Images: int(result.Images), Local: result.Local}
 	}
 	const again = "clusterctl backup --now"
 	switch {
 	case s.Paused:
 		state.Pending, state.Due = false, time.Time{}
-		state.Problem = clusterbackup.Problem{Kind: clusterbackup.Paused, What: "is paused since the cluster was restored", Next: "unless this is a drill: " + takeOver}
+		state.Problem = backupcalls.ScheduleProblem{Kind: backupcalls.SchedulePaused, What: "is paused since the cluster was restored", Next: "unless this is a drill: " + takeOver}
 	case result.GetFailure() != "":
-		state.Problem = clusterbackup.Problem{Kind: clusterbackup.Failed, What: "has failed: " + result.Failure, Next: "correct that; then: " + again}
+		state.Problem = backupcalls.ScheduleProblem{Kind: backupcalls.ScheduleFailed, What: "has failed: " + result.Failure, Next: "correct that; then: " + again}
 	case p.Now.Sub(state.Due) > overdueAfter:
-		state.Problem = clusterbackup.Problem{Kind: clusterbackup.Overdue, What: "is not complete an hour after its time", Next: again}
+		state.Problem = backupcalls.ScheduleProblem{Kind: backupcalls.ScheduleOverdue, What: "is not complete an hour after its time", Next: again}
 	}
 	return state
 }
 
-func check(in clusterbackup.Settings) error {
+func check(in backupcalls.ScheduleSettings) error {
 	if in.Calendar == "" || !(unit.Backup{Calendar: in.Calendar}).HasValidCalendars() {
 		return api.BadRequest("the schedule %q is not a calendar event of systemd.time(7); write one such as daily", in.Calendar)
 	}
@@ -105,7 +105,7 @@ func check(in clusterbackup.Settings) error {
 }
 
 // set leaves a pause as it is: a drill may run the script that has set production up.
-func (h handlers) set(r *handler.Request, in clusterbackup.Settings) error {
+func (h handlers) set(r *handler.Request, in backupcalls.ScheduleSettings) error {
 	if err := check(in); err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (h handlers) set(r *handler.Request, in clusterbackup.Settings) error {
 	return err
 }
 
-func (h handlers) run(r *handler.Request, in clusterbackup.Run) error {
+func (h handlers) run(r *handler.Request, in backupcalls.ScheduledRun) error {
 	err := h.request(r, func(s *registry.BackupSchedule) error {
 		if s.Calendar == "" {
 			return api.NotFound("the cluster has no schedule of backups; set one: clusterctl backup --schedule daily --to-key KEY")

@@ -9,8 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
-	"github.com/clusterd/clusterd/registry/calls/credential"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -38,21 +37,21 @@ type Handlers struct {
 // Routes binds the calls.
 func (h Handlers) Routes() []handler.Route {
 	return []handler.Route{
-		handler.JSON(credential.RepositoryCall, h.tryRepository),
-		handler.JSON(credential.LocalRepositoryCall, h.tryRepositoryHere),
-		handler.JSON(credential.LoginCall, h.tryLogin),
+		handler.JSON(backupcalls.TryRepositoryCall, h.tryRepository),
+		handler.JSON(backupcalls.LocalTryRepositoryCall, h.tryRepositoryHere),
+		handler.JSON(backupcalls.TryLoginCall, h.tryLogin),
 	}
 }
 
-func (h Handlers) tryRepositoryHere(r *handler.Request, in backuplist.Repository) (*credential.Result, error) {
+func (h Handlers) tryRepositoryHere(r *handler.Request, in backupcalls.Repository) (*backupcalls.CredentialResult, error) {
 	if h.Replicator == nil {
 		return nil, handler.RunsNothing()
 	}
-	result, err := rpc.Do(r.Context(), h.Replicator, credential.LocalRepositoryCall, in)
+	result, err := rpc.Do(r.Context(), h.Replicator, backupcalls.LocalTryRepositoryCall, in)
 	return &result, err
 }
 
-func (h Handlers) tryRepository(r *handler.Request, in credential.Name) (*credential.Findings, error) {
+func (h Handlers) tryRepository(r *handler.Request, in backupcalls.CredentialName) (*backupcalls.CredentialFindings, error) {
 	if strings.HasPrefix(in.Name, registry.LoginSecretPrefix) { // only admins may use those
 		return nil, api.BadRequest("the secret %s is a login for images; name one that describes a repository", in.Name)
 	}
@@ -66,11 +65,11 @@ func (h Handlers) tryRepository(r *handler.Request, in credential.Name) (*creden
 	}
 	return tryOn(r.Context(), p, h.writers(p, in.Name), func(m registry.MachineID) attempt {
 		client, err := h.Remote.Peer(p, m)
-		return func(ctx context.Context) (credential.Result, error) {
+		return func(ctx context.Context) (backupcalls.CredentialResult, error) {
 			if err != nil {
-				return credential.Result{}, err
+				return backupcalls.CredentialResult{}, err
 			}
-			return rpc.Do(ctx, client, credential.LocalRepositoryCall, backuplist.Repository{Secret: value})
+			return rpc.Do(ctx, client, backupcalls.LocalTryRepositoryCall, backupcalls.Repository{Secret: value})
 		}
 	}), nil
 }
@@ -94,7 +93,7 @@ func (h Handlers) writers(p *status.Snapshot, secret string) (machines []registr
 }
 
 // tryLogin asks no other machine, since that gets a login only when it needs an image.
-func (h Handlers) tryLogin(r *handler.Request, in credential.Name) (*credential.Findings, error) {
+func (h Handlers) tryLogin(r *handler.Request, in backupcalls.CredentialName) (*backupcalls.CredentialFindings, error) {
 	if h.Logins == nil {
 		return nil, handler.RunsNothing()
 	}
@@ -109,24 +108,24 @@ func (h Handlers) tryLogin(r *handler.Request, in credential.Name) (*credential.
 	if login == "" {
 		return nil, api.NotFound("the cluster has no login for %s; store one: clusterctl image login %[1]s", in.Name)
 	}
-	try := func(ctx context.Context) (credential.Result, error) {
-		return credential.ResultOf(h.Logins.TryLogin(ctx, in.Name, login)), context.Cause(ctx)
+	try := func(ctx context.Context) (backupcalls.CredentialResult, error) {
+		return backupcalls.CredentialResultOf(h.Logins.TryLogin(ctx, in.Name, login)), context.Cause(ctx)
 	}
 	return tryOn(r.Context(), p, []registry.MachineID{h.Machine}, func(registry.MachineID) attempt { return try }), nil
 }
 
 // attempt tries a credential on one machine. An error says that it could not do so.
-type attempt func(context.Context) (credential.Result, error)
+type attempt func(context.Context) (backupcalls.CredentialResult, error)
 
 // tryOn makes the machines' attempts side by side, and names each cause once. Only prepare may use
 // the snapshot, which is not safe for concurrent use.
 func tryOn(
 	ctx context.Context, p *status.Snapshot, machines []registry.MachineID, prepare func(registry.MachineID) attempt,
-) *credential.Findings {
-	silence := fmt.Errorf("no result in %v", credential.MachineWait)
-	ctx, cancel := context.WithTimeoutCause(ctx, credential.MachineWait, silence)
+) *backupcalls.CredentialFindings {
+	silence := fmt.Errorf("no result in %v", backupcalls.MachineWait)
+	ctx, cancel := context.WithTimeoutCause(ctx, backupcalls.MachineWait, silence)
 	defer cancel()
-	results := make([]credential.Result, len(machines))
+	results := make([]backupcalls.CredentialResult, len(machines))
 	errs := make([]error, len(machines))
 	var trying sync.WaitGroup
 	for i, m := range machines {
@@ -145,5 +144,5 @@ func tryOn(
 			warnings = append(warnings, fmt.Sprintf("fails on machine %s: %s", p.Called(m), results[i].Failure))
 		}
 	}
-	return &credential.Findings{Warnings: warnings}
+	return &backupcalls.CredentialFindings{Warnings: warnings}
 }

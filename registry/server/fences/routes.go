@@ -3,16 +3,16 @@ package fences
 import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/fences"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // Routes are the calls for fences. A machine reports only of itself, and none of its text is logged.
 func Routes(e *handler.Env) []handler.Route {
-	return []handler.Route{handler.Action(fences.ReportCall, func(r *handler.Request, f fences.Fence) error {
-		if len(f.Units) > fences.UnitsMax {
-			return api.BadRequest("report a fence: it has %d units; send at most %d at once", len(f.Units), fences.UnitsMax)
+	return []handler.Route{handler.Action(calls.ReportFenceCall, func(r *handler.Request, f calls.Fence) error {
+		if len(f.Units) > calls.FencedUnitsMax {
+			return api.BadRequest("report a fence: it has %d units; send at most %d at once", len(f.Units), calls.FencedUnitsMax)
 		}
 		for _, name := range f.Units {
 			if _, err := unit.ParseName(string(name)); err != nil {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/status"
@@ -16,8 +16,8 @@ import (
 )
 
 // planAddition gives a set all that is asked, or nothing.
-func planAddition(p *status.Snapshot, asked grant.Grant) (*plan, error) {
-	pl, err := newPlan(p, asked.Set, asked.Items)
+func planAddition(p *status.Snapshot, asked appcalls.Grant) (*plan, error) {
+	pl, err := newPlan(p, asked.Set, asked.GrantItems)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func planAddition(p *status.Snapshot, asked grant.Grant) (*plan, error) {
 }
 
 func (pl *plan) addPorts() error {
-	has := grant.PortsOf(pl.record)
+	has := appcalls.PortsOf(pl.record)
 	added := pl.ports.Without(has)
 	if len(added) == 0 {
 		return nil
@@ -58,7 +58,7 @@ func (pl *plan) addPorts() error {
 		if err != nil {
 			return err
 		}
-		if taken := added.Shared(grant.PortsOf(record)); len(taken) > 0 {
+		if taken := added.Shared(appcalls.PortsOf(record)); len(taken) > 0 {
 			return ownedError("port", taken[0].String(), other)
 		}
 	}
@@ -77,7 +77,7 @@ func (pl *plan) addPorts() error {
 
 // ownPorts are the ports of clusterd: those of its name server and its ingress, its default ones, which
 // the next machine may have, and those that machines have instead.
-func ownPorts(view registry.View) grant.Ports {
+func ownPorts(view registry.View) appcalls.Ports {
 	numbers := map[uint16]bool{53: true, 7421: true, 7422: true, 7423: true, 7424: true, 7425: true, registry.CopiesPort: true}
 	for rec := range view.Range(registry.Prefix(registry.MachinesPrefix)) {
 		m, _ := registry.Decode[registry.Machine](rec)
@@ -88,7 +88,7 @@ func ownPorts(view registry.View) grant.Ports {
 			}
 		}
 	}
-	own := grant.Ports{{Protocol: "tcp", Number: ingress.BackendsPort, Last: ingress.DivertedPort}}
+	own := appcalls.Ports{{Protocol: "tcp", Number: ingress.BackendsPort, Last: ingress.DivertedPort}}
 	for n := range numbers {
 		own = append(own, unit.Port{Protocol: "tcp", Number: n, Last: n}, unit.Port{Protocol: "udp", Number: n, Last: n})
 	}
@@ -157,7 +157,7 @@ func (pl *plan) addSecret(name string) error {
 }
 
 func ownedError(kind, name, owner string) error {
-	return api.Refused("%s %s belongs to set %s; take it back first: clusterctl grant remove --set %[3]s --%[1]s %[4]s", kind, name, owner, grant.Quoted(name))
+	return api.Refused("%s %s belongs to set %s; take it back first: clusterctl grant remove --set %[3]s --%[1]s %[4]s", kind, name, owner, appcalls.Quoted(name))
 }
 
 // checkUsers refuses what units of another set use. Units without a set are an operator's own,
@@ -174,7 +174,7 @@ func (pl *plan) checkUsers(kind, name string, all []user) error {
 	return nil
 }
 
-func (pl *plan) setLimits(asked grant.Grant) {
+func (pl *plan) setLimits(asked appcalls.Grant) {
 	if asked.MemoryBytes == 0 && asked.CPUMillis == 0 {
 		return
 	}
@@ -184,13 +184,13 @@ func (pl *plan) setLimits(asked grant.Grant) {
 	}
 	if asked.CPUMillis > 0 && asked.CPUMillis != pl.record.CpuMillis {
 		pl.record.CpuMillis = asked.CPUMillis
-		pl.note("cpus", grant.CPUsText(asked.CPUMillis))
+		pl.note("cpus", appcalls.CPUsText(asked.CPUMillis))
 	}
 	pl.warnOfUnbounded(asked)
 }
 
 // warnOfUnbounded names the set's units that lack a limit of their own.
-func (pl *plan) warnOfUnbounded(asked grant.Grant) {
+func (pl *plan) warnOfUnbounded(asked appcalls.Grant) {
 	var unbounded []unit.Name
 	byFile := map[string]unit.Unbounded{}
 	for name, u := range pl.StoredUnits() {
@@ -220,7 +220,7 @@ func unboundedIn(name unit.Name, text []byte) unit.Unbounded {
 	return loaded.File.Unbounded(name, needs)
 }
 
-func limitKeys(asked grant.Grant) string {
+func limitKeys(asked appcalls.Grant) string {
 	var keys []string
 	if asked.MemoryBytes > 0 {
 		keys = append(keys, "MemoryMax=")

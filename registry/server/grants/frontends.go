@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -14,9 +14,9 @@ import (
 )
 
 // parseFrontends reads the hosts and addresses of a request.
-func (pl *plan) parseFrontends(items grant.Items) error {
-	if n := len(items.Hosts) + len(items.Addresses); n > grant.NamesMax {
-		return api.BadRequest("%d hosts and addresses at once; give at most %d", n, grant.NamesMax)
+func (pl *plan) parseFrontends(items appcalls.GrantItems) error {
+	if n := len(items.Hosts) + len(items.Addresses); n > appcalls.GrantNamesMax {
+		return api.BadRequest("%d hosts and addresses at once; give at most %d", n, appcalls.GrantNamesMax)
 	}
 	for _, text := range items.Hosts {
 		host, err := route.ParseHost(text)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/run"
@@ -20,14 +20,14 @@ import (
 type plan struct {
 	*status.Snapshot
 	set              string
-	ports            grant.Ports // that the request names, as are the next two
+	ports            appcalls.Ports // that the request names, as are the next two
 	volumes          []string
 	secrets          []string
 	users            users
 	hosts, addresses []string // likewise, in their standard form
 
 	record        *registry.Grant // as it will be
-	has           grant.Grant     // likewise
+	has           appcalls.Grant  // likewise
 	preconditions []registry.Precondition
 	ops           []registry.Op
 	changes       []change
@@ -38,17 +38,17 @@ type plan struct {
 type change struct{ kind, value string }
 
 // newPlan checks a request, and reads what the set has.
-func newPlan(p *status.Snapshot, set string, items grant.Items) (*plan, error) {
+func newPlan(p *status.Snapshot, set string, items appcalls.GrantItems) (*plan, error) {
 	unique := func(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 	pl := &plan{Snapshot: p, set: set, volumes: unique(items.Volumes), secrets: unique(items.Secrets)}
 	if err := api.CheckSetName(set); err != nil {
 		return nil, err
 	}
-	if n := len(pl.volumes) + len(pl.secrets); n > grant.NamesMax {
-		return nil, api.BadRequest("%d volumes and secrets at once; give at most %d", n, grant.NamesMax)
+	if n := len(pl.volumes) + len(pl.secrets); n > appcalls.GrantNamesMax {
+		return nil, api.BadRequest("%d volumes and secrets at once; give at most %d", n, appcalls.GrantNamesMax)
 	}
 	for _, text := range items.Ports {
-		port, err := grant.ParsePort(text)
+		port, err := appcalls.ParsePort(text)
 		if err != nil {
 			return nil, api.BadRequest("%v", err)
 		}
@@ -104,9 +104,9 @@ func (pl *plan) warn(format string, args ...any) {
 
 // finish writes the set's own record. A set with only volumes and secrets has none.
 func (pl *plan) finish() *plan {
-	pl.has.Ports, pl.has.MemoryBytes, pl.has.CPUMillis = grant.PortsOf(pl.record).Texts(), pl.record.MemoryBytes, pl.record.CpuMillis
+	pl.has.Ports, pl.has.MemoryBytes, pl.has.CPUMillis = appcalls.PortsOf(pl.record).Texts(), pl.record.MemoryBytes, pl.record.CpuMillis
 	pl.has.Hosts, pl.has.Addresses = pl.record.Hosts, pl.record.Addresses
-	pl.has.Policy = grant.PolicyOf(pl.record)
+	pl.has.Policy = appcalls.PolicyOf(pl.record)
 	slices.Sort(pl.has.Volumes)
 	slices.Sort(pl.has.Secrets)
 	key := registry.GrantKey(pl.set)

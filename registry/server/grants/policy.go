@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/policy/quota"
 	"github.com/clusterd/clusterd/unit"
@@ -21,7 +21,7 @@ const (
 	listMax   = 100 // of each list of a policy
 )
 
-func (pl *plan) addPolicy(asked grant.Policy) error {
+func (pl *plan) addPolicy(asked appcalls.Policy) error {
 	if asked.IsEmpty() {
 		return nil
 	}
@@ -52,7 +52,7 @@ func (pl *plan) addPolicy(asked grant.Policy) error {
 	return nil
 }
 
-func (pl *plan) removePolicy(asked grant.Policy) error {
+func (pl *plan) removePolicy(asked appcalls.Policy) error {
 	r := pl.record
 	return cmp.Or(
 		unset(pl, "isolate", &r.Isolated, asked.Isolated),
@@ -136,7 +136,7 @@ func (pl *plan) addItem(flag string, list *[]string, item string) error {
 	return nil
 }
 
-func (pl *plan) addLists(asked grant.Policy) error {
+func (pl *plan) addLists(asked appcalls.Policy) error {
 	for _, name := range asked.BackupSecrets {
 		if !unit.IsSecretName(name) {
 			return api.BadRequest("--backup %q is not the name of a secret; give the one that describes the repository, such as %s", name, unit.BackupSecretDefault)
@@ -177,7 +177,7 @@ func (pl *plan) addLists(asked grant.Policy) error {
 	return nil
 }
 
-func (pl *plan) addExternal(asked grant.Policy) error {
+func (pl *plan) addExternal(asked appcalls.Policy) error {
 	for _, name := range asked.ExternalVolumes {
 		if !run.IsName(name) {
 			return api.BadRequest("--external-volume %q is not the name of a volume; see clusterctl volume list", name)
@@ -258,7 +258,7 @@ func (pl *plan) checkOtherMachines() error {
 	return nil
 }
 
-func (pl *plan) warnOfUsage(asked grant.Policy) {
+func (pl *plan) warnOfUsage(asked appcalls.Policy) {
 	if max(asked.Units, asked.RecordBytes, asked.ImageBytes) == 0 {
 		return
 	}
@@ -273,7 +273,7 @@ func (pl *plan) warnOfUsage(asked grant.Policy) {
 	warn("images", used.ImageBytes, asked.ImageBytes)
 }
 
-func usageOf(view registry.View, set string) *grant.Usage {
+func usageOf(view registry.View, set string) *appcalls.GrantUsage {
 	used := quota.Measure(view, set)
-	return &grant.Usage{Units: used.Units, RecordBytes: used.RecordBytes, ImageBytes: quota.ImageBytes(view, set)}
+	return &appcalls.GrantUsage{Units: used.Units, RecordBytes: used.RecordBytes, ImageBytes: quota.ImageBytes(view, set)}
 }

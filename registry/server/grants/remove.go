@@ -5,18 +5,18 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 // planRemoval takes all that is asked from a set, or nothing.
-func planRemoval(p *status.Snapshot, asked grant.Removal) (*plan, error) {
-	pl, err := newPlan(p, asked.Set, asked.Items)
+func planRemoval(p *status.Snapshot, asked appcalls.GrantRemoval) (*plan, error) {
+	pl, err := newPlan(p, asked.Set, asked.GrantItems)
 	if err != nil {
 		return nil, err
 	}
-	has := grant.PortsOf(pl.record)
+	has := appcalls.PortsOf(pl.record)
 	if lacking := pl.ports.Without(has); len(lacking) > 0 {
 		return nil, pl.lacks("port " + lacking[0].String())
 	}

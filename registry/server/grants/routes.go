@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -22,17 +22,17 @@ type handlers struct {
 func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
 	h := handlers{e, w}
 	return []handler.Route{
-		handler.JSON(grant.ListCall, h.list),
-		handler.JSON(grant.AddCall, func(r *handler.Request, asked grant.Grant) (*grant.Result, error) {
+		handler.JSON(appcalls.ListGrantsCall, h.list),
+		handler.JSON(appcalls.AddGrantCall, func(r *handler.Request, asked appcalls.Grant) (*appcalls.GrantResult, error) {
 			return h.change(r, func(p *status.Snapshot) (*plan, error) { return planAddition(p, asked) })
 		}),
-		handler.JSON(grant.RemoveCall, func(r *handler.Request, asked grant.Removal) (*grant.Result, error) {
+		handler.JSON(appcalls.RemoveGrantCall, func(r *handler.Request, asked appcalls.GrantRemoval) (*appcalls.GrantResult, error) {
 			return h.change(r, func(p *status.Snapshot) (*plan, error) { return planRemoval(p, asked) })
 		}),
 	}
 }
 
-func (h handlers) change(r *handler.Request, makePlan func(*status.Snapshot) (*plan, error)) (*grant.Result, error) {
+func (h handlers) change(r *handler.Request, makePlan func(*status.Snapshot) (*plan, error)) (*appcalls.GrantResult, error) {
 	var done *plan
 	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Precondition, _ []registry.Op, err error) {
 		if done, err = makePlan(p); err != nil {
@@ -46,10 +46,10 @@ func (h handlers) change(r *handler.Request, makePlan func(*status.Snapshot) (*p
 		r.Audit.Add("set", done.has.Set, c.kind, c.value)
 	}
 	r.Audit.Skip = len(done.changes) == 0
-	return &grant.Result{Grant: done.has, Changed: len(done.changes) > 0, Warnings: done.warnings}, nil
+	return &appcalls.GrantResult{Grant: done.has, Changed: len(done.changes) > 0, Warnings: done.warnings}, nil
 }
 
-func (h handlers) list(r *handler.Request, _ api.None) (*grant.List, error) {
+func (h handlers) list(r *handler.Request, _ api.None) (*appcalls.GrantList, error) {
 	p, err := h.Recent(r.Context())
 	if err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func (h handlers) list(r *handler.Request, _ api.None) (*grant.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	list := &grant.List{Grants: []grant.Grant{}, Stale: p.Stale}
+	list := &appcalls.GrantList{Grants: []appcalls.Grant{}, Stale: p.Stale}
 	for _, set := range slices.Sorted(maps.Keys(all)) {
 		if g := all[set]; max(g.Units, g.RecordBytes, g.ImageBytes) > 0 || ownership.IsDeployed(p.View, set) {
 			g.Used = usageOf(p.View, set)
@@ -68,14 +68,14 @@ func (h handlers) list(r *handler.Request, _ api.None) (*grant.List, error) {
 	return list, nil
 }
 
-func emptyGrant(set string) *grant.Grant {
-	return &grant.Grant{Set: set, Items: grant.Items{Ports: []string{}, Volumes: []string{}, Secrets: []string{}}}
+func emptyGrant(set string) *appcalls.Grant {
+	return &appcalls.Grant{Set: set, GrantItems: appcalls.GrantItems{Ports: []string{}, Volumes: []string{}, Secrets: []string{}}}
 }
 
 // readGrants returns what the wanted sets have, by set.
-func readGrants(view registry.View, wanted func(set string) bool) (map[string]*grant.Grant, error) {
-	all := map[string]*grant.Grant{}
-	of := func(set string) *grant.Grant {
+func readGrants(view registry.View, wanted func(set string) bool) (map[string]*appcalls.Grant, error) {
+	all := map[string]*appcalls.Grant{}
+	of := func(set string) *appcalls.Grant {
 		if all[set] == nil {
 			all[set] = emptyGrant(set)
 		}
@@ -90,8 +90,8 @@ func readGrants(view registry.View, wanted func(set string) bool) (map[string]*g
 			return nil, err
 		}
 		g := of(set)
-		g.Ports, g.MemoryBytes, g.CPUMillis = grant.PortsOf(record).Texts(), record.MemoryBytes, record.CpuMillis
-		g.Policy = grant.PolicyOf(record)
+		g.Ports, g.MemoryBytes, g.CPUMillis = appcalls.PortsOf(record).Texts(), record.MemoryBytes, record.CpuMillis
+		g.Policy = appcalls.PolicyOf(record)
 		g.Hosts, g.Addresses = record.Hosts, record.Addresses
 	}
 	for name, rec := range registry.Under[string](view, registry.VolumeOwnersPrefix) {

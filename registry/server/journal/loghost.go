@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -18,10 +18,10 @@ import (
 
 // Copies has the last lines that this machine keeps for others.
 type Copies interface {
-	Keep(from journals.StoredJournal, batch map[journals.Stream][]string) (journals.Receipt, error)
-	List() ([]journals.StoredJournal, error)
+	Keep(from monitorcalls.StoredJournal, batch map[monitorcalls.JournalStream][]string) (monitorcalls.JournalReceipt, error)
+	List() ([]monitorcalls.StoredJournal, error)
 	// Lines returns a stream's entries, the newest first.
-	Lines(m registry.MachineID, stream journals.Stream) ([][]byte, error)
+	Lines(m registry.MachineID, stream monitorcalls.JournalStream) ([][]byte, error)
 }
 
 const (
@@ -39,15 +39,15 @@ const (
 func CopyRoutes(e *handler.Env, copies Copies) []handler.Route {
 	k := logHost{copies}
 	return []handler.Route{
-		handler.JSON(journals.LogHostsCall, func(r *handler.Request, _ api.None) (*journals.LogHosts, error) {
+		handler.JSON(monitorcalls.LogHostsCall, func(r *handler.Request, _ api.None) (*monitorcalls.LogHosts, error) {
 			return logHostsOf(e.Cached(), registry.MachineID(r.Caller.ID.Name)), nil
 		}),
-		handler.JSON(journals.KeepCall, k.keep),
-		handler.JSON(journals.ListCall, func(*handler.Request, api.None) (*journals.StoredJournals, error) {
+		handler.JSON(monitorcalls.KeepJournalCall, k.keep),
+		handler.JSON(monitorcalls.ListJournalsCall, func(*handler.Request, api.None) (*monitorcalls.StoredJournals, error) {
 			list, err := k.list()
 			return &list, err
 		}),
-		handler.Stream(journals.ReadCall, func(r *handler.Request, request api.JournalRequest) error {
+		handler.Stream(monitorcalls.ReadJournalCall, func(r *handler.Request, request api.JournalRequest) error {
 			return r.Stream(func(_ context.Context, out io.Writer) (int, error) {
 				return 0, k.read(registry.MachineID(r.PathValue("machine")), request, out)
 			})
@@ -58,22 +58,22 @@ func CopyRoutes(e *handler.Env, copies Copies) []handler.Route {
 // logHostsOf returns the machines that may keep m's copy: those that follow it in the order of ids,
 // so that the copies are spread. Only control machines keep any: root on an ordinary one could read
 // the lines of others, and alter the audit log.
-func logHostsOf(p *status.Snapshot, m registry.MachineID) *journals.LogHosts {
+func logHostsOf(p *status.Snapshot, m registry.MachineID) *monitorcalls.LogHosts {
 	order := following(p.View, registry.MembersPrefix, m)
 	if len(order) == 0 { // with an external etcd, control machines are no members
 		order = following(p.View, registry.MachinesPrefix, m)
 	}
-	named := []journals.LogHost{}
+	named := []monitorcalls.LogHost{}
 	for _, k := range order {
 		info := p.Machine(k)
 		if info.Reachable() && info.Record.GetGate() != "" {
-			named = append(named, journals.LogHost{Machine: k, API: info.Record.GetApi()})
+			named = append(named, monitorcalls.LogHost{Machine: k, API: info.Record.GetApi()})
 		}
 		if len(named) == logHostsNamed {
 			break
 		}
 	}
-	return &journals.LogHosts{LogHosts: named}
+	return &monitorcalls.LogHosts{LogHosts: named}
 }
 
 // following returns the machines with a record under prefix, in a ring that begins after m.
@@ -93,21 +93,21 @@ func following(view registry.View, prefix string, m registry.MachineID) (ring []
 // logHost answers from this machine's copies.
 type logHost struct{ copies Copies }
 
-func (k logHost) keep(r *handler.Request, batch journals.Batch) (*journals.Receipt, error) {
+func (k logHost) keep(r *handler.Request, batch monitorcalls.JournalBatch) (*monitorcalls.JournalReceipt, error) {
 	if k.copies == nil {
 		return nil, handler.RunsNothing()
 	}
-	from := journals.StoredJournal{Machine: registry.MachineID(r.Caller.ID.Name), Hostname: batch.Hostname, Control: r.Caller.ID.Role == pki.Control}
+	from := monitorcalls.StoredJournal{Machine: registry.MachineID(r.Caller.ID.Name), Hostname: batch.Hostname, Control: r.Caller.ID.Role == pki.Control}
 	receipt, err := k.copies.Keep(from, batch.Entries)
 	return &receipt, err
 }
 
-func (k logHost) list() (journals.StoredJournals, error) {
+func (k logHost) list() (monitorcalls.StoredJournals, error) {
 	if k.copies == nil {
-		return journals.StoredJournals{}, handler.RunsNothing()
+		return monitorcalls.StoredJournals{}, handler.RunsNothing()
 	}
 	all, err := k.copies.List()
-	return journals.StoredJournals{Copies: all}, err
+	return monitorcalls.StoredJournals{Copies: all}, err
 }
 
 // read writes what m's own journal would answer, as far as the copy has it.
@@ -120,12 +120,12 @@ func (k logHost) read(m registry.MachineID, r api.JournalRequest, w io.Writer) e
 		return err
 	}
 	streams := r.Units
-	if slices.Contains(streams, string(journals.Daemon)) {
-		streams = slices.Concat([]string{string(journals.Audit), string(journals.Events)}, streams)
+	if slices.Contains(streams, string(monitorcalls.DaemonStream)) {
+		streams = slices.Concat([]string{string(monitorcalls.AuditStream), string(monitorcalls.EventStream)}, streams)
 	}
 	var all collection
 	for _, stream := range streams {
-		lines, err := k.copies.Lines(m, journals.Stream(stream))
+		lines, err := k.copies.Lines(m, monitorcalls.JournalStream(stream))
 		if err != nil {
 			return err
 		}
@@ -140,8 +140,8 @@ func (k logHost) read(m registry.MachineID, r api.JournalRequest, w io.Writer) e
 
 // copyMatcher is matcher for entries that journalctl has not selected before.
 func copyMatcher(r api.JournalRequest) (func(api.JournalEntry) bool, error) {
-	since, sinceOK := journals.ParseTime(r.Since)
-	if _, untilOK := journals.ParseTime(r.Until); !sinceOK || !untilOK {
+	since, sinceOK := monitorcalls.ParseTime(r.Since)
+	if _, untilOK := monitorcalls.ParseTime(r.Until); !sinceOK || !untilOK {
 		return nil, api.Conflict("a copy takes times only as @SECONDS")
 	}
 	if r.Boot != "" {

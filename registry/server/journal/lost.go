@@ -12,7 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -23,7 +23,7 @@ const listTimeout = 3 * time.Second
 
 // foundCopy is the copy of a machine's journal, with the machines that have some of it.
 type foundCopy struct {
-	journals.StoredJournal
+	monitorcalls.StoredJournal
 	logHosts []registry.MachineID
 }
 
@@ -130,7 +130,7 @@ func (q *journalQuery) sourceOf(p *status.Snapshot, m registry.MachineID) source
 // findCopies returns the copies that the query needs. A log host that fails counts as having none.
 func (q *journalQuery) findCopies(ctx context.Context, p *status.Snapshot, answers map[registry.MachineID]bool) map[registry.MachineID]*foundCopy {
 	logHosts := q.logHostsToAsk(p, answers)
-	lists := make([]journals.StoredJournals, len(logHosts))
+	lists := make([]monitorcalls.StoredJournals, len(logHosts))
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -138,7 +138,7 @@ func (q *journalQuery) findCopies(ctx context.Context, p *status.Snapshot, answe
 		if k == q.Machine {
 			lists[i], _ = q.logHost.list()
 		} else if client, err := q.Peer(p, k); err == nil {
-			asking.Go(func() { lists[i], _ = rpc.Do(ctx, client, journals.ListCall, api.None{}) })
+			asking.Go(func() { lists[i], _ = rpc.Do(ctx, client, monitorcalls.ListJournalsCall, api.None{}) })
 		}
 	}
 	asking.Wait()
@@ -158,7 +158,7 @@ func (q *journalQuery) findCopies(ctx context.Context, p *status.Snapshot, answe
 }
 
 // needs reports whether a copy belongs to the answer.
-func (q *journalQuery) needs(c journals.StoredJournal, answers map[registry.MachineID]bool) bool {
+func (q *journalQuery) needs(c monitorcalls.StoredJournal, answers map[registry.MachineID]bool) bool {
 	if q.Control && !c.Control {
 		return false
 	}
@@ -228,7 +228,7 @@ func (q *journalQuery) copyOf(p *status.Snapshot, c *foundCopy) source {
 		forwards := r
 		forwards.Reverse = false
 		for _, k := range c.logHosts {
-			for e, err := range journals.Read(ctx, q.copyOn(p, k, c), forwards) {
+			for e, err := range monitorcalls.ReadJournal(ctx, q.copyOn(p, k, c), forwards) {
 				if err == nil {
 					err = all.add(e)
 				}
@@ -248,7 +248,7 @@ func (q *journalQuery) copyOn(p *status.Snapshot, logHost registry.MachineID, c 
 		}
 		client, err := q.Peer(p, logHost)
 		if err == nil {
-			_, err = rpc.Copy(ctx, client, rpc.At(journals.ReadCall, string(c.Machine)), r, w)
+			_, err = rpc.Copy(ctx, client, rpc.At(monitorcalls.ReadJournalCall, string(c.Machine)), r, w)
 		}
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 )
 
 // writeLast sorts entries, and writes as many as r asks for, in its order.
@@ -34,15 +34,15 @@ func matcher(r api.JournalRequest) (func(api.JournalEntry) bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	grep, err := journals.Pattern(r.Grep)
+	grep, err := monitorcalls.JournalPattern(r.Grep)
 	if err != nil {
 		return nil, api.BadRequest("read journal: bad pattern %q: %v", r.Grep, err)
 	}
 	var after time.Time
 	for _, cursor := range r.After { // there is only this machine's cursor
-		after = journals.TimeOfCursor(cursor)
+		after = monitorcalls.TimeOfCursor(cursor)
 	}
-	until, _ := journals.ParseTime(r.Until)
+	until, _ := monitorcalls.ParseTime(r.Until)
 	return func(e api.JournalEntry) bool {
 		if !e.Time.After(after) || !until.IsZero() && e.Time.After(until) {
 			return false

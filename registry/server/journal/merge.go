@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 )
 
 // journal is one machine's part of what was asked for, read ahead a little, so that the
@@ -60,7 +60,7 @@ func readParts(ctx context.Context, from source, r api.JournalRequest, part int,
 	for left := r.Lines; left > 0 && ctx.Err() == nil; part, same = 4*part, 4*same+10 {
 		ask, before := r, last
 		if ask.Lines = min(left, part); before.Cursor != "" {
-			ask.Until = journals.Time(before.Time)
+			ask.Until = monitorcalls.JournalTime(before.Time)
 			ask.Lines += same
 		}
 		got, known := 0, before.Cursor != ""
@@ -84,7 +84,7 @@ func readParts(ctx context.Context, from source, r api.JournalRequest, part int,
 
 // copyEntries passes on entries up to the last, or until ctx ends, which is not an error.
 func copyEntries(ctx context.Context, from source, r api.JournalRequest, emit func(api.JournalEntry)) error {
-	for e, err := range journals.Read(ctx, from, r) {
+	for e, err := range monitorcalls.ReadJournal(ctx, from, r) {
 		if err != nil {
 			return err
 		}

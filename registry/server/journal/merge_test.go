@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 )
 
 // TestJournalInParts: a machine's last entries each come once, whatever the size of the
@@ -18,7 +18,7 @@ import (
 func TestJournalInParts(t *testing.T) {
 	from := func(_ context.Context, r api.JournalRequest, w io.Writer) error { // 60 entries, 7 a second
 		for n, left := 60, r.Lines; n > 0 && left > 0; n-- {
-			if at := time.Unix(int64(1+(n-1)/7), 0); r.Until == "" || journals.Time(at) <= r.Until {
+			if at := time.Unix(int64(1+(n-1)/7), 0); r.Until == "" || monitorcalls.JournalTime(at) <= r.Until {
 				fmt.Fprintf(w, `{"__CURSOR":"%d;t=%x","__REALTIME_TIMESTAMP":"%[2]d"}`+"\n", n, at.UnixMicro())
 				left--
 			}

@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -399,12 +399,12 @@ func (q *journalQuery) on(m registry.MachineID, units []string) api.JournalReque
 	}
 	var newest time.Time
 	for _, cursor := range q.After {
-		if t := journals.TimeOfCursor(cursor); t.After(newest) {
+		if t := monitorcalls.TimeOfCursor(cursor); t.After(newest) {
 			newest = t
 		}
 	}
 	if !newest.IsZero() {
-		r.Since = journals.Time(newest)
+		r.Since = monitorcalls.JournalTime(newest)
 	}
 	return r
 }

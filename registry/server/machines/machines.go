@@ -8,8 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/fleetv1"
-	"github.com/clusterd/clusterd/registry/calls/keepcopy"
-	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -38,11 +37,11 @@ func Routes(remover Remover, remote *handler.Remote, meter Meter) []handler.Rout
 		handler.UnitList(h.Env, rpc.Of(api.MachineUnitsCall), status.AnswerMachineUnits),
 		handler.JSON(rpc.Of(api.RemoveMachineCall), h.removeMachine),
 		handler.Action(rpc.Of(api.SetMachineCall), h.setMachine),
-		handler.Action(logins.SetCall, h.setLogin),
+		handler.Action(machinecalls.SetLoginCall, h.setLogin),
 		handler.Action(rpc.Of(api.ConfirmDeadCall), h.confirmDead),
 		handler.Action(rpc.Of(api.PromoteCall), h.choose(registry.Choice_PROMOTED, false)),
 		handler.Action(rpc.Of(api.DemoteCall), h.choose(registry.Choice_DEMOTED, false)),
-		handler.Action(keepcopy.DemoteCall, h.choose(registry.Choice_DEMOTED, true)),
+		handler.Action(machinecalls.DemoteCall, h.choose(registry.Choice_DEMOTED, true)),
 		handler.Action(rpc.Of(api.RebootCall), h.orderReboots),
 		handler.Action(rpc.Of(api.CancelRebootsCall), h.cancelReboots),
 		handler.Action(rpc.Of(api.DryRunRebootCall), h.dryRunReboots),

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/oneoff"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -20,7 +20,7 @@ type handlers struct{ *handler.Writer }
 // Routes are the calls about the leases.
 func Routes(w *handler.Writer) []handler.Route {
 	h := handlers{w}
-	return []handler.Route{handler.Action(oneoff.RenewCall, h.renew), handler.Action(oneoff.EndCall, h.end)}
+	return []handler.Route{handler.Action(unitcalls.RenewOneOffCall, h.renew), handler.Action(unitcalls.EndOneOffCall, h.end)}
 }
 
 // find returns the record that a request is about. Its lease is 0 if it does not exist.
@@ -36,8 +36,8 @@ func (h handlers) find(r *handler.Request) (rec registry.Record, err error) {
 	if err != nil {
 		return rec, api.BadRequest("%v", err)
 	}
-	rec, _, err = h.Read(r.Context(), oneoff.Key(set, name))
-	rec.Key = oneoff.Key(set, name)
+	rec, _, err = h.Read(r.Context(), unitcalls.OneOffKey(set, name))
+	rec.Key = unitcalls.OneOffKey(set, name)
 	return rec, err
 }
 
@@ -52,7 +52,7 @@ func (h handlers) renew(r *handler.Request, _ api.None) error {
 		_, err = h.Store.KeepAlive(ctx, rec.Lease)
 		return err
 	}
-	lease, err := h.Store.Grant(ctx, 0, oneoff.TTL)
+	lease, err := h.Store.Grant(ctx, 0, unitcalls.OneOffTTL)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (h handlers) renew(r *handler.Request, _ api.None) error {
 
 // admit says why a set can have no further lease.
 func admit(p *status.Snapshot, set string) error {
-	if len(slices.Collect(p.View.Range(registry.Prefix(oneoff.Key(set, ""))))) >= leasesMax {
+	if len(slices.Collect(p.View.Range(registry.Prefix(unitcalls.OneOffKey(set, ""))))) >= leasesMax {
 		return api.Conflict("the set %s has %d one-off containers, which is the limit; wait until one has ended", set, leasesMax)
 	}
 	return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/calls/access"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
@@ -43,7 +43,7 @@ func Routes(e *handler.Env, w *handler.Writer, credentials *pki.Credentials, rev
 		handler.Status(e, rpc.Of(api.OperatorsCall), status.AnswerOperators),
 		handler.Action(rpc.Of(api.NoteOperatorCall), h.noteOperator),
 		handler.JSON(rpc.Of(api.RevokeOperatorCall), h.revokeOperator),
-		handler.JSON(access.RevokeCall, h.revokeCertificate),
+		handler.JSON(accesscalls.RevokeCall, h.revokeCertificate),
 	}
 }
 

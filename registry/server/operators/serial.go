@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/calls/access"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -32,12 +32,12 @@ func RevokedAlone(name string, record *registry.Operator) pki.Revoked {
 	return all
 }
 
-func (h handlers) revokeCertificate(r *handler.Request, _ api.None) (*access.Revoked, error) {
+func (h handlers) revokeCertificate(r *handler.Request, _ api.None) (*accesscalls.Revoked, error) {
 	name := r.PathValue("operator")
 	if err := (pki.Identity{Cluster: h.Cluster, Role: pki.Viewer, Name: name}).Check(); err != nil {
 		return nil, api.BadRequest("revoke certificate: %v", err)
 	}
-	var done access.Revoked
+	var done accesscalls.Revoked
 	var revoked pki.Revoked
 	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		record, precondition, err := Record(p.View, name)
@@ -48,7 +48,7 @@ func (h handlers) revokeCertificate(r *handler.Request, _ api.None) (*access.Rev
 		if err != nil {
 			return nil, nil, err
 		}
-		done = access.Revoked{Serial: cert.Serial, Left: countValid(record, h.Now())}
+		done = accesscalls.Revoked{Serial: cert.Serial, Left: countValid(record, h.Now())}
 		revoked = RevokedAlone(name, record)
 		if record.IsRevoked(cert) {
 			done.Notes = []string{"it was revoked already"}

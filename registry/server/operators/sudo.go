@@ -12,7 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/access"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -32,18 +32,18 @@ const (
 // each time, since the rules are files that root may delete.
 func SudoRoutes(e *handler.Env, remote *handler.Remote) []handler.Route {
 	return []handler.Route{
-		handler.JSON(access.LocalSudoRulesCall, func(*handler.Request, api.None) (*access.SudoRules, error) {
+		handler.JSON(accesscalls.LocalSudoRulesCall, func(*handler.Request, api.None) (*accesscalls.SudoRules, error) {
 			found, err := sudoRulesIn(sudoersDir)
 			return &found, err
 		}),
-		handler.JSON(access.SudoRulesCall, func(r *handler.Request, _ api.None) (*access.SudoRules, error) {
+		handler.JSON(accesscalls.SudoRulesCall, func(r *handler.Request, _ api.None) (*accesscalls.SudoRules, error) {
 			return askSudoRules(r.Context(), e, remote), nil
 		}),
 	}
 }
 
-func sudoRulesIn(dir string) (access.SudoRules, error) {
-	found := access.SudoRules{Rules: []access.SudoRule{}}
+func sudoRulesIn(dir string) (accesscalls.SudoRules, error) {
+	found := accesscalls.SudoRules{Rules: []accesscalls.SudoRule{}}
 	files, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return found, nil
@@ -51,7 +51,7 @@ func sudoRulesIn(dir string) (access.SudoRules, error) {
 	for _, file := range files {
 		user, isOurs := strings.CutPrefix(file.Name(), sudoersPrefix)
 		if isOurs && !strings.Contains(user, ".") { // sudo skips a name with a dot
-			rule := access.SudoRule{User: strings.ReplaceAll(user, "%", "."), File: filepath.Join(dir, file.Name())}
+			rule := accesscalls.SudoRule{User: strings.ReplaceAll(user, "%", "."), File: filepath.Join(dir, file.Name())}
 			found.Rules = append(found.Rules, rule)
 		}
 	}
@@ -59,7 +59,7 @@ func sudoRulesIn(dir string) (access.SudoRules, error) {
 }
 
 // askSudoRules asks all machines but workers, which get no rule.
-func askSudoRules(ctx context.Context, e *handler.Env, remote *handler.Remote) *access.SudoRules {
+func askSudoRules(ctx context.Context, e *handler.Env, remote *handler.Remote) *accesscalls.SudoRules {
 	ctx, cancel := context.WithTimeout(ctx, sudoWait)
 	defer cancel()
 	p := e.Cached()
@@ -69,7 +69,7 @@ func askSudoRules(ctx context.Context, e *handler.Env, remote *handler.Remote) *
 			machines = append(machines, m)
 		}
 	}
-	answers := make([]access.SudoRules, len(machines))
+	answers := make([]accesscalls.SudoRules, len(machines))
 	errs := make([]error, len(machines))
 	turns := make(chan struct{}, sudoAtOnce)
 	var asking sync.WaitGroup
@@ -85,7 +85,7 @@ func askSudoRules(ctx context.Context, e *handler.Env, remote *handler.Remote) *
 		})
 	}
 	asking.Wait()
-	all := &access.SudoRules{Rules: []access.SudoRule{}}
+	all := &accesscalls.SudoRules{Rules: []accesscalls.SudoRule{}}
 	for i, m := range machines {
 		if errs[i] != nil {
 			all.Unknown = append(all.Unknown, p.Called(m))
@@ -100,10 +100,10 @@ func askSudoRules(ctx context.Context, e *handler.Env, remote *handler.Remote) *
 
 func sudoRulesOf(
 	ctx context.Context, remote *handler.Remote, p *status.Snapshot, m registry.MachineID,
-) (access.SudoRules, error) {
+) (accesscalls.SudoRules, error) {
 	client, err := remote.Peer(p, m)
 	if err != nil {
-		return access.SudoRules{}, err
+		return accesscalls.SudoRules{}, err
 	}
-	return rpc.Do(ctx, client, access.LocalSudoRulesCall, api.None{})
+	return rpc.Do(ctx, client, accesscalls.LocalSudoRulesCall, api.None{})
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status/overview"
@@ -40,7 +40,7 @@ func Routes(e *handler.Env) []handler.Route {
 			if !r.Caller.IsDeployer() {
 				machines = p.AllMachines(nil)
 			}
-			o := overview.Of(machines, p.Units(nil), problems.Read(p.View), p.Now)
+			o := overview.Of(machines, p.Units(nil), monitorcalls.ReadAcknowledgements(p.View), p.Now)
 			if o.Stale = p.Stale; e.Notice != nil {
 				o.Notice = e.Notice()
 			}

@@ -2,14 +2,14 @@ package ports
 
 import (
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/ports"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // Reader returns the ports of a unit on the machine that the API runs on.
-type Reader func(unit.Name) ([]ports.PublishedPort, error)
+type Reader func(unit.Name) ([]unitcalls.PublishedPort, error)
 
 type handlers struct {
 	*handler.Env
@@ -20,10 +20,10 @@ type handlers struct {
 // Routes are the calls for ports. The reader is nil on a machine without units.
 func Routes(e *handler.Env, remote *handler.Remote, read Reader) []handler.Route {
 	h := handlers{e, remote, read}
-	return []handler.Route{handler.JSON(ports.Call, h.ofUnit), handler.JSON(ports.LocalCall, h.local)}
+	return []handler.Route{handler.JSON(unitcalls.PortsCall, h.ofUnit), handler.JSON(unitcalls.LocalPortsCall, h.local)}
 }
 
-func (h handlers) local(r *handler.Request, _ api.None) (*ports.PublishedPorts, error) {
+func (h handlers) local(r *handler.Request, _ api.None) (*unitcalls.PublishedPorts, error) {
 	name, err := r.UnitName()
 	if err != nil {
 		return nil, err
@@ -32,10 +32,10 @@ func (h handlers) local(r *handler.Request, _ api.None) (*ports.PublishedPorts, 
 		return nil, handler.RunsNothing()
 	}
 	found, err := h.read(name)
-	return &ports.PublishedPorts{Ports: found}, err
+	return &unitcalls.PublishedPorts{Ports: found}, err
 }
 
-func (h handlers) ofUnit(r *handler.Request, none api.None) (*ports.PublishedPorts, error) {
+func (h handlers) ofUnit(r *handler.Request, none api.None) (*unitcalls.PublishedPorts, error) {
 	u, err := h.LocateOne(r, "ports of")
 	if err != nil {
 		return nil, err
@@ -48,6 +48,6 @@ func (h handlers) ofUnit(r *handler.Request, none api.None) (*ports.PublishedPor
 	if err != nil {
 		return nil, err
 	}
-	answer, err := rpc.Do(r.Context(), client, rpc.At(ports.LocalCall, string(u.Name)), none)
+	answer, err := rpc.Do(r.Context(), client, rpc.At(unitcalls.LocalPortsCall, string(u.Name)), none)
 	return &answer, handler.MachineError(u.Snapshot, m, err)
 }

@@ -16,9 +16,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/purge"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
 	"github.com/clusterd/clusterd/registry/server/releases"
@@ -92,7 +91,7 @@ func (h Purger) attempt(ctx context.Context, set string) error {
 	if stored.Epoch != purge.EpochOf(p.View) {
 		return a.end(ctx, "is no longer being purged: the cluster was restored; to go on: clusterctl destroy --purge --set "+set)
 	}
-	var spared []setpurge.Item
+	var spared []appcalls.PurgeItem
 	a.record.Contents, spared = a.judge.Divide()
 	for _, item := range spared {
 		a.keep(item)
@@ -132,7 +131,7 @@ func (a *attempt) end(ctx context.Context, news string) error {
 }
 
 // keep notes an item that was to be deleted when the purge began.
-func (a *attempt) keep(item setpurge.Item) {
+func (a *attempt) keep(item appcalls.PurgeItem) {
 	a.event(a.judge.Set, fmt.Sprintf("leaves its %s: %s", item, item.Why))
 	if len(a.record.Kept) < keptMax {
 		a.record.Kept = append(a.record.Kept, item.String())
@@ -270,13 +269,13 @@ func (a *attempt) deleteCopies(ctx context.Context, volume string, copies []purg
 		var refusal strings.Builder
 		client, err := a.Peer(a.judge.Snapshot, c.Machine)
 		if err == nil && unit.IsDirectory(volume) {
-			_, err = rpc.Copy(ctx, client, carry.LocalCall, carry.Request{Step: carry.Discard, Directory: volume}, &refusal)
+			_, err = rpc.Copy(ctx, client, calls.LocalCarryCall, calls.CarryRequest{Step: calls.CarryDiscard, Directory: volume}, &refusal)
 		} else if err == nil {
 			err = rpc.Send(ctx, client, rpc.At(calls.LocalRemoveVolumeCall, c.Name), api.None{})
 		}
 		a.did(fmt.Sprintf("delete %s on %s", volume, a.judge.Called(c.Machine)), err)
 		if err == nil && refusal.Len() > 0 {
-			a.keep(setpurge.Item{Kind: setpurge.Directory, Name: volume, Why: refusal.String()})
+			a.keep(appcalls.PurgeItem{Kind: appcalls.PurgeDirectory, Name: volume, Why: refusal.String()})
 			isIt := func(name string) bool { return name == volume }
 			a.record.Contents.Volumes = slices.DeleteFunc(a.record.Contents.Volumes, isIt)
 			return

@@ -9,8 +9,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/purge"
-	"github.com/clusterd/clusterd/registry/calls/lastbackup"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/server/apply"
@@ -34,11 +34,11 @@ type Purger struct {
 // Routes are the calls of package setpurge.
 func (h Purger) Routes() []handler.Route {
 	return []handler.Route{
-		handler.JSON(setpurge.BeginCall, releases.InSet(h.begin)),
-		handler.JSON(setpurge.DryRunCall, releases.InSet(h.dryRun)),
-		handler.Action(setpurge.LifetimeCall, inSet(h.changeLifetime)),
-		handler.Action(setpurge.DryRunLifetimeCall, inSet(h.dryRunLifetime)),
-		handler.Action(setpurge.DeclareCall, inSet(h.declare)),
+		handler.JSON(appcalls.PurgeCall, releases.InSet(h.begin)),
+		handler.JSON(appcalls.DryRunPurgeCall, releases.InSet(h.dryRun)),
+		handler.Action(appcalls.LifetimeCall, inSet(h.changeLifetime)),
+		handler.Action(appcalls.DryRunLifetimeCall, inSet(h.dryRunLifetime)),
+		handler.Action(appcalls.DeclareCall, inSet(h.declare)),
 	}
 }
 
@@ -91,7 +91,7 @@ func (h Purger) judge(p *status.Snapshot, set string, record *registry.Purge) pu
 
 // proposal is a purge that has passed its checks.
 type proposal struct {
-	setpurge.Plan
+	appcalls.PurgePlan
 	transaction // has no operations if nothing is to be done
 	units       []unit.Name
 	volumes     []api.Volume
@@ -107,7 +107,7 @@ func (h Purger) propose(
 	lifetime := registry.Lookup[registry.Lifetime](p.View, registry.LifetimeKey(set))
 	_, hasReleases := p.View.Get(registry.SetKey(set))
 	out.UnderWay = record != nil
-	out.Keeps = []setpurge.Item{}
+	out.Keeps = []appcalls.PurgeItem{}
 	if !out.UnderWay {
 		out.units, err = releases.Destructible(p, caller, set)
 		if err != nil {
@@ -117,7 +117,7 @@ func (h Purger) propose(
 			Epoch: purge.EpochOf(p.View), Who: caller.Author(), ByDeployer: caller.IsDeployer(), BegunUnixMs: p.Now.UnixMilli(),
 			AllowNoBackup: allowNoBackup,
 		}
-		var foreign []setpurge.Item
+		var foreign []appcalls.PurgeItem
 		record.Contents, foreign = purge.Survey(p, set, out.units, lifetime.GetFormer())
 		out.Keeps = append(out.Keeps, foreign...)
 	}
@@ -155,7 +155,7 @@ func (out *proposal) noteVolumes(p *status.Snapshot, doomed *registry.SetContent
 		}
 		out.volumes = append(out.volumes, v)
 		if v.Backup != nil {
-			backups := setpurge.Item{Kind: setpurge.Backups, Name: v.Name, Why: "they stay in their repository"}
+			backups := appcalls.PurgeItem{Kind: appcalls.PurgeBackups, Name: v.Name, Why: "they stay in their repository"}
 			out.Keeps = append(out.Keeps, backups)
 		}
 	}
@@ -177,7 +177,7 @@ func (h Purger) losses(p *status.Snapshot, caller handler.Caller, out proposal) 
 	return ofUnits, nil
 }
 
-func (h Purger) dryRun(r *handler.Request, set string, _ api.None) (*setpurge.Plan, error) {
+func (h Purger) dryRun(r *handler.Request, set string, _ api.None) (*appcalls.PurgePlan, error) {
 	if err := r.AwaitListTurn(); err != nil {
 		return nil, err
 	}
@@ -190,10 +190,10 @@ func (h Purger) dryRun(r *handler.Request, set string, _ api.None) (*setpurge.Pl
 		return nil, err
 	}
 	out.Unprotects, err = h.losses(p, r.Caller, out)
-	return &out.Plan, err
+	return &out.PurgePlan, err
 }
 
-func (h Purger) begin(r *handler.Request, set string, _ api.None) (*setpurge.Plan, error) {
+func (h Purger) begin(r *handler.Request, set string, _ api.None) (*appcalls.PurgePlan, error) {
 	var out proposal
 	allowNoBackup := replica.WaivesLastBackup(r) && !r.Caller.IsDeployer() // whose purges keep such volumes
 	hasBegun, err := h.update(r, func(p *status.Snapshot) (_ transaction, err error) {
@@ -222,17 +222,17 @@ func (h Purger) begin(r *handler.Request, set string, _ api.None) (*setpurge.Pla
 	r.Audit.Skip = !hasBegun
 	r.Audit.Add("set", set, "deletes", summary(out.Deletes))
 	if allowNoBackup {
-		r.Audit.Add(lastbackup.AllowNone, true)
+		r.Audit.Add(volumecalls.AllowNoBackup, true)
 	}
-	return &out.Plan, nil
+	return &out.PurgePlan, nil
 }
 
 // summary counts items by their kinds.
-func summary(items []setpurge.Item) string {
+func summary(items []appcalls.PurgeItem) string {
 	var text bytes.Buffer
 	for len(items) > 0 {
 		kind := items[0].Kind
-		rest := slices.DeleteFunc(slices.Clone(items), func(item setpurge.Item) bool { return item.Kind == kind })
+		rest := slices.DeleteFunc(slices.Clone(items), func(item appcalls.PurgeItem) bool { return item.Kind == kind })
 		fmt.Fprintf(&text, ", %s: %d", kind, len(items)-len(rest))
 		items = rest
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/releases"
@@ -19,7 +19,7 @@ const (
 )
 
 // declare records a set's data. It changes no unit.
-func (h Purger) declare(r *handler.Request, set string, in setpurge.Declaration) error {
+func (h Purger) declare(r *handler.Request, set string, in appcalls.Declaration) error {
 	tooMany := api.BadRequest("set %s: it declares too many volumes and secrets; divide it into several sets", set)
 	if len(slices.Concat(in.Volumes, in.Secrets, in.ExternalVolumes, in.ExternalSecrets)) > declaredNamesMax {
 		return tooMany

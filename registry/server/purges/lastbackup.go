@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 )
 
@@ -33,7 +33,7 @@ func (a *attempt) backUpLast(ctx context.Context) bool {
 	// The name of the attempt outlasts a leader, and primaries keep its result.
 	id := fmt.Sprintf("purge-%d-%d", a.judge.Begun, a.record.BackupFailures)
 	backups := replica.LastBackups{Remote: a.Remote, Authority: a.Authority}
-	made, err := backups.Take(ctx, p, lastbackup.Request{Attempt: id, Volumes: volumes})
+	made, err := backups.Take(ctx, p, volumecalls.LastBackupRequest{Attempt: id, Volumes: volumes})
 	switch {
 	case err != nil:
 		a.record.BackupFailures++

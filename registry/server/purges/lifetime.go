@@ -6,7 +6,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/purge"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/status"
@@ -23,7 +23,7 @@ func inSet[In any](handle func(*handler.Request, string, In) error) func(*handle
 	}
 }
 
-func (h Purger) dryRunLifetime(r *handler.Request, set string, in setpurge.LifetimeChange) error {
+func (h Purger) dryRunLifetime(r *handler.Request, set string, in appcalls.LifetimeChange) error {
 	p, err := h.Fresh(r.Context())
 	if err == nil {
 		_, err = planLifetime(p, r.Caller, set, in)
@@ -31,7 +31,7 @@ func (h Purger) dryRunLifetime(r *handler.Request, set string, in setpurge.Lifet
 	return err
 }
 
-func (h Purger) changeLifetime(r *handler.Request, set string, in setpurge.LifetimeChange) error {
+func (h Purger) changeLifetime(r *handler.Request, set string, in appcalls.LifetimeChange) error {
 	hasChanged, err := h.update(r, func(p *status.Snapshot) (transaction, error) {
 		return planLifetime(p, r.Caller, set, in)
 	})
@@ -48,12 +48,12 @@ func (h Purger) changeLifetime(r *handler.Request, set string, in setpurge.Lifet
 }
 
 func planLifetime(
-	p *status.Snapshot, caller handler.Caller, set string, in setpurge.LifetimeChange,
+	p *status.Snapshot, caller handler.Caller, set string, in appcalls.LifetimeChange,
 ) (transaction, error) {
-	isValid := !in.Remove && setpurge.LifetimeMin <= in.Length && in.Length <= setpurge.LifetimeMax
+	isValid := !in.Remove && appcalls.LifetimeMin <= in.Length && in.Length <= appcalls.LifetimeMax
 	if in.Length != 0 && !isValid {
 		return transaction{}, api.BadRequest("set %s: give a lifetime from 1 s to %d days, or remove it",
-			set, setpurge.LifetimeDaysMax)
+			set, appcalls.LifetimeDaysMax)
 	}
 	if err := releases.CheckNoPurge(p.View, set); err != nil {
 		return transaction{}, err

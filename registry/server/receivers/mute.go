@@ -5,20 +5,20 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/receiver"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-func (h handlers) mute(r *handler.Request, m receiver.Mute) (*receiver.Muted, error) {
-	if m.For < 0 || m.For > receiver.MuteMax {
-		return nil, api.BadRequest("a mute lasts up to %d days; for longer, remove the receiver: clusterctl notify rm NAME", receiver.MuteDaysMax)
+func (h handlers) mute(r *handler.Request, m monitorcalls.Mute) (*monitorcalls.Muted, error) {
+	if m.For < 0 || m.For > monitorcalls.MuteMax {
+		return nil, api.BadRequest("a mute lasts up to %d days; for longer, remove the receiver: clusterctl notify rm NAME", monitorcalls.MuteDaysMax)
 	}
 	var until int64
 	if m.For > 0 {
 		until = h.Now().Add(m.For).UnixMilli()
 	}
-	muted := &receiver.Muted{Until: timeOf(until)}
+	muted := &monitorcalls.Muted{Until: timeOf(until)}
 	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, err error) {
 		muted.Names, err = toMute(p, m.Name)
 		for _, name := range muted.Names {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/receiver"
-	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/calls/delivery"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -16,27 +16,27 @@ import (
 type handlers struct {
 	*handler.Env
 	writer *handler.Writer
-	sender receiver.Sender
+	sender monitorcalls.NotificationSender
 }
 
 // Routes are the calls about receivers. e is what the caller sees.
-func Routes(e *handler.Env, w *handler.Writer, s receiver.Sender) []handler.Route {
+func Routes(e *handler.Env, w *handler.Writer, s monitorcalls.NotificationSender) []handler.Route {
 	h := handlers{e, w, s}
 	return []handler.Route{
-		handler.Status(e, receiver.ListCall, list),
-		handler.JSON(receiver.AddCall, h.add),
-		handler.Action(receiver.RemoveCall, h.remove),
-		handler.Action(receiver.TestCall, h.test),
-		handler.JSON(receiver.MuteCall, h.mute),
+		handler.Status(e, monitorcalls.ListReceiversCall, list),
+		handler.JSON(monitorcalls.AddReceiverCall, h.add),
+		handler.Action(monitorcalls.RemoveReceiverCall, h.remove),
+		handler.Action(monitorcalls.TestReceiverCall, h.test),
+		handler.JSON(monitorcalls.MuteCall, h.mute),
 	}
 }
 
-func list(p *status.Snapshot, _ *http.Request) (*receiver.List, error) {
-	all := &receiver.List{Receivers: []receiver.Receiver{}, Stale: p.Stale}
+func list(p *status.Snapshot, _ *http.Request) (*monitorcalls.ReceiverList, error) {
+	all := &monitorcalls.ReceiverList{Receivers: []monitorcalls.Receiver{}, Stale: p.Stale}
 	for name, rec := range registry.Under[string](p.View, registry.ReceiversPrefix) {
 		record, err := registry.Decode[registry.Receiver](rec)
 		state := registry.Lookup[registry.Notified](p.View, registry.NotifiedKey(name))
-		r := receiver.Receiver{Name: name, Kind: record.GetKind(), Who: record.GetWho(),
+		r := monitorcalls.Receiver{Name: name, Kind: record.GetKind(), Who: record.GetWho(),
 			Sent: timeOf(state.GetSentUnixMs()), Failure: state.GetFailure(), FailingSince: timeOf(state.GetFailingSinceUnixMs())}
 		if err != nil {
 			r.Failure = err.Error()
@@ -57,9 +57,9 @@ func timeOf(unixMs int64) time.Time {
 }
 
 // add forgets what a replaced receiver was told, because the new URL may reach other people.
-func (h handlers) add(r *handler.Request, a receiver.Addition) (*receiver.Added, error) {
+func (h handlers) add(r *handler.Request, a monitorcalls.NewReceiver) (*monitorcalls.AddedReceiver, error) {
 	name := r.PathValue("receiver")
-	if err := receiver.CheckName(name); err != nil {
+	if err := monitorcalls.ValidateReceiverName(name); err != nil {
 		return nil, err
 	}
 	record, err := h.sender.Seal(r.Context(), name, a)
@@ -67,7 +67,7 @@ func (h handlers) add(r *handler.Request, a receiver.Addition) (*receiver.Added,
 		return nil, err
 	}
 	record.Who = r.Caller.Author()
-	key, added := registry.ReceiverKey(name), &receiver.Added{Kind: record.Kind}
+	key, added := registry.ReceiverKey(name), &monitorcalls.AddedReceiver{Kind: record.Kind}
 	_, err = h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		others := 0
 		for other := range registry.Under[string](p.View, registry.ReceiversPrefix) {
@@ -75,7 +75,7 @@ func (h handlers) add(r *handler.Request, a receiver.Addition) (*receiver.Added,
 				others++
 			}
 		}
-		if others >= receiver.CountMax {
+		if others >= monitorcalls.ReceiversMax {
 			return nil, nil, api.Conflict("the cluster has %d receivers, which is the limit; remove one: clusterctl notify rm NAME", others)
 		}
 		_, added.Replaced = p.View.Get(key)
@@ -90,7 +90,7 @@ func (h handlers) add(r *handler.Request, a receiver.Addition) (*receiver.Added,
 }
 
 func find(p *status.Snapshot, name string) (registry.Record, error) {
-	if err := receiver.CheckName(name); err != nil {
+	if err := monitorcalls.ValidateReceiverName(name); err != nil {
 		return registry.Record{}, err
 	}
 	rec, ok := p.View.Get(registry.ReceiverKey(name))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/rotation"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -25,11 +25,11 @@ type Handlers struct {
 // Routes are the calls about rotations.
 func (h Handlers) Routes() []handler.Route {
 	return []handler.Route{
-		handler.JSON(rekey.StateCall, h.state),
-		handler.JSON(rekey.BeginCall, h.begin),
-		handler.JSON(rekey.UndoCall, h.undo),
-		handler.JSON(rekey.ProblemsCall, h.problems),
-		handler.JSON(rekey.ReportCall, h.report),
+		handler.JSON(accesscalls.RotationStateCall, h.state),
+		handler.JSON(accesscalls.BeginRotationCall, h.begin),
+		handler.JSON(accesscalls.UndoRotationCall, h.undo),
+		handler.JSON(accesscalls.RotationProblemsCall, h.problems),
+		handler.JSON(accesscalls.RotationReportCall, h.report),
 	}
 }
 
@@ -41,20 +41,20 @@ func (h Handlers) fresh(ctx context.Context) (*status.Snapshot, error) {
 	return h.Fresh(ctx)
 }
 
-func (h Handlers) state(r *handler.Request, _ api.None) (*rekey.State, error) {
+func (h Handlers) state(r *handler.Request, _ api.None) (*accesscalls.RotationState, error) {
 	p, err := h.fresh(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	if current := rotation.Current(p.View); current != nil {
-		progress := &rekey.Progress{Rotation: rekey.ID(current.BegunUnixMs), Phase: rotation.PhaseWords(current)}
+		progress := &accesscalls.RotationProgress{Rotation: accesscalls.RotationID(current.BegunUnixMs), Phase: rotation.PhaseWords(current)}
 		if awaited := rotation.Awaits(p, current); len(awaited) > 0 {
 			progress.Awaited = rotation.Describe(awaited)
 		}
-		return &rekey.State{Progress: progress}, nil
+		return &accesscalls.RotationState{Progress: progress}, nil
 	}
 	undone := registry.Lookup[registry.UndoneRotation](p.View, registry.UndoneRotationKey)
-	state := &rekey.State{Undone: rekey.ID(undone.GetBegunUnixMs()), UndoneWhy: undone.GetWhy()}
+	state := &accesscalls.RotationState{Undone: accesscalls.RotationID(undone.GetBegunUnixMs()), UndoneWhy: undone.GetWhy()}
 	if last := registry.Lookup[registry.Rotated](p.View, registry.RotatedKey); last != nil {
 		state.Rotated = time.UnixMilli(last.EndedUnixMs)
 		state.Effects = rotation.Left(p)
@@ -63,9 +63,9 @@ func (h Handlers) state(r *handler.Request, _ api.None) (*rekey.State, error) {
 	return state, nil
 }
 
-func (h Handlers) problems(r *handler.Request, _ api.None) (*rekey.Problems, error) {
+func (h Handlers) problems(r *handler.Request, _ api.None) (*accesscalls.RotationProblems, error) {
 	if r.Caller.IsDeployer() {
-		return &rekey.Problems{Problems: []rekey.Problem{}}, nil
+		return &accesscalls.RotationProblems{Problems: []accesscalls.RotationProblem{}}, nil
 	}
 	p, err := h.Recent(r.Context())
 	if err != nil {
@@ -73,21 +73,21 @@ func (h Handlers) problems(r *handler.Request, _ api.None) (*rekey.Problems, err
 	}
 	all := rotation.Problems(p)
 	if certificates.IsRootExposed(p.View, h.Cluster, h.Authority) {
-		all = append(all, rekey.Problem{Kind: rekey.KindRoot, About: "root of the ingress",
+		all = append(all, accesscalls.RotationProblem{Kind: accesscalls.KindRoot, About: "root of the ingress",
 			What: "is exposed: its key follows from the cluster's old keys, and clients that trust it can be deceived",
 			Next: "clusterctl ingress ca --replace; clients reject the sites from then on, until you give them the new root"})
 	}
-	return &rekey.Problems{Problems: all}, nil
+	return &accesscalls.RotationProblems{Problems: all}, nil
 }
 
-func (h Handlers) begin(r *handler.Request, asked rekey.Begin) (*rekey.Begun, error) {
+func (h Handlers) begin(r *handler.Request, asked accesscalls.RotationRequest) (*accesscalls.RotationBegun, error) {
 	ctx := r.Context()
 	who := r.Caller
 	p, err := h.fresh(ctx)
 	if err != nil {
 		return nil, err
 	}
-	begun := &rekey.Begun{Effects: rotation.Foresee(p), RenewsCaller: who.Cert != nil}
+	begun := &accesscalls.RotationBegun{Effects: rotation.Foresee(p), RenewsCaller: who.Cert != nil}
 	if current := rotation.Current(p.View); current != nil {
 		r.Audit.Skip = true
 		return begun, h.join(r, p, current, begun, asked.DryRun)
@@ -107,7 +107,7 @@ func (h Handlers) begin(r *handler.Request, asked rekey.Begin) (*rekey.Begun, er
 	record := &registry.Rotation{
 		BegunUnixMs: p.Now.UnixMilli(), Who: who.Author(), From: pki.Pin(h.Authority.Certificate), Source: string(h.Machine),
 	}
-	begun.Rotation = rekey.ID(record.BegunUnixMs)
+	begun.Rotation = accesscalls.RotationID(record.BegunUnixMs)
 	step := rotation.Begin(record, caller)
 	for batch := range registry.Batches(rotation.PinKeys(p)) {
 		if _, err := h.Commit(ctx, step.Preconditions, batch); err != nil {
@@ -121,9 +121,9 @@ func (h Handlers) begin(r *handler.Request, asked rekey.Begin) (*rekey.Begun, er
 // join lets a caller take part in the rotation that is under way. Only the certificate that has begun it
 // gets a successor. A caller on the machine itself needs none, and ends the wait for that person.
 func (h Handlers) join(
-	r *handler.Request, p *status.Snapshot, current *registry.Rotation, begun *rekey.Begun, isDry bool,
+	r *handler.Request, p *status.Snapshot, current *registry.Rotation, begun *accesscalls.RotationBegun, isDry bool,
 ) error {
-	begun.Rotation = rekey.ID(current.BegunUnixMs)
+	begun.Rotation = accesscalls.RotationID(current.BegunUnixMs)
 	begun.IsJoined = true
 	if begun.RenewsCaller {
 		_, err := rotation.ReportKeyOf(p.View, r.Caller.ID, r.Caller.Cert)
@@ -139,15 +139,15 @@ func (h Handlers) join(
 	return err
 }
 
-func (h Handlers) undo(r *handler.Request, _ api.None) (*rekey.Begun, error) {
-	begun := &rekey.Begun{IsJoined: true}
+func (h Handlers) undo(r *handler.Request, _ api.None) (*accesscalls.RotationBegun, error) {
+	begun := &accesscalls.RotationBegun{IsJoined: true}
 	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		current := rotation.Current(p.View)
 		if current == nil {
 			return nil, nil, api.Conflict("no rotation is under way, and one that has ended can't be undone")
 		}
 		_, notCaller := rotation.ReportKeyOf(p.View, r.Caller.ID, r.Caller.Cert)
-		begun.Rotation = rekey.ID(current.BegunUnixMs)
+		begun.Rotation = accesscalls.RotationID(current.BegunUnixMs)
 		begun.RenewsCaller = notCaller == nil
 		step, err := rotation.Undo(p, current, r.Caller.Author()+" called it off")
 		if !begun.RenewsCaller { // the person who has begun it may be gone
@@ -158,7 +158,7 @@ func (h Handlers) undo(r *handler.Request, _ api.None) (*rekey.Begun, error) {
 	return begun, err
 }
 
-func (h Handlers) report(r *handler.Request, in rekey.Report) (*rekey.Order, error) {
+func (h Handlers) report(r *handler.Request, in accesscalls.RotationReport) (*accesscalls.RotationOrder, error) {
 	for try := 1; ; try++ {
 		order, err := h.noteReport(r, in)
 		if !isRace(err) || !handler.MayRetry(r.Context(), try) {
@@ -168,14 +168,14 @@ func (h Handlers) report(r *handler.Request, in rekey.Report) (*rekey.Order, err
 }
 
 // noteReport records a report if it is news, and returns the order that follows from it.
-func (h Handlers) noteReport(r *handler.Request, in rekey.Report) (*rekey.Order, error) {
+func (h Handlers) noteReport(r *handler.Request, in accesscalls.RotationReport) (*accesscalls.RotationOrder, error) {
 	p, err := h.fresh(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	current := rotation.Current(p.View)
 	if current == nil {
-		return &rekey.Order{Active: pki.Pin(h.Authority.Certificate)}, nil
+		return &accesscalls.RotationOrder{Active: pki.Pin(h.Authority.Certificate)}, nil
 	}
 	key, err := rotation.ReportKeyOf(p.View, r.Caller.ID, r.Caller.Cert)
 	if err != nil {

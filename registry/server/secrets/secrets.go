@@ -11,8 +11,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/calls/dryrun"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -39,7 +39,7 @@ func Routes(e, seen *handler.Env, w *handler.Writer, authority *pki.Authority, w
 		handler.Status(seen, rpc.Of(api.SecretsCall), status.AnswerSecrets),
 		handler.JSON(rpc.Of(api.SetSecretCall), h.setSecret),
 		handler.JSON(rpc.Of(api.SetSecretsCall), h.setSecrets),
-		handler.JSON(dryrun.SetSecretsCall, h.dryRunSetSecrets),
+		handler.JSON(unitcalls.DryRunSetSecretsCall, h.dryRunSetSecrets),
 		handler.JSON(rpc.Of(api.StoreSecretsCall), h.storeSecrets),
 		handler.JSON(rpc.Of(api.DryRunStoreSecretsCall), h.dryRunStoreSecrets),
 		handler.Action(rpc.Of(api.RemoveSecretCall), h.removeSecret),

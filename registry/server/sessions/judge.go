@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/session"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/server/operators"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -20,14 +20,14 @@ type page struct {
 
 // published returns the page to which codes are sent. A unit that a deployer may have written is not one.
 func published(p *status.Snapshot) page {
-	rec, _ := p.View.Get(registry.UnitKey(session.Unit))
+	rec, _ := p.View.Get(registry.UnitKey(accesscalls.WebUnit))
 	u, err := registry.Decode[registry.Unit](rec)
-	_, deployed := p.View.Get(registry.DeployedKey(session.Set))
+	_, deployed := p.View.Get(registry.DeployedKey(accesscalls.WebSet))
 	_, enabled := p.View.Get(registry.IngressKey)
-	if err != nil || deployed || !enabled || u.GetSet() != session.Set || u.GetTarget() != registry.Target_LAUNCHED {
+	if err != nil || deployed || !enabled || u.GetSet() != accesscalls.WebSet || u.GetTarget() != registry.Target_LAUNCHED {
 		return page{}
 	}
-	routes := p.Files.About(p.View, unit.Hash(u.GetFile()), session.Unit).Routing.Routes
+	routes := p.Files.About(p.View, unit.Hash(u.GetFile()), accesscalls.WebUnit).Routing.Routes
 	if len(routes) == 0 {
 		return page{}
 	}

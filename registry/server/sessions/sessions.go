@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/session"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/operators"
@@ -36,16 +36,16 @@ type Handlers struct {
 
 // Routes are the calls for people's own clients.
 func (h Handlers) Routes() []handler.Route {
-	return []handler.Route{handler.JSON(session.LinkCall, h.link)}
+	return []handler.Route{handler.JSON(accesscalls.LoginLinkCall, h.link)}
 }
 
-// Begin is the route of [session.BeginCall].
-func (h Handlers) Begin() handler.Route { return handler.JSON(session.BeginCall, h.begin) }
+// Begin is the route of [accesscalls.BeginSessionCall].
+func (h Handlers) Begin() handler.Route { return handler.JSON(accesscalls.BeginSessionCall, h.begin) }
 
-// End is the route of [session.EndCall].
-func (h Handlers) End() handler.Route { return handler.Action(session.EndCall, h.end) }
+// End is the route of [accesscalls.EndSessionCall].
+func (h Handlers) End() handler.Route { return handler.Action(accesscalls.EndSessionCall, h.end) }
 
-func (h Handlers) link(r *handler.Request, _ api.None) (*session.Link, error) {
+func (h Handlers) link(r *handler.Request, _ api.None) (*accesscalls.LoginLink, error) {
 	p, err := h.Recent(r.Context())
 	if err == nil && p.Stale > 0 && published(p) != (page{}) { // a link is a change, and outlasts an election
 		p, err = h.Fresh(r.Context())
@@ -57,7 +57,7 @@ func (h Handlers) link(r *handler.Request, _ api.None) (*session.Link, error) {
 	switch {
 	case at == page{}:
 		r.Audit.Skip = true
-		return &session.Link{}, nil
+		return &accesscalls.LoginLink{}, nil
 	case !who.ID.Role.IsPerson(): // the machine would replace the text of a 403 with its own
 		return nil, &api.Problem{Status: http.StatusConflict, Exit: api.ExitRefused,
 			Message: "log in to " + at.host + ": this machine has no operator's certificate; use a control machine"}
@@ -70,15 +70,15 @@ func (h Handlers) link(r *handler.Request, _ api.None) (*session.Link, error) {
 		login.IssuedUnixMs, login.RightsEndUnixMs = pki.IssuedAt(who.Cert).UnixMilli(), who.Cert.NotAfter.UnixMilli()
 		login.Serial = operators.SerialOf(who)
 	}
-	code, err := h.keep(r.Context(), registry.WebLinksPrefix, login, session.LinkMinutes*time.Minute, "")
+	code, err := h.keep(r.Context(), registry.WebLinksPrefix, login, accesscalls.LoginLinkMinutes*time.Minute, "")
 	if err != nil {
 		return nil, err
 	}
 	r.Audit.Add("host", at.host)
-	return &session.Link{Host: at.host, Code: code}, nil
+	return &accesscalls.LoginLink{Host: at.host, Code: code}, nil
 }
 
-func (h Handlers) begin(r *handler.Request, _ api.None) (*session.Begun, error) {
+func (h Handlers) begin(r *handler.Request, _ api.None) (*accesscalls.Session, error) {
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return nil, err
@@ -88,12 +88,12 @@ func (h Handlers) begin(r *handler.Request, _ api.None) (*session.Begun, error) 
 	if err != nil {
 		return nil, err
 	}
-	token, err := h.keep(r.Context(), registry.WebSessionsPrefix, login, session.SessionHours*time.Hour, link)
+	token, err := h.keep(r.Context(), registry.WebSessionsPrefix, login, accesscalls.SessionHours*time.Hour, link)
 	if err != nil {
 		return nil, err
 	}
 	h.Log.Info("web session begun", "who", login.GetName(), "role", login.GetRole(), "from", "web", registry.EventKey, registry.EventChange)
-	return &session.Begun{Token: token}, nil
+	return &accesscalls.Session{Token: token}, nil
 }
 
 // keep stores a login under the hash of a new secret, in exchange for the link under the key spent, if any.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/paths"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -27,11 +27,11 @@ const (
 	askedAtOnce = 64
 )
 
-func (h Handlers) findLocal(_ *handler.Request, in paths.Subjects) (*paths.Found, error) {
+func (h Handlers) findLocal(_ *handler.Request, in volumecalls.PathSubjects) (*volumecalls.FoundPaths, error) {
 	if h.Find == nil {
 		return nil, handler.RunsNothing()
 	}
-	return &paths.Found{Findings: h.Find(in.Subjects)}, nil
+	return &volumecalls.FoundPaths{Findings: h.Find(in.Subjects)}, nil
 }
 
 // newSubjects returns the paths, devices and programs of some units for which the leader asks no machine yet.
@@ -69,7 +69,7 @@ func (h Handlers) find(ctx context.Context, p *status.Snapshot, subjects []strin
 	ctx, cancel := context.WithTimeout(ctx, findWait)
 	defer cancel()
 	machines := p.AllMachines(nil)
-	answers, errs := make([]paths.Found, len(machines)), make([]error, len(machines))
+	answers, errs := make([]volumecalls.FoundPaths, len(machines)), make([]error, len(machines))
 	var asking sync.WaitGroup
 	turns := make(chan struct{}, askedAtOnce)
 	for i, m := range machines {
@@ -80,7 +80,7 @@ func (h Handlers) find(ctx context.Context, p *status.Snapshot, subjects []strin
 		if client, errs[i] = h.Remote.Peer(p, m.ID); errs[i] == nil {
 			turns <- struct{}{}
 			asking.Go(func() {
-				answers[i], errs[i] = rpc.Do(ctx, client, paths.LocalFindCall, paths.Subjects{Subjects: subjects})
+				answers[i], errs[i] = rpc.Do(ctx, client, volumecalls.LocalFindPathsCall, volumecalls.PathSubjects{Subjects: subjects})
 				<-turns
 			})
 		}

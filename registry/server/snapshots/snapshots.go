@@ -6,9 +6,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/paths"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/policy/rotation"
 	"github.com/clusterd/clusterd/registry/server/admission"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -29,7 +29,7 @@ type Handlers struct {
 	// Foresee computes the result of a scenario; nil: there is no engine to ask.
 	Foresee func(ctx context.Context, f api.Foreseen) (api.Prospect, error)
 	// Survival judges the loss of machines; nil: there is no engine to ask.
-	Survival func(context.Context, *status.Snapshot, survival.Request) (survival.Report, error)
+	Survival func(context.Context, *status.Snapshot, machinecalls.SurvivalRequest) (machinecalls.SurvivalReport, error)
 }
 
 // Routes are the calls about the cluster's whole state.
@@ -38,8 +38,8 @@ func (h Handlers) Routes() []handler.Route {
 		handler.Raw(rpc.Of(api.SnapshotCall), h.snapshot),
 		handler.Raw(rpc.Of(api.BackupCall), h.backup),
 		handler.JSON(rpc.Of(api.SimulateCall), h.simulate),
-		handler.JSON(survival.Call, h.survival),
-		handler.JSON(paths.LocalFindCall, h.findLocal),
+		handler.JSON(machinecalls.SurvivalCall, h.survival),
+		handler.JSON(volumecalls.LocalFindPathsCall, h.findLocal),
 	}
 }
 
@@ -125,7 +125,7 @@ func (h Handlers) simulate(r *handler.Request, scenario api.Scenario) (*api.Pros
 	return &prospect, nil
 }
 
-func (h Handlers) survival(r *handler.Request, in survival.Request) (*survival.Report, error) {
+func (h Handlers) survival(r *handler.Request, in machinecalls.SurvivalRequest) (*machinecalls.SurvivalReport, error) {
 	if h.Survival == nil {
 		return nil, api.Conflict("check the loss of machines: this machine runs no engine")
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/dryrun"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -23,9 +23,9 @@ type MoveDryRun struct {
 	Explain Explainer
 }
 
-// Routes is the route of [dryrun.MoveCall].
+// Routes is the route of [unitcalls.DryRunMoveCall].
 func (d MoveDryRun) Routes() []handler.Route {
-	return []handler.Route{handler.JSON(dryrun.MoveCall, d.answer)}
+	return []handler.Route{handler.JSON(unitcalls.DryRunMoveCall, d.answer)}
 }
 
 func (d MoveDryRun) answer(r *handler.Request, request api.MoveRequest) (*api.Prospect, error) {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -38,7 +38,7 @@ const (
 
 // Recorder has the past of the machine that the API runs on.
 type Recorder interface {
-	Past(usage.Query) usage.Past
+	Past(monitorcalls.UsageQuery) monitorcalls.UsageHistory
 }
 
 type handlers struct {
@@ -51,10 +51,10 @@ type handlers struct {
 // machine without units.
 func Routes(e *handler.Env, remote *handler.Remote, recorder Recorder) []handler.Route {
 	h := handlers{e, remote, recorder}
-	return []handler.Route{handler.JSON(usage.PastCall, h.past), handler.JSON(usage.LocalPastCall, h.localPast)}
+	return []handler.Route{handler.JSON(monitorcalls.UsageHistoryCall, h.past), handler.JSON(monitorcalls.LocalUsageHistoryCall, h.localPast)}
 }
 
-func (h handlers) localPast(_ *handler.Request, q usage.Query) (*usage.Past, error) {
+func (h handlers) localPast(_ *handler.Request, q monitorcalls.UsageQuery) (*monitorcalls.UsageHistory, error) {
 	switch {
 	case h.recorder == nil:
 		return nil, handler.RunsNothing()
@@ -64,10 +64,10 @@ func (h handlers) localPast(_ *handler.Request, q usage.Query) (*usage.Past, err
 	return new(h.recorder.Past(q)), nil
 }
 
-func parseQuery(values url.Values) (q usage.Query, err error) {
-	q = usage.Query{Since: usage.Kept, Globs: values["name"], SamplesEach: samplesMax}
+func parseQuery(values url.Values) (q monitorcalls.UsageQuery, err error) {
+	q = monitorcalls.UsageQuery{Since: monitorcalls.UsageKept, Globs: values["name"], SamplesEach: samplesMax}
 	if text := values.Get("since"); text != "" {
-		if q.Since, err = time.ParseDuration(text); err != nil || q.Since <= 0 || q.Since > usage.Kept {
+		if q.Since, err = time.ParseDuration(text); err != nil || q.Since <= 0 || q.Since > monitorcalls.UsageKept {
 			return q, api.BadRequest("since=%s: give a duration of at most 24h, such as 1h", text)
 		}
 	}
@@ -87,12 +87,12 @@ func parseQuery(values url.Values) (q usage.Query, err error) {
 // question is what one machine is asked, and what it answers.
 type question struct {
 	machine api.Machine
-	query   usage.Query
-	answer  usage.Past
+	query   monitorcalls.UsageQuery
+	answer  monitorcalls.UsageHistory
 	err     error
 }
 
-func (h handlers) past(r *handler.Request, _ api.None) (*usage.Past, error) {
+func (h handlers) past(r *handler.Request, _ api.None) (*monitorcalls.UsageHistory, error) {
 	q, err := parseQuery(r.URL.Query())
 	if err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (h handlers) past(r *handler.Request, _ api.None) (*usage.Past, error) {
 }
 
 // plan chooses the machines to ask. Its notes say which were left out.
-func plan(p *status.Snapshot, q usage.Query, deployer bool) (questions []*question, notes []string) {
+func plan(p *status.Snapshot, q monitorcalls.UsageQuery, deployer bool) (questions []*question, notes []string) {
 	machines := p.AllMachines(map[registry.MachineID]int{})
 	large := len(machines) > machinesSearchedMax
 	// A deployer gets only its units, and only from their submission: a name may have been another set's.
@@ -171,21 +171,23 @@ func plan(p *status.Snapshot, q usage.Query, deployer bool) (questions []*questi
 }
 
 // asker returns the function that asks a machine.
-func (h handlers) asker(p *status.Snapshot, m api.Machine) func(context.Context, usage.Query) (usage.Past, error) {
+func (h handlers) asker(p *status.Snapshot, m api.Machine) func(context.Context, monitorcalls.UsageQuery) (monitorcalls.UsageHistory, error) {
 	if m.ID == h.Machine && h.recorder != nil {
-		return func(_ context.Context, q usage.Query) (usage.Past, error) { return h.recorder.Past(q), nil }
+		return func(_ context.Context, q monitorcalls.UsageQuery) (monitorcalls.UsageHistory, error) {
+			return h.recorder.Past(q), nil
+		}
 	}
 	client, err := h.Peer(p, m.ID)
 	if m.State == api.StateDead {
 		err = errors.New("it is dead")
 	}
-	return func(ctx context.Context, q usage.Query) (usage.Past, error) {
+	return func(ctx context.Context, q monitorcalls.UsageQuery) (monitorcalls.UsageHistory, error) {
 		if err != nil {
-			return usage.Past{}, err
+			return monitorcalls.UsageHistory{}, err
 		}
 		ctx, cancel := context.WithTimeout(ctx, machineTimeout)
 		defer cancel()
-		past, err := rpc.Do(ctx, client, usage.LocalPastCall, q)
+		past, err := rpc.Do(ctx, client, monitorcalls.LocalUsageHistoryCall, q)
 		if err != nil && ctx.Err() != nil {
 			err = errors.New("no answer in time")
 		}
@@ -194,11 +196,11 @@ func (h handlers) asker(p *status.Snapshot, m api.Machine) func(context.Context,
 }
 
 // combine makes one answer of those of the machines.
-func combine(questions []*question) usage.Past {
-	past := usage.Past{Series: []usage.Series{}}
+func combine(questions []*question) monitorcalls.UsageHistory {
+	past := monitorcalls.UsageHistory{Series: []monitorcalls.UsageSeries{}}
 	for _, q := range questions {
 		if q.err != nil {
-			q.answer = usage.Past{Missing: []string{q.err.Error()}}
+			q.answer = monitorcalls.UsageHistory{Missing: []string{q.err.Error()}}
 		}
 		for _, s := range q.answer.Series {
 			s.MachineName = api.MachineName{Machine: q.machine.ID, Hostname: q.machine.Hostname}
@@ -208,7 +210,7 @@ func combine(questions []*question) usage.Past {
 			past.Missing = append(past.Missing, fmt.Sprintf("machine %s: %s", cmp.Or(q.machine.Hostname, q.machine.ID.Short()), why))
 		}
 	}
-	slices.SortFunc(past.Series, func(a, b usage.Series) int {
+	slices.SortFunc(past.Series, func(a, b monitorcalls.UsageSeries) int {
 		return cmp.Or(cmp.Compare(a.Unit, b.Unit), cmp.Compare(a.Hostname, b.Hostname), cmp.Compare(a.Machine, b.Machine))
 	})
 	if more := len(past.Missing) - missingMax; more > 0 {

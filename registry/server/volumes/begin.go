@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
@@ -28,13 +28,13 @@ func checkOperationID(id string) error {
 	return nil
 }
 
-func (h handlers) begin(r *handler.Request, in volumeop.Request) (*volumeop.Operation, error) {
+func (h handlers) begin(r *handler.Request, in volumecalls.OperationRequest) (*volumecalls.Operation, error) {
 	return h.beginAs(r, r.PathValue("operation"), in)
 }
 
 // beginAs checks an operation and stores it under an ID. A repeated call, or the same move once more,
 // gets the operation that has begun already.
-func (h handlers) beginAs(r *handler.Request, id string, in volumeop.Request) (*volumeop.Operation, error) {
+func (h handlers) beginAs(r *handler.Request, id string, in volumecalls.OperationRequest) (*volumecalls.Operation, error) {
 	if err := checkOperationID(id); err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func (h handlers) beginAs(r *handler.Request, id string, in volumeop.Request) (*
 	return out, nil
 }
 
-func checkImporter(caller handler.Caller, in volumeop.Request) error {
+func checkImporter(caller handler.Caller, in volumecalls.OperationRequest) error {
 	if in.Import != nil && !api.ImportVolumeCall.Allow.Has(caller.ID.Role) {
 		return api.Refused("import: refused to %s; it needs the role admin", caller)
 	}
@@ -75,7 +75,7 @@ func checkImporter(caller handler.Caller, in volumeop.Request) error {
 
 // firstStep drafts an operation in o, and returns the writes that begin it.
 func (h handlers) firstStep(
-	r *handler.Request, p *status.Snapshot, o *registry.Operation, in volumeop.Request,
+	r *handler.Request, p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest,
 ) (operation.Step, error) {
 	if in.BackTo != 0 {
 		o.Unprotected = string(api.SubjectsIn(r.Header))
@@ -89,7 +89,7 @@ func (h handlers) firstStep(
 	return operation.Begin(p, o)
 }
 
-func isSameMove(p *status.Snapshot, o *registry.Operation, in volumeop.Request) bool {
+func isSameMove(p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest) bool {
 	if in.Move == nil {
 		return false
 	}
@@ -99,7 +99,7 @@ func isSameMove(p *status.Snapshot, o *registry.Operation, in volumeop.Request) 
 }
 
 // draft fills in what a request asks for, unless it is refused.
-func (h handlers) draft(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+func (h handlers) draft(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest) error {
 	kinds := slices.DeleteFunc([]bool{in.Move != nil, in.Import != nil, in.Backup != nil, len(in.Restores) > 0}, func(is bool) bool { return !is })
 	switch {
 	case len(kinds) != 1:
@@ -141,7 +141,7 @@ func addPart(p *status.Snapshot, o *registry.Operation, volumes []api.Volume, so
 	return nil
 }
 
-func (h handlers) draftImport(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+func (h handlers) draftImport(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest) error {
 	in.Import.Stop = in.Stop
 	plan, err := h.checkedImport(ctx, in.Volumes[0], *in.Import)
 	if err != nil {
@@ -151,7 +151,7 @@ func (h handlers) draftImport(ctx context.Context, p *status.Snapshot, o *regist
 	return addPart(p, o, plan.Volumes, "", in.Stop)
 }
 
-func (h handlers) draftRestore(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+func (h handlers) draftRestore(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest) error {
 	o.Kind, o.Set, o.BackTo = operation.Restore, in.Set, in.BackTo
 	for _, restore := range in.Restores {
 		if len(restore.Volumes) == 0 || slices.ContainsFunc(o.Volumes(), func(name string) bool { return slices.Contains(restore.Volumes, name) }) {
@@ -171,7 +171,7 @@ func (h handlers) draftRestore(ctx context.Context, p *status.Snapshot, o *regis
 	return h.rollbacks.Check(ctx, o) // it comes last, since the caller may waive its error
 }
 
-func draftHandOver(p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+func draftHandOver(p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest) error {
 	to, err := p.Find(in.Move.Machine)
 	if err != nil {
 		return err
@@ -193,7 +193,7 @@ func draftHandOver(p *status.Snapshot, o *registry.Operation, in volumeop.Reques
 }
 
 // draftMove leaves the checks that read all files to the phase prepare.
-func (h handlers) draftMove(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+func (h handlers) draftMove(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest) error {
 	to, err := p.Find(in.Move.Machine)
 	if err != nil {
 		return err

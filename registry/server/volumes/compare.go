@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/paths"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/volume/edits"
 )
@@ -31,7 +31,7 @@ func (h handlers) compare(r *handler.Request, q edits.Query) (*edits.Answer, err
 	if err != nil {
 		return nil, err
 	}
-	answer, err := rpc.Do(r.Context(), client, rpc.At(paths.LocalCompareCall, v.Name), q)
+	answer, err := rpc.Do(r.Context(), client, rpc.At(volumecalls.LocalCompareCall, v.Name), q)
 	return &answer, err
 }
 

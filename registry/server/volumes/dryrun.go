@@ -5,7 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
@@ -24,7 +24,7 @@ func (h handlers) dryRunRemoval(r *handler.Request, _ api.None) error {
 	return checkDatasetRemoval(r, p, v)
 }
 
-func (h handlers) dryRunOperation(r *handler.Request, in volumeop.Request) (*volumeop.Operation, error) {
+func (h handlers) dryRunOperation(r *handler.Request, in volumecalls.OperationRequest) (*volumecalls.Operation, error) {
 	if err := checkImporter(r.Caller, in); err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
@@ -23,17 +23,17 @@ func checkDatasetRemoval(r *handler.Request, p *status.Snapshot, v api.Volume) e
 // backUpLast returns nil once the volumes of a removal may go.
 func (h handlers) backUpLast(r *handler.Request, p *status.Snapshot, v api.Volume) error {
 	if replica.WaivesLastBackup(r) {
-		r.Audit.Add(lastbackup.AllowNone, true)
+		r.Audit.Add(volumecalls.AllowNoBackup, true)
 		return nil
 	}
 	if err := checkDatasetRemoval(r, p, v); err != nil {
 		return err
 	}
 	backups := replica.LastBackups{Remote: h.Remote, Authority: h.backups.Authority}
-	request := lastbackup.Request{Attempt: rand.Text(), Volumes: namedVolumes(r, v)}
+	request := volumecalls.LastBackupRequest{Attempt: rand.Text(), Volumes: namedVolumes(r, v)}
 	made, err := backups.TakeIfChanged(r.Context(), p, request)
 	if err != nil {
-		return fmt.Errorf("%w; nothing was deleted; correct that, or add --%s", err, lastbackup.AllowNone)
+		return fmt.Errorf("%w; nothing was deleted; correct that, or add --%s", err, volumecalls.AllowNoBackup)
 	}
 	if made.UnderWay {
 		return api.NoAnswer("volume %s: its last backup is under way, and nothing was deleted yet; try again", v.Name)

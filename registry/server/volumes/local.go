@@ -12,8 +12,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/calls/paths"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 	"github.com/clusterd/clusterd/unit/run"
@@ -30,7 +30,7 @@ type Store interface {
 	Take(ctx context.Context, name string, take api.VolumeTake,
 		fetch func(context.Context, []api.VolumeFile, io.Writer) error, progress func(bytes int64)) error
 	Remove(name string) error
-	Forecast(names []string) paths.DiskForecast
+	Forecast(names []string) volumecalls.DiskForecast
 	Archiver
 	Locker
 }
@@ -236,7 +236,7 @@ func (h handlers) dropVolume(r *handler.Request, _ api.None) error {
 	return nil
 }
 
-func (h handlers) diskForecast(_ *handler.Request, in paths.NewVolumes) (*paths.DiskForecast, error) {
+func (h handlers) diskForecast(_ *handler.Request, in volumecalls.NewVolumes) (*volumecalls.DiskForecast, error) {
 	if h.store == nil {
 		return nil, handler.RunsNothing()
 	}

@@ -6,19 +6,19 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
 // Locker reserves this machine's volumes for operations. The machine ends a lock by itself.
 type Locker interface {
-	Lock(context.Context, volumeop.Lock) error
+	Lock(context.Context, volumecalls.Lock) error
 	// Discard deletes volumes and their partial copies, if the operation has locked them.
-	Discard(context.Context, volumeop.Lock) (volumeop.Discarded, error)
+	Discard(context.Context, volumecalls.Lock) (volumecalls.Discarded, error)
 }
 
-func (h handlers) checkLock(in volumeop.Lock) error {
+func (h handlers) checkLock(in volumecalls.Lock) error {
 	if h.store == nil {
 		return handler.RunsNothing()
 	}
@@ -28,7 +28,7 @@ func (h handlers) checkLock(in volumeop.Lock) error {
 	return checkOperationID(in.Operation)
 }
 
-func (h handlers) lockVolumes(r *handler.Request, in volumeop.Lock) error {
+func (h handlers) lockVolumes(r *handler.Request, in volumecalls.Lock) error {
 	if err := h.checkLock(in); err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (h handlers) lockVolumes(r *handler.Request, in volumeop.Lock) error {
 	return h.store.Lock(r.Context(), in)
 }
 
-func (h handlers) discardCopy(r *handler.Request, in volumeop.Lock) (*volumeop.Discarded, error) {
+func (h handlers) discardCopy(r *handler.Request, in volumecalls.Lock) (*volumecalls.Discarded, error) {
 	if err := h.checkLock(in); err != nil {
 		return nil, err
 	}

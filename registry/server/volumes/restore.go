@@ -8,9 +8,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
@@ -20,7 +20,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-func (h handlers) planRestore(r *handler.Request, in volumeop.RestoreQuery) (*volumeop.RestorePlan, error) {
+func (h handlers) planRestore(r *handler.Request, in volumecalls.RestoreQuery) (*volumecalls.RestorePlan, error) {
 	// The API answers before its machine has registered, and a new site has no other to read the repository.
 	h.Await(r.Context(), registry.AliveKey(h.Machine), true, handler.WriteWait)
 	p, err := h.Fresh(r.Context())
@@ -36,14 +36,14 @@ func (h handlers) planRestore(r *handler.Request, in volumeop.RestoreQuery) (*vo
 	if err != nil {
 		return nil, err
 	}
-	plan, list := &volumeop.RestorePlan{Notes: notes}, h.listBackups(r.Context(), p, all)
+	plan, list := &volumecalls.RestorePlan{Notes: notes}, h.listBackups(r.Context(), p, all)
 	for _, a := range all {
-		out := volumeop.Application{Name: a.Name}
+		out := volumecalls.Application{Name: a.Name}
 		if out.Backups, out.Notes, err = restoreplan.Choose(a, in.At, list); err == nil {
 			err = foreseeRestore(p, &out, in)
 		}
 		if err != nil {
-			out = volumeop.Application{Name: a.Name, Backups: []volumeop.Backup{}, Failure: err.Error(), Exit: api.ExitCode(err)}
+			out = volumecalls.Application{Name: a.Name, Backups: []volumecalls.Backup{}, Failure: err.Error(), Exit: api.ExitCode(err)}
 			out.NeverBackedUp = restoreplan.WasNeverBackedUp(a, list)
 		}
 		plan.Applications = append(plan.Applications, out)
@@ -52,7 +52,7 @@ func (h handlers) planRestore(r *handler.Request, in volumeop.RestoreQuery) (*vo
 	return plan, nil
 }
 
-func (h handlers) listBackups(ctx context.Context, p *status.Snapshot, all []restoreplan.Application) func(restoreplan.Volume) ([]backuplist.Backup, error) {
+func (h handlers) listBackups(ctx context.Context, p *status.Snapshot, all []restoreplan.Application) func(restoreplan.Volume) ([]backupcalls.Backup, error) {
 	query := func(v restoreplan.Volume) replica.ListQuery {
 		return replica.ListQuery{Secret: v.Secret(), Dataset: v.Source}
 	}
@@ -63,11 +63,11 @@ func (h handlers) listBackups(ctx context.Context, p *status.Snapshot, all []res
 		}
 	}
 	list := h.backups.ListAll(ctx, p, queries)
-	return func(v restoreplan.Volume) ([]backuplist.Backup, error) { return list(query(v)) }
+	return func(v restoreplan.Volume) ([]backupcalls.Backup, error) { return list(query(v)) }
 }
 
 // foreseeRestore makes the checks of the operation, and adds what that would do.
-func foreseeRestore(p *status.Snapshot, a *volumeop.Application, q volumeop.RestoreQuery) error {
+func foreseeRestore(p *status.Snapshot, a *volumecalls.Application, q volumecalls.RestoreQuery) error {
 	cluster := registry.Lookup[registry.Cluster](p.View, registry.ClusterKey)
 	isForeign := func(tag string) bool {
 		return strings.HasPrefix(tag, "cluster=") && tag != fmt.Sprintf("cluster=%s.%d", cluster.GetId(), cluster.GetEpoch())
@@ -101,7 +101,7 @@ func foreseeRestore(p *status.Snapshot, a *volumeop.Application, q volumeop.Rest
 }
 
 // draftBackup takes the backups of a plan, or leaves the choice to the volumes' primaries.
-func draftBackup(p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+func draftBackup(p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest) error {
 	if len(in.Volumes) > 1 && in.Backup.ID != "" {
 		return api.BadRequest("an ID names the backup of one volume; for several, choose a time with --at")
 	}
@@ -110,7 +110,7 @@ func draftBackup(p *status.Snapshot, o *registry.Operation, in volumeop.Request)
 		if _, err := replica.FindBackedUp(p, name); err != nil {
 			return err
 		}
-		backups = append(backups, volumeop.Backup{Volume: name, Of: name, ID: in.Backup.ID, LostOn: restoreplan.LostOn(p, name)})
+		backups = append(backups, volumecalls.Backup{Volume: name, Of: name, ID: in.Backup.ID, LostOn: restoreplan.LostOn(p, name)})
 	}
 	for _, b := range backups {
 		d := p.Datasets()[b.Volume]
@@ -127,16 +127,16 @@ func draftBackup(p *status.Snapshot, o *registry.Operation, in volumeop.Request)
 // download has the part's backups unpacked. The lock under the operation's own name stops no
 // container; the machine keeps the download for as long as it lasts.
 func (j *job) download(ctx context.Context, progress func(operation.Result)) error {
-	err := rpc.Send(ctx, j.client, volumeop.LocalLockCall, volumeop.Lock{Operation: j.o.Id, Volumes: []string{j.o.Id}})
+	err := rpc.Send(ctx, j.client, volumecalls.LocalLockCall, volumecalls.Lock{Operation: j.o.Id, Volumes: []string{j.o.Id}})
 	if err != nil {
 		return err
 	}
-	return j.askForBackups(ctx, volumeop.LocalDownloadCall, progress)
+	return j.askForBackups(ctx, volumecalls.LocalDownloadCall, progress)
 }
 
 // askForBackups sends the secrets along: the machine may have no unit that brings them.
-func (j *job) askForBackups(ctx context.Context, call rpc.Call[volumeop.Download, volumeop.Downloaded], progress func(operation.Result)) (err error) {
-	in := volumeop.Download{Attempt: j.attempt(), Backups: status.BackupsOfPart(j.part), Replace: j.o.Replace, Secrets: map[string][]byte{}}
+func (j *job) askForBackups(ctx context.Context, call rpc.Call[volumecalls.Download, volumecalls.Downloaded], progress func(operation.Result)) (err error) {
+	in := volumecalls.Download{Attempt: j.attempt(), Backups: status.BackupsOfPart(j.part), Replace: j.o.Replace, Secrets: map[string][]byte{}}
 	for _, b := range j.part.Backups {
 		if in.Secrets[b.Volume], err = secrets.Current(j.p, j.backups.Authority, b.Secret); err != nil {
 			return err

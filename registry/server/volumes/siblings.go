@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit"
@@ -45,7 +45,7 @@ func siblings(p *status.Snapshot, o *registry.Operation, counts func(unit.Name) 
 }
 
 // checkSiblings refuses to give a unit volumes of different times, unless the request names those that stay.
-func checkSiblings(p *status.Snapshot, o *registry.Operation, in volumeop.Request) error {
+func checkSiblings(p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest) error {
 	switch {
 	case o.To != "" || o.Set != "": // a move changes no content, and a rollback's plan names what stays
 		return nil

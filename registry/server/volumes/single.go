@@ -14,7 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
 	"github.com/clusterd/clusterd/registry/volume/operation"
@@ -31,7 +31,7 @@ const (
 )
 
 // beginSingle begins an operation under a new ID, which has a prefix.
-func (h handlers) beginSingle(r *handler.Request, prefix string, in volumeop.Request) (*volumeop.Operation, error) {
+func (h handlers) beginSingle(r *handler.Request, prefix string, in volumecalls.OperationRequest) (*volumecalls.Operation, error) {
 	in.Timeout = singleTimeout
 	return h.beginAs(r, prefix+strings.ToLower(rand.Text()[:10]), in)
 }
@@ -39,8 +39,8 @@ func (h handlers) beginSingle(r *handler.Request, prefix string, in volumeop.Req
 // awaitEnd returns an operation once it has ended, or the error with which it has failed. It shows each
 // state to progress.
 func (h handlers) awaitEnd(ctx context.Context, id string,
-	progress func(volumeop.Operation)) (volumeop.Operation, error) {
-	o, err := operations.Await(ctx, h.Env, id, func(o volumeop.Operation) bool {
+	progress func(volumecalls.Operation)) (volumecalls.Operation, error) {
+	o, err := operations.Await(ctx, h.Env, id, func(o volumecalls.Operation) bool {
 		progress(o)
 		return o.Ended()
 	})
@@ -51,7 +51,7 @@ func (h handlers) awaitEnd(ctx context.Context, id string,
 }
 
 // failureOf is the error of an operation that has failed, with its exit code.
-func failureOf(o volumeop.Operation) error {
+func failureOf(o volumecalls.Operation) error {
 	if o.Exit == api.ExitFailed { // its default status is that of an internal error
 		return api.Conflict("%s", o.Failure)
 	}
@@ -59,16 +59,16 @@ func failureOf(o volumeop.Operation) error {
 	return kind.Errorf("%s", o.Failure)
 }
 
-func noProgress(volumeop.Operation) {}
+func noProgress(volumecalls.Operation) {}
 
 func (h handlers) moveVolume(r *handler.Request, in api.VolumeMove) error {
-	request := volumeop.Request{Volumes: []string{r.PathValue("volume")}, Move: &in}
+	request := volumecalls.OperationRequest{Volumes: []string{r.PathValue("volume")}, Move: &in}
 	begun, err := h.beginSingle(r, registry.OperationIDPrefix, request)
 	if err != nil {
 		return err
 	}
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
-		o, err := h.awaitEnd(ctx, begun.ID, func(o volumeop.Operation) {
+		o, err := h.awaitEnd(ctx, begun.ID, func(o volumecalls.Operation) {
 			now := api.VolumeProgress{Bytes: o.Parts[0].Bytes, Of: o.Parts[0].Of, Alive: true}
 			_ = json.NewEncoder(out).Encode(now) // without a reader, ctx ends
 		})
@@ -83,7 +83,7 @@ func (h handlers) importVolume(r *handler.Request, in api.VolumeImport) error {
 	if err := r.CheckArchive(); err != nil { // the operation would wait for its archive in vain
 		return err
 	}
-	request := volumeop.Request{Volumes: []string{r.PathValue("volume")}, Import: &in}
+	request := volumecalls.OperationRequest{Volumes: []string{r.PathValue("volume")}, Import: &in}
 	begun, err := h.beginSingle(r, registry.OperationIDPrefix, request)
 	if err != nil {
 		return err
@@ -103,10 +103,10 @@ func (h handlers) importVolume(r *handler.Request, in api.VolumeImport) error {
 // feedWhenReady passes on an import's archive, unless the operation fails before that. The operation's
 // record has the result.
 func (h handlers) feedWhenReady(ctx context.Context, id string, archive io.Reader) error {
-	ready, err := operations.Await(ctx, h.Env, id, func(o volumeop.Operation) bool {
-		return o.Phase != volumeop.Prepare && o.Phase != volumeop.Stop
+	ready, err := operations.Await(ctx, h.Env, id, func(o volumecalls.Operation) bool {
+		return o.Phase != volumecalls.PhasePrepare && o.Phase != volumecalls.PhaseStop
 	})
-	if err != nil || ready.Phase != volumeop.Act {
+	if err != nil || ready.Phase != volumecalls.PhaseAct {
 		return err
 	}
 	o, err := h.claimFeed(ctx, id)
@@ -121,7 +121,7 @@ func (h handlers) restoreSnapshot(r *handler.Request, in api.VolumeRestore) (*ap
 	if volume := r.PathValue("volume"); !slices.Contains(in.Volumes, volume) {
 		return nil, api.BadRequest("the volumes to restore must include %s", volume)
 	}
-	o, err := h.restore(r, operation.Restore, in.ID, volumeop.Request{Restores: []api.VolumeRestore{in}})
+	o, err := h.restore(r, operation.Restore, in.ID, volumecalls.OperationRequest{Restores: []api.VolumeRestore{in}})
 	if err != nil || !o.Ended() {
 		return &api.VolumeRestored{}, err
 	}
@@ -129,7 +129,7 @@ func (h handlers) restoreSnapshot(r *handler.Request, in api.VolumeRestore) (*ap
 }
 
 func (h handlers) restoreBackup(r *handler.Request, in api.BackupRestore) (*api.VolumeBackup, error) {
-	request := volumeop.Request{Volumes: []string{r.PathValue("volume")}, Backup: &in}
+	request := volumecalls.OperationRequest{Volumes: []string{r.PathValue("volume")}, Backup: &in}
 	o, err := h.restore(r, operation.RestoreBackup, in.Attempt, request)
 	if err != nil || !o.Ended() {
 		return &api.VolumeBackup{UnderWay: true}, err
@@ -141,14 +141,14 @@ func (h handlers) restoreBackup(r *handler.Request, in api.BackupRestore) (*api.
 // restore begins a restore, and waits a while for its end. The caller repeats its call with the same
 // attempt. If that attempt has begun the volume's last restore of this kind, the call only waits.
 func (h handlers) restore(
-	r *handler.Request, kind registry.OperationKind, attempt string, in volumeop.Request,
-) (volumeop.Operation, error) {
+	r *handler.Request, kind registry.OperationKind, attempt string, in volumecalls.OperationRequest,
+) (volumecalls.Operation, error) {
 	if attempt == "" {
-		return volumeop.Operation{}, api.BadRequest("a restore needs an ID, with which its call is repeated")
+		return volumecalls.Operation{}, api.BadRequest("a restore needs an ID, with which its call is repeated")
 	}
 	p, err := h.Fresh(r.Context())
 	if err != nil {
-		return volumeop.Operation{}, err
+		return volumecalls.Operation{}, err
 	}
 	id := ""
 	for _, o := range p.Operations() {
@@ -162,7 +162,7 @@ func (h handlers) restore(
 	if !strings.HasPrefix(id, prefix) {
 		begun, err := h.beginSingle(r, prefix, in)
 		if err != nil {
-			return volumeop.Operation{}, err
+			return volumecalls.Operation{}, err
 		}
 		id = begun.ID
 	}
@@ -170,7 +170,7 @@ func (h handlers) restore(
 	defer cancel()
 	o, err := h.awaitEnd(waiting, id, noProgress)
 	if errors.Is(waiting.Err(), context.DeadlineExceeded) {
-		return volumeop.Operation{}, nil
+		return volumecalls.Operation{}, nil
 	}
 	return o, err
 }

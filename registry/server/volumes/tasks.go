@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
@@ -67,7 +67,7 @@ func (h handlers) do(ctx context.Context, o *registry.Operation, t operation.Tas
 	case operation.RestoreVolumes:
 		err = j.named(j.restore(ctx))
 	case operation.RevertVolumes:
-		err = j.named(j.replace(ctx, volumeop.LocalRevertCall, ""))
+		err = j.named(j.replace(ctx, volumecalls.LocalRevertCall, ""))
 	}
 	j.result.Err = err
 	return j.result
@@ -82,7 +82,7 @@ func (j *job) named(err error) error {
 }
 
 func (j *job) lock(ctx context.Context, sync bool) error {
-	return rpc.Send(ctx, j.client, volumeop.LocalLockCall, volumeop.Lock{Operation: j.o.Id, Volumes: j.o.Volumes(), Sync: sync})
+	return rpc.Send(ctx, j.client, volumecalls.LocalLockCall, volumecalls.Lock{Operation: j.o.Id, Volumes: j.o.Volumes(), Sync: sync})
 }
 
 // transfer is the copying of those parts that have not arrived.
@@ -128,12 +128,12 @@ func (j *job) copy(ctx context.Context, progress func(operation.Result)) error {
 
 // discard returns once the machine no longer reports the copy, which would otherwise count again.
 func (j *job) discard(ctx context.Context) error {
-	volume, in := j.part.Volumes[0], volumeop.Lock{Operation: j.o.Id, Volumes: j.part.Volumes}
+	volume, in := j.part.Volumes[0], volumecalls.Lock{Operation: j.o.Id, Volumes: j.part.Volumes}
 	if j.o.Switched {
 		in.Stamp = j.part.Source
 	}
 	names := []string{".coming." + volume, volume} // in this order, since the first becomes the second
-	answer, err := rpc.Do(ctx, j.client, volumeop.LocalDiscardCall, in)
+	answer, err := rpc.Do(ctx, j.client, volumecalls.LocalDiscardCall, in)
 	if answer.Changed {
 		j.result.Notes = []string{fmt.Sprintf("volume %s has changed on %s since it was copied, so that copy stays; see clusterctl volume problems", volume, j.p.Called(j.on))}
 	}
@@ -152,7 +152,7 @@ func (j *job) restore(ctx context.Context) error {
 	if j.o.Kind == operation.Restore {
 		return j.replace(ctx, calls.LocalRestoreCall, j.part.Source)
 	}
-	return j.askForBackups(ctx, volumeop.LocalSwapCall, func(operation.Result) {})
+	return j.askForBackups(ctx, volumecalls.LocalSwapCall, func(operation.Result) {})
 }
 
 func (j *job) replace(ctx context.Context, call rpc.Call[api.VolumeRestore, api.VolumeRestored],

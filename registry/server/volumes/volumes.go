@@ -13,10 +13,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/calls/dryrun"
-	"github.com/clusterd/clusterd/registry/calls/paths"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -51,7 +50,7 @@ func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, st
 		handler.Status(e, rpc.Of(api.DataProblemsCall), answerDataProblems(e)),
 		handler.JSON(rpc.Of(api.AcknowledgeDataCall), h.acknowledgeData),
 		handler.Action(rpc.Of(api.RemoveVolumeCall), h.removeVolume),
-		handler.Action(dryrun.RemoveVolumeCall, h.dryRunRemoval),
+		handler.Action(unitcalls.DryRunRemoveVolumeCall, h.dryRunRemoval),
 		handler.Stream(rpc.Of(api.PlanVolumeMoveCall), h.planVolumeMove),
 		handler.Stream(rpc.Of(api.MoveVolumeCall), h.moveVolume),
 		handler.Action(calls.LocalRemoveVolumeCall, h.dropVolume),
@@ -61,17 +60,17 @@ func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, st
 		handler.Action(calls.LocalHaveVolumeCall, h.haveVolume),
 		handler.Stream(calls.LocalReadVolumeCall, h.readVolume),
 		handler.Stream(calls.LocalTakeVolumeCall, h.receiveVolume),
-		handler.JSON(volumeop.PlanRestoreCall, h.planRestore),
-		handler.JSON(volumeop.BeginCall, h.begin),
-		handler.JSON(dryrun.OperationCall, h.dryRunOperation),
-		handler.Stream(volumeop.FeedCall, h.feed),
-		handler.Action(volumeop.LocalLockCall, h.lockVolumes),
-		handler.JSON(volumeop.LocalDiscardCall, h.discardCopy),
+		handler.JSON(volumecalls.PlanRestoreCall, h.planRestore),
+		handler.JSON(volumecalls.BeginOperationCall, h.begin),
+		handler.JSON(unitcalls.DryRunOperationCall, h.dryRunOperation),
+		handler.Stream(volumecalls.FeedCall, h.feed),
+		handler.Action(volumecalls.LocalLockCall, h.lockVolumes),
+		handler.JSON(volumecalls.LocalDiscardCall, h.discardCopy),
 		handler.Stream(rpc.Of(api.ExportVolumeCall), h.exportVolume),
-		handler.JSON(volumeop.PlanExportCall, h.planExport),
-		handler.JSON(paths.CompareCall, h.compare),
-		handler.JSON(paths.LocalCompareCall, h.compareLocal),
-		handler.JSON(paths.LocalForecastCall, h.diskForecast),
+		handler.JSON(volumecalls.PlanExportCall, h.planExport),
+		handler.JSON(volumecalls.CompareCall, h.compare),
+		handler.JSON(volumecalls.LocalCompareCall, h.compareLocal),
+		handler.JSON(volumecalls.LocalForecastCall, h.diskForecast),
 		handler.JSON(rpc.Of(api.PlanVolumeImportCall), h.planImport),
 		handler.Stream(rpc.Of(api.ImportVolumeCall), h.importVolume),
 		handler.JSON(rpc.Of(api.RestoreVolumeCall), h.restoreSnapshot),

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
@@ -22,13 +22,13 @@ const wholeSubject = "all"
 
 // OwnID returns the ID under which the problem is acknowledged from now on. It needs the parts that the API
 // leaves out.
-func (p Problem) OwnID() problems.ID {
-	return problems.NewID(p.Subject, string(p.Code), p.Kind, cmp.Or(p.extent, namesIn(p.What)))
+func (p Problem) OwnID() monitorcalls.AcknowledgementID {
+	return monitorcalls.NewAcknowledgementID(p.Subject, string(p.Code), p.Kind, cmp.Or(p.extent, namesIn(p.What)))
 }
 
 // Marked returns the problem with its severity, its ID, and the acknowledgement that covers it. Work in
 // progress and problems that are not known get no ID.
-func (p Problem) Marked(by problems.Acknowledgements) Problem {
+func (p Problem) Marked(by monitorcalls.Acknowledgements) Problem {
 	p.Severity = p.severity()
 	p.Acknowledged = nil
 	if p.Subject == "" || p.Unknown || p.Undecided {
@@ -37,7 +37,7 @@ func (p Problem) Marked(by problems.Acknowledgements) Problem {
 	if p.ID == "" {
 		p.ID = p.OwnID()
 	}
-	for _, id := range []problems.ID{p.ID, p.carriedOver(by)} {
+	for _, id := range []monitorcalls.AcknowledgementID{p.ID, p.carriedOver(by)} {
 		if a, found := by.ByID[id]; found && (a.Bad || !p.Bad) {
 			p.ID = id
 			p.Acknowledged = &a
@@ -65,7 +65,7 @@ func Mark(ctx context.Context, client *api.Client, all []Problem) []Problem {
 	if len(all) == 0 {
 		return all
 	}
-	acknowledged, _ := rpc.Do(ctx, client, problems.ListCall, api.None{}) // without an answer, every problem counts
+	acknowledged, _ := rpc.Do(ctx, client, monitorcalls.ListAcknowledgementsCall, api.None{}) // without an answer, every problem counts
 	for i, p := range all {
 		all[i] = p.Marked(acknowledged)
 	}

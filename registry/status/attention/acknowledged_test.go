@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 )
 
 func TestAcknowledgementHidesNothingNewOrWorse(t *testing.T) {
@@ -41,8 +41,8 @@ func TestAcknowledgementHidesNothingNewOrWorse(t *testing.T) {
 		{"a warning becomes a failure", Problem{Subject: "a"}, Problem{Subject: "a", Bad: true}, false},
 		{"problems are not known", Problem{Subject: "a"}, Problem{Subject: "a", Unknown: true}, false},
 	} {
-		intended := problems.Acknowledgements{ByID: map[problems.ID]problems.Acknowledgement{}}
-		intended.ByID[row.was.Marked(intended).ID] = problems.Acknowledgement{Bad: row.was.Bad}
+		intended := monitorcalls.Acknowledgements{ByID: map[monitorcalls.AcknowledgementID]monitorcalls.Acknowledgement{}}
+		intended.ByID[row.was.Marked(intended).ID] = monitorcalls.Acknowledgement{Bad: row.was.Bad}
 		if isHidden := row.is.Marked(intended).Acknowledged != nil; isHidden != row.isHidden {
 			t.Errorf("%s: hidden is %v", row.name, isHidden)
 		}
@@ -50,16 +50,16 @@ func TestAcknowledgementHidesNothingNewOrWorse(t *testing.T) {
 }
 
 func TestConsequenceOfAnAcknowledgedProblemCounts(t *testing.T) {
-	all := []Problem{{Subject: "m1", Acknowledged: &problems.Acknowledgement{}}, {Subject: "db", Cause: "m1"}}
+	all := []Problem{{Subject: "m1", Acknowledged: &monitorcalls.Acknowledgement{}}, {Subject: "db", Cause: "m1"}}
 	if got := Verdict(Groups(all, 5)); got != "1 problem needs attention" {
 		t.Error(got)
 	}
 }
 
 func TestAcknowledgementOfARouteIsCarriedOver(t *testing.T) {
-	intended := problems.Acknowledgements{
-		ByID:        map[problems.ID]problems.Acknowledgement{"0123456789ab": {Who: "ann"}},
-		CarriedOver: map[problems.ID]problems.ID{problems.NewID("route shop.test certificate"): "0123456789ab"},
+	intended := monitorcalls.Acknowledgements{
+		ByID:        map[monitorcalls.AcknowledgementID]monitorcalls.Acknowledgement{"0123456789ab": {Who: "ann"}},
+		CarriedOver: map[monitorcalls.AcknowledgementID]monitorcalls.AcknowledgementID{monitorcalls.NewAcknowledgementID("route shop.test certificate"): "0123456789ab"},
 	}
 	ofRoute := func(host string, isBad bool) Problem {
 		p := Problem{Code: CodeRouteCertificate, What: "certificate: 3 attempts have failed", Bad: isBad}

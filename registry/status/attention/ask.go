@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/receiver"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/overlay"
@@ -218,7 +218,7 @@ func ReceiverSubject(name string) string { return "receiver " + name }
 
 // OfReceivers asks the cluster for the receivers that get no notifications.
 func OfReceivers(ctx context.Context, client *api.Client) (all []Problem) {
-	list, err := rpc.Do(ctx, client, receiver.ListCall, api.None{})
+	list, err := rpc.Do(ctx, client, monitorcalls.ListReceiversCall, api.None{})
 	if hidesProblems(err) {
 		return []Problem{unknown("receivers", err, "clusterctl notify list")}
 	}

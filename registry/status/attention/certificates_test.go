@@ -7,13 +7,13 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/status/expiry"
 )
 
 func TestMachineWhoseCertificateEnds(t *testing.T) {
 	const day = 24 * time.Hour
-	seen := map[problems.ID]bool{}
+	seen := map[monitorcalls.AcknowledgementID]bool{}
 	for _, tt := range []struct {
 		state, why, worker string
 		left               time.Duration
@@ -31,7 +31,7 @@ func TestMachineWhoseCertificateEnds(t *testing.T) {
 		if !strings.Contains(p.Next, tt.has) || strings.Contains(p.Next, tt.lacks) {
 			t.Errorf("%s with %v left: %s; next: %s", tt.state, tt.left, p.What, p.Next)
 		}
-		id := p.Marked(problems.Acknowledgements{}).ID
+		id := p.Marked(monitorcalls.Acknowledgements{}).ID
 		if seen[id] {
 			t.Errorf("%s with %v left: an earlier acknowledgement would hide it", tt.state, tt.left)
 		}

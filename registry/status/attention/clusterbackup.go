@@ -4,13 +4,13 @@ import (
 	"context"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/clusterbackup"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // OfClusterBackup asks the cluster whether its scheduled backup is made.
 func OfClusterBackup(ctx context.Context, client *api.Client) []Problem {
-	state, err := rpc.Do(ctx, client, clusterbackup.ShowCall, api.None{})
+	state, err := rpc.Do(ctx, client, backupcalls.ShowScheduleCall, api.None{})
 	if hidesProblems(err) {
 		return []Problem{unknown("cluster backups", err, "clusterctl backup --status")}
 	}

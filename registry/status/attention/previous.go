@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 )
 
 // askPrevious evaluates a cluster whose control machine is of 0.5, and lacks [Call].
@@ -39,9 +39,9 @@ func withPreviousSubject(p Problem, about, kind string) Problem {
 
 // carriedOver returns the ID under which 0.5 has stored an acknowledgement of the problem's subject; empty: none.
 // That ID is a hash of the problem's text in 0.5, so it can't be computed again.
-func (p Problem) carriedOver(by problems.Acknowledgements) problems.ID {
+func (p Problem) carriedOver(by monitorcalls.Acknowledgements) monitorcalls.AcknowledgementID {
 	if len(by.CarriedOver) == 0 {
 		return ""
 	}
-	return by.CarriedOver[problems.NewID(cmp.Or(p.previousSubject, p.Subject))]
+	return by.CarriedOver[monitorcalls.NewAcknowledgementID(cmp.Or(p.previousSubject, p.Subject))]
 }

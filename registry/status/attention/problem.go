@@ -10,8 +10,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -62,8 +62,8 @@ type Problem struct {
 	// Member is set for a unit of a set that fails, or was rolled back.
 	Member SetMember `json:"member,omitzero"`
 	// ID and Acknowledged are set by [Problem.Marked]. An acknowledged problem is shown, but does not count.
-	ID           problems.ID               `json:"id,omitempty"`
-	Acknowledged *problems.Acknowledgement `json:"acknowledged,omitempty"`
+	ID           monitorcalls.AcknowledgementID `json:"id,omitempty"`
+	Acknowledged *monitorcalls.Acknowledgement  `json:"acknowledged,omitempty"`
 	// extent says how far the problem reaches, for its ID; empty: the names and numbers in What say so.
 	extent string
 	// previousSubject is the Subject in 0.5, if that differs.
@@ -231,7 +231,7 @@ func FaultNote(m api.Machine) string {
 // OfCopies puts a problem with a replicated volume in words.
 func OfCopies(p api.CopyProblem) Problem {
 	t := Problem{About: "volume " + p.Volume, What: p.What, Next: p.Next, Bad: p.Bad, Subject: "copies " + p.Volume + " " + p.Kind,
-		Undecided: p.Kind == volumeop.ProblemKind, Users: p.Units, Restores: p.Restores, DeadPrimary: p.DeadHolder}
+		Undecided: p.Kind == volumecalls.OperationProblemKind, Users: p.Units, Restores: p.Restores, DeadPrimary: p.DeadHolder}
 	t.Code = codeOfCopies(p.Kind)
 	t.extent = extentOfCopies(p)
 	if strings.Contains(p.Volume, ", ") {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/verification"
+	"github.com/clusterd/clusterd/registry/volume/verification"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 

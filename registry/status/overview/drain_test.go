@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 )
 
 func TestMachineIsDrainedOnlyOnceItsUnitsHaveLeft(t *testing.T) {
@@ -20,7 +20,7 @@ func TestMachineIsDrainedOnlyOnceItsUnitsHaveLeft(t *testing.T) {
 		drainBlocked: {blocked, leaving},
 	} {
 		machines := []api.Machine{{ID: "m1", State: api.StateAlive, Drain: true}}
-		o := Of(machines, slices.Values(units), problems.Acknowledgements{}, time.Now())
+		o := Of(machines, slices.Values(units), monitorcalls.Acknowledgements{}, time.Now())
 		if o.Machines[0].Is != want || o.MachineCount[0].State != want {
 			t.Errorf("got %v, counted as %v; want %v", o.Machines[0].Is, o.MachineCount, want)
 		}

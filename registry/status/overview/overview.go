@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -85,7 +85,7 @@ func (c Counts) Total() (n int) {
 }
 
 // Of sums up machines and units, which are sorted by name. It counts a unit on each machine that has it.
-func Of(machines []api.Machine, units iter.Seq[api.Unit], intended problems.Acknowledgements, now time.Time) Overview {
+func Of(machines []api.Machine, units iter.Seq[api.Unit], intended monitorcalls.Acknowledgements, now time.Time) Overview {
 	var o Overview
 	o.addProblems(attention.List(machines, nil, now), intended)
 	byID, sets := make(map[registry.MachineID]*Machine, len(machines)), map[string]*Set{}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -82,7 +82,7 @@ func TestLargeClusterListsWhatIsWrong(t *testing.T) {
 	last := &units[len(units)-1]
 	last.States[0].Active = "failed"
 	all := append(units, api.Unit{Name: "v@.service", Template: true})
-	o := Of(machines, slices.Values(all), problems.Acknowledgements{}, time.Now())
+	o := Of(machines, slices.Values(all), monitorcalls.Acknowledgements{}, time.Now())
 	if want := (Counts{{State{"failed", Bad}, 1}, {State{"running", Good}, len(units) - 1}}); !slices.Equal(o.Units, want) {
 		t.Errorf("units: got %v, want %v", o.Units, want)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 // A restore from backups unpacks all of them before it replaces any volume, or gives up a lost primary.
@@ -157,7 +157,7 @@ func (k *planner) forgetLoss(part *registry.OperationPart) {
 }
 
 // SetBackup stores which backup a volume gets.
-func SetBackup(to *registry.PartBackup, b volumeop.Backup) {
+func SetBackup(to *registry.PartBackup, b volumecalls.Backup) {
 	to.Volume, to.Of, to.Id, to.SizeBytes = b.Volume, b.Of, b.ID, b.Bytes
 	to.Tags, to.LatestTags = b.Tags, b.LatestTags
 	if !b.Time.IsZero() {

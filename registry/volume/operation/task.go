@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -46,8 +46,8 @@ type Result struct {
 	Bytes    int64
 	Size     int64
 	Kept     string
-	Stamp    string            // of the source that was copied
-	Backups  []volumeop.Backup // in the order of the part's
+	Stamp    string               // of the source that was copied
+	Backups  []volumecalls.Backup // in the order of the part's
 	Released []byte
 }
 

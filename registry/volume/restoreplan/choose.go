@@ -8,20 +8,20 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 // series is a volume's backups, the oldest first.
 type series struct {
 	Volume
-	backups []backuplist.Backup
-	latest  backuplist.Backup // also if it is later than was asked for
+	backups []backupcalls.Backup
+	latest  backupcalls.Backup // also if it is later than was asked for
 }
 
 // Choose returns the newest complete backup until at, or the latest if that is zero. list returns the
 // backups in a volume's repository, the oldest first.
-func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup, error)) (chosen []volumeop.Backup, notes []string, err error) {
+func Choose(a Application, at time.Time, list func(Volume) ([]backupcalls.Backup, error)) (chosen []volumecalls.Backup, notes []string, err error) {
 	datasets := map[string][]series{}
 	var absent []Volume
 	for _, v := range a.Volumes {
@@ -29,7 +29,7 @@ func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup,
 		if err != nil {
 			return nil, nil, err
 		}
-		switch own := slices.DeleteFunc(slices.Clone(all), func(b backuplist.Backup) bool { return b.Volume != v.Of }); {
+		switch own := slices.DeleteFunc(slices.Clone(all), func(b backupcalls.Backup) bool { return b.Volume != v.Of }); {
 		case len(own) > 0:
 			datasets[v.Source.Name] = append(datasets[v.Source.Name], series{v, own, own[len(own)-1]})
 		case v.Required, v.Source.LastBackups[v.Of] != 0:
@@ -59,8 +59,8 @@ func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup,
 		for _, s := range together {
 			b := s.last()
 			notes = append(notes, s.emptyNotes()...)
-			notes = append(notes, backuplist.OmissionNotes(s.Of, b.ID, b.Tags)...)
-			chosen = append(chosen, volumeop.Backup{Volume: s.Name, Of: s.Of, ID: b.ID, Time: b.Instant, Bytes: b.Bytes, Tags: b.Tags, LatestTags: s.latest.Tags})
+			notes = append(notes, backupcalls.OmissionNotes(s.Of, b.ID, b.Tags)...)
+			chosen = append(chosen, volumecalls.Backup{Volume: s.Name, Of: s.Of, ID: b.ID, Time: b.Instant, Bytes: b.Bytes, Tags: b.Tags, LatestTags: s.latest.Tags})
 		}
 	}
 	for _, v := range absent {
@@ -74,19 +74,19 @@ func Choose(a Application, at time.Time, list func(Volume) ([]backuplist.Backup,
 
 // WasNeverBackedUp reports whether an application's repositories answer, and neither they nor the
 // cluster know a backup of it. A volume that has always been empty gets none.
-func WasNeverBackedUp(a Application, list func(Volume) ([]backuplist.Backup, error)) bool {
+func WasNeverBackedUp(a Application, list func(Volume) ([]backupcalls.Backup, error)) bool {
 	return !slices.ContainsFunc(a.Volumes, func(v Volume) bool {
 		all, err := list(v)
-		isOwn := func(b backuplist.Backup) bool { return b.Volume == v.Of }
+		isOwn := func(b backupcalls.Backup) bool { return b.Volume == v.Of }
 		return err != nil || v.Source.LastBackup() != 0 || slices.ContainsFunc(all, isOwn)
 	})
 }
 
-func (s series) last() backuplist.Backup { return s.backups[len(s.backups)-1] }
+func (s series) last() backupcalls.Backup { return s.backups[len(s.backups)-1] }
 
 // emptyNotes warn of a backup that was made after all files were deleted.
 func (s series) emptyNotes() []string {
-	isEmpty := func(b backuplist.Backup) bool { return slices.Contains(b.Tags, "size=0") }
+	isEmpty := func(b backupcalls.Backup) bool { return slices.Contains(b.Tags, "size=0") }
 	filled := slices.DeleteFunc(slices.Clone(s.backups), isEmpty)
 	if !isEmpty(s.last()) || len(filled) == 0 {
 		return nil
@@ -103,7 +103,7 @@ func when(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST")
 // inferInstants is for backups that don't name their instant. In those, the volumes of one
 // snapshot were sent in the order of their names, so a name that is not later begins the next snapshot.
 func inferInstants(together []series) {
-	var untagged []*backuplist.Backup
+	var untagged []*backupcalls.Backup
 	for _, s := range together {
 		for i, b := range s.backups {
 			if !slices.ContainsFunc(b.Tags, func(tag string) bool { return strings.HasPrefix(tag, "instant=") }) {
@@ -111,7 +111,7 @@ func inferInstants(together []series) {
 			}
 		}
 	}
-	slices.SortStableFunc(untagged, func(a, b *backuplist.Backup) int { return a.Time.Compare(b.Time) })
+	slices.SortStableFunc(untagged, func(a, b *backupcalls.Backup) int { return a.Time.Compare(b.Time) })
 	for i, b := range untagged {
 		b.Instant = b.Time
 		if i > 0 && untagged[i-1].Volume < b.Volume {
@@ -132,7 +132,7 @@ func cutToCommonInstant(together []series) (notes []string) {
 	}
 	mismatch := "the volumes " + strings.Join(names, ", ") + " have no backups of one instant"
 	for _, candidate := range slices.Backward(together[0].backups) {
-		isThen := func(b backuplist.Backup) bool { return b.Instant.Equal(candidate.Instant) }
+		isThen := func(b backupcalls.Backup) bool { return b.Instant.Equal(candidate.Instant) }
 		if slices.ContainsFunc(together, func(s series) bool { return !slices.ContainsFunc(s.backups, isThen) }) {
 			continue
 		}

@@ -8,18 +8,18 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 // listed reads words such as a10: a backup of the volume a in second 10. With a final ?, it has no tags,
 // and with a final !, no files.
-func listed(words string) (all []backuplist.Backup) {
+func listed(words string) (all []backupcalls.Backup) {
 	for word := range strings.FieldsSeq(words) {
 		id, untagged := strings.CutSuffix(word, "?")
 		id, empty := strings.CutSuffix(id, "!")
 		second, _ := strconv.ParseInt(id[1:], 10, 64)
-		b := backuplist.Backup{Volume: id[:1], ID: id, Time: time.Unix(second, 5e8), Instant: time.Unix(second, 5e8)}
+		b := backupcalls.Backup{Volume: id[:1], ID: id, Time: time.Unix(second, 5e8), Instant: time.Unix(second, 5e8)}
 		if !untagged {
 			b.Tags = []string{"instant=" + id[1:]}
 		}
@@ -62,7 +62,7 @@ func TestChoose(t *testing.T) {
 			at = time.Unix(tt.at, 0)
 		}
 		a := Application{Volumes: []Volume{{Name: "a", Of: "a", Source: d}, {Name: "b", Of: "b", Source: d}}}
-		chosen, notes, err := Choose(a, at, func(Volume) ([]backuplist.Backup, error) { return listed(tt.repository), nil })
+		chosen, notes, err := Choose(a, at, func(Volume) ([]backupcalls.Backup, error) { return listed(tt.repository), nil })
 		var ids []string
 		for _, b := range chosen {
 			ids = append(ids, b.ID)
@@ -102,7 +102,7 @@ func TestTooEarlyNamesAWayOn(t *testing.T) {
 		"all volumes is --at '1970-01-01 00:00:30 UTC'": volume("c", "c", "wiki"),
 	} {
 		a := Application{Volumes: []Volume{first, volume("b", "b", "web")}}
-		_, _, err := Choose(a, time.Unix(15, 0), func(Volume) ([]backuplist.Backup, error) { return listed("a10 a20 b20 c30"), nil })
+		_, _, err := Choose(a, time.Unix(15, 0), func(Volume) ([]backupcalls.Backup, error) { return listed("a10 a20 b20 c30"), nil })
 		if !strings.HasSuffix(fmt.Sprint(err), want) {
 			t.Errorf("got  %v\nwant %s", err, want)
 		}

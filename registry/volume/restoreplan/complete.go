@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
-	"github.com/clusterd/clusterd/registry/calls/setbackup"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
+	"github.com/clusterd/clusterd/registry/volume/setbackup"
 )
 
 // setBackups are the backups of an application's volumes, in all its datasets.
@@ -48,7 +48,7 @@ func (all setBackups) newestComplete(s *series) int {
 
 // isBest says that a complete backup is the newest such one of all its members, and that they have not
 // all gone on without it. Their later backups then have no marks, as while the registry is down.
-func (all setBackups) isBest(b backuplist.Backup, newest map[string]int) bool {
+func (all setBackups) isBest(b backupcalls.Backup, newest map[string]int) bool {
 	allHaveLater := true
 	hasUnmarked := false
 	for _, volume := range all.Members(b) {
@@ -105,8 +105,8 @@ func (all setBackups) mixNotes() []string {
 }
 
 // absenceNote explains a volume without any backup. If a mark names it, it may well have had data.
-func absenceNote(v Volume, chosen []volumeop.Backup) string {
-	namesIt := func(b volumeop.Backup) bool { return slices.Contains(setbackup.VolumesIn(b.Tags), v.Of) }
+func absenceNote(v Volume, chosen []volumecalls.Backup) string {
+	namesIt := func(b volumecalls.Backup) bool { return slices.Contains(setbackup.VolumesIn(b.Tags), v.Of) }
 	why := v.Of + " has no backup, as when it has always been empty"
 	if slices.ContainsFunc(chosen, namesIt) {
 		why = "the backups of its set lack " + v.Of + ", so its data may not match the others'"

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
-	"github.com/clusterd/clusterd/registry/calls/setbackup"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/setbackup"
 )
 
 // marked is listed for words such as a10/ab, which has the mark of a and b. With a final -, it omits files.
-func marked(words string) (all []backuplist.Backup) {
+func marked(words string) (all []backupcalls.Backup) {
 	for word := range strings.FieldsSeq(words) {
 		word, omits := strings.CutSuffix(word, "-")
 		id, volumes, hasMark := strings.Cut(word, "/")
@@ -22,7 +22,7 @@ func marked(words string) (all []backuplist.Backup) {
 			b.Tags = append(b.Tags, setbackup.Tag(strings.Split(volumes, "")))
 		}
 		if omits {
-			b.Tags = append(b.Tags, backuplist.OmitsTag)
+			b.Tags = append(b.Tags, backupcalls.OmitsTag)
 		}
 		all = append(all, b)
 	}
@@ -67,7 +67,7 @@ func TestChooseTakesTheNewestCompleteBackupOfASet(t *testing.T) {
 		if tt.at != 0 {
 			at = time.Unix(tt.at, 0)
 		}
-		list := func(Volume) ([]backuplist.Backup, error) { return marked(tt.repository), nil }
+		list := func(Volume) ([]backupcalls.Backup, error) { return marked(tt.repository), nil }
 		chosen, notes, err := Choose(a, at, list)
 		var ids []string
 		for _, b := range chosen {

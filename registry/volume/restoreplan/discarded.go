@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // DiscardedNotes warn that no backup follows a restore, so the latest one may have the discarded data.
-func DiscardedNotes(p *status.Snapshot, a volumeop.Application, at time.Time) (notes []string) {
+func DiscardedNotes(p *status.Snapshot, a volumecalls.Application, at time.Time) (notes []string) {
 	datasets, operations, advised := p.Datasets(), p.Operations(), map[string]bool{}
 	mayBackUp := !a.Foreign && !p.IsDrill()
 	for _, b := range a.Backups {
@@ -33,7 +33,7 @@ func DiscardedNotes(p *status.Snapshot, a volumeop.Application, at time.Time) (n
 }
 
 // replacedNotes warn of a backup whose volume was restored to other data after it was made.
-func replacedNotes(operations []*registry.Operation, b volumeop.Backup) []string {
+func replacedNotes(operations []*registry.Operation, b volumecalls.Backup) []string {
 	for _, o := range slices.Backward(operations) {
 		isRestore := o.Kind == operation.RestoreBackup || o.Kind == operation.Restore
 		isDoneSince := o.Failure == "" && o.EndedUnixMs > b.Time.UnixMilli()

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
@@ -27,10 +27,10 @@ func LostOn(p *status.Snapshot, volume string) string {
 }
 
 // Draft fills in the operation that restores some backups, with a part for each dataset.
-func Draft(p *status.Snapshot, o *registry.Operation, backups []volumeop.Backup, stop bool) error {
+func Draft(p *status.Snapshot, o *registry.Operation, backups []volumecalls.Backup, stop bool) error {
 	o.Kind = operation.RestoreBackup
 	datasets := p.Datasets()
-	for _, b := range slices.SortedFunc(slices.Values(backups), func(a, b volumeop.Backup) int { return strings.Compare(a.Volume, b.Volume) }) {
+	for _, b := range slices.SortedFunc(slices.Values(backups), func(a, b volumecalls.Backup) int { return strings.Compare(a.Volume, b.Volume) }) {
 		v, err := p.FindVolume(b.Volume, "", "")
 		if err == nil {
 			err = checkTarget(p, v, datasets[b.Volume], b)
@@ -77,7 +77,7 @@ func partFor(o *registry.Operation, v api.Volume, datasets map[string]status.Dat
 	return part
 }
 
-func checkTarget(p *status.Snapshot, v api.Volume, d status.Dataset, b volumeop.Backup) error {
+func checkTarget(p *status.Snapshot, v api.Volume, d status.Dataset, b volumecalls.Backup) error {
 	if err := operation.CheckVolumeFree(p, v.Name, ""); err != nil {
 		return err
 	}

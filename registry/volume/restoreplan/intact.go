@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -13,7 +13,7 @@ import (
 
 // IntactNotes warn of a plan that brings back lost or held volumes, and also sets back datasets that
 // have their data.
-func IntactNotes(p *status.Snapshot, all []volumeop.Application) []string {
+func IntactNotes(p *status.Snapshot, all []volumecalls.Application) []string {
 	var intact, waiting []string
 	datasets := p.Datasets()
 	for _, a := range all {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -16,7 +16,7 @@ import (
 
 // Application is volumes that are restored together or not at all.
 type Application struct {
-	Name    string // as in [volumeop.Application]
+	Name    string // as in [volumecalls.Application]
 	Volumes []Volume
 }
 
@@ -39,7 +39,7 @@ type selector struct {
 }
 
 // Select returns at least one application, unless q.MayBeEmpty, and notes about the volumes that it leaves out.
-func Select(p *status.Snapshot, q volumeop.RestoreQuery) (all []Application, notes []string, err error) {
+func Select(p *status.Snapshot, q volumecalls.RestoreQuery) (all []Application, notes []string, err error) {
 	s := &selector{p: p, datasets: p.Datasets(), named: map[unit.Name][]string{}, sets: map[unit.Name]string{}}
 	for name, u := range p.StoredUnits() {
 		if volumes := p.VolumesNamedBy(name); len(volumes) > 0 {
@@ -71,7 +71,7 @@ func Select(p *status.Snapshot, q volumeop.RestoreQuery) (all []Application, not
 	return all, s.notes, nil
 }
 
-func (s *selector) check(q volumeop.RestoreQuery) error {
+func (s *selector) check(q volumecalls.RestoreQuery) error {
 	given := slices.DeleteFunc([]bool{q.All, q.Set != "", len(q.Units) > 0, len(q.Volumes) > 0}, func(is bool) bool { return !is })
 	switch {
 	case len(given) != 1, q.From != "" && q.Set == "":

@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // cutAfter drops the backups after a time. That is given in seconds, as lists show it.
 func cutAfter(groups [][]series, at time.Time) error {
-	isLater := func(b backuplist.Backup) bool { return !at.IsZero() && b.Instant.Truncate(time.Second).After(at) }
+	isLater := func(b backupcalls.Backup) bool { return !at.IsZero() && b.Instant.Truncate(time.Second).After(at) }
 	var late, others []series
 	for _, together := range groups {
 		for i, s := range together {

@@ -20,7 +20,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/statedir"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -51,8 +51,8 @@ type Receipt struct {
 // Config is what the hook needs of its machine.
 type Config struct {
 	NotesDir string // durable
-	// Ask makes [carry.Call], and copies the answer to w.
-	Ask func(ctx context.Context, in carry.Request, w io.Writer) error
+	// Ask makes [calls.CarryCall], and copies the answer to w.
+	Ask func(ctx context.Context, in calls.CarryRequest, w io.Writer) error
 	// Receive unpacks a tar archive. An error is worth another attempt.
 	Receive func(ctx context.Context, in Delivery, archive io.Reader) (Receipt, error)
 	// Inspect is that of [volumes.Store].
@@ -64,7 +64,7 @@ type Hook struct {
 	hook.Nop
 	env hook.Env
 	Config
-	arrived chan carry.Request // whose former copies are to be deleted
+	arrived chan calls.CarryRequest // whose former copies are to be deleted
 
 	mu    sync.Mutex
 	turns map[string]chan struct{} // by directory; full while one of its units fetches it
@@ -72,7 +72,7 @@ type Hook struct {
 
 // New returns the hook.
 func New(env hook.Env, c Config) *Hook {
-	return &Hook{env: env, Config: c, arrived: make(chan carry.Request), turns: map[string]chan struct{}{}}
+	return &Hook{env: env, Config: c, arrived: make(chan calls.CarryRequest), turns: map[string]chan struct{}{}}
 }
 
 // Notify holds a unit's file back until its directories are here.
@@ -120,7 +120,7 @@ func (h *Hook) fetchAll(ctx context.Context, u hook.Unit) error {
 	}
 	dirs := slices.Sorted(maps.Keys(a.Carry.GetUsed())) // an outer one comes first
 	for _, dir := range dirs {
-		in := carry.Request{Unit: u.Name, Directory: dir, From: registry.MachineID(a.Carry.Machine), Used: a.Carry.Used[dir]}
+		in := calls.CarryRequest{Unit: u.Name, Directory: dir, From: registry.MachineID(a.Carry.Machine), Used: a.Carry.Used[dir]}
 		if i := slices.IndexFunc(dirs, func(outer string) bool { return strings.HasPrefix(dir, outer+"/") }); i >= 0 {
 			in.Within = dirs[i]
 		}
@@ -171,7 +171,7 @@ func (h *Hook) takeTurn(ctx context.Context, dir string) (done func(), err error
 	}
 }
 
-func (h *Hook) fetch(ctx context.Context, in carry.Request, u hook.Unit) error {
+func (h *Hook) fetch(ctx context.Context, in calls.CarryRequest, u hook.Unit) error {
 	volume := in.Volume()
 	done, err := h.takeTurn(ctx, in.Directory)
 	if err != nil {
@@ -216,25 +216,25 @@ func (h *Hook) writeNote(file, note string) error {
 	return errors.Join(atomicfile.Update(file, []byte(note)), atomicfile.SyncDir(filepath.Dir(h.NotesDir)))
 }
 
-func (h *Hook) measure(ctx context.Context, in carry.Request) (survey carry.Survey, err error) {
+func (h *Hook) measure(ctx context.Context, in calls.CarryRequest) (survey calls.CarrySurvey, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*silenceMax) // it looks at each file
 	defer cancel()
 	var answer bytes.Buffer
-	in.Step = carry.Measure
+	in.Step = calls.CarryMeasure
 	if err = h.Ask(ctx, in, &answer); err == nil {
 		err = json.Unmarshal(answer.Bytes(), &survey)
 	}
 	return survey, err
 }
 
-func (h *Hook) transfer(ctx context.Context, in carry.Request, d Delivery) (Receipt, error) {
+func (h *Hook) transfer(ctx context.Context, in calls.CarryRequest, d Delivery) (Receipt, error) {
 	sending, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silence := time.AfterFunc(silenceMax, cancel)
 	defer silence.Stop()
 	from, to := io.Pipe()
 	sent := make(chan error, 1)
-	in.Step = carry.Send
+	in.Step = calls.CarrySend
 	go func() {
 		err := h.Ask(sending, in, watchedWriter{to, silence})
 		sent <- err
@@ -266,7 +266,7 @@ func (w watchedWriter) Write(p []byte) (int, error) {
 	return w.to.Write(p)
 }
 
-func (h *Hook) noteArrival(ctx context.Context, in carry.Request, receipt Receipt) {
+func (h *Hook) noteArrival(ctx context.Context, in calls.CarryRequest, receipt Receipt) {
 	for _, path := range receipt.Kept {
 		h.env.Log.Warn("earlier data set aside", "unit", in.Unit, "directory", in.Directory, "path", path)
 	}
@@ -290,10 +290,10 @@ func (h *Hook) Run(ctx context.Context) {
 	}
 }
 
-func (h *Hook) discard(ctx context.Context, in carry.Request) {
+func (h *Hook) discard(ctx context.Context, in calls.CarryRequest) {
 	ctx, cancel := context.WithTimeout(ctx, discardMax)
 	defer cancel()
-	in.Step = carry.Discard
+	in.Step = calls.CarryDiscard
 	var err error
 	var whyKept strings.Builder
 	for pauses := (backoff.Backoff{First: retryFirst, Max: retryMax}); pauses.Wait(ctx); {

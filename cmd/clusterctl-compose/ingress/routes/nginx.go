@@ -1,6 +1,6 @@
 package routes
 
-import "github.com/clusterd/clusterd/registry/calls/declare"
+import "github.com/clusterd/clusterd/registry/ingress/declare"
 
 // nginxProxy reads the variables of nginx-proxy.
 func (p Project) nginxProxy(variables, labels map[string]string) []Wish {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/clusterd/clusterd/registry/calls/declare"
+	"github.com/clusterd/clusterd/registry/ingress/declare"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 

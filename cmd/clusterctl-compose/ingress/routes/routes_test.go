@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/clusterd/clusterd/registry/calls/declare"
+	"github.com/clusterd/clusterd/registry/ingress/declare"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 

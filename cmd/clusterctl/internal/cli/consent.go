@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/cmd/internal/prompt"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 )
 
@@ -51,7 +51,7 @@ func AddUnprotectFlag(cmd *cobra.Command) {
 
 // AddAllowNoBackup adds --allow-no-backup to a command that deletes volumes. No other consent covers it.
 func AddAllowNoBackup(cmd *cobra.Command) *bool {
-	return cmd.Flags().Bool(lastbackup.AllowNone, false, "delete volumes that have backups without a last one")
+	return cmd.Flags().Bool(volumecalls.AllowNoBackup, false, "delete volumes that have backups without a last one")
 }
 
 // BeginConsent makes each call of a command pass [Program.AgreeTo] if the cluster finds losses in it.

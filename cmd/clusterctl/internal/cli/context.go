@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/contexts"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
@@ -156,12 +156,12 @@ func (p *Program) AddContext(c contexts.Context) error {
 
 // Logins returns how each machine may be reached with ssh, the best first: by the user's own login,
 // the one that the cluster has recorded, or one like the user's others.
-func (p *Program) Logins(ctx context.Context) (map[registry.MachineID][]logins.Login, error) {
+func (p *Program) Logins(ctx context.Context) (map[registry.MachineID][]machinecalls.Login, error) {
 	client, err := p.Client()
 	if err != nil {
 		return nil, err
 	}
-	list, err := rpc.Do(ctx, client, rpc.With(logins.ListCall, "all", "yes"), api.None{})
+	list, err := rpc.Do(ctx, client, rpc.With(machinecalls.ListLoginsCall, "all", "yes"), api.None{})
 	if err != nil || p.tracker == nil {
 		return nil, err
 	}

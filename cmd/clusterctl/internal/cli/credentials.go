@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/credential"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -18,7 +18,7 @@ func (p *Program) TryRepositories(ctx context.Context, client *api.Client, secre
 	found := make([][]string, len(secrets))
 	var trying sync.WaitGroup
 	for i, name := range secrets {
-		trying.Go(func() { found[i] = tryCredential(ctx, client, credential.RepositoryCall, "the secret", name) })
+		trying.Go(func() { found[i] = tryCredential(ctx, client, backupcalls.TryRepositoryCall, "the secret", name) })
 	}
 	trying.Wait()
 	warnings := slices.Concat(found...)
@@ -28,13 +28,13 @@ func (p *Program) TryRepositories(ctx context.Context, client *api.Client, secre
 
 // TryLogin has a machine try the stored login for an image registry, and warns of a failure.
 func (p *Program) TryLogin(ctx context.Context, client *api.Client, host string) {
-	p.WarnEach(tryCredential(ctx, client, credential.LoginCall, "the login for", host))
+	p.WarnEach(tryCredential(ctx, client, backupcalls.TryLoginCall, "the login for", host))
 }
 
 func tryCredential(
-	ctx context.Context, client *api.Client, call rpc.Call[credential.Name, credential.Findings], kind, name string,
+	ctx context.Context, client *api.Client, call rpc.Call[backupcalls.CredentialName, backupcalls.CredentialFindings], kind, name string,
 ) (warnings []string) {
-	found, err := rpc.Do(ctx, client, call, credential.Name{Name: name})
+	found, err := rpc.Do(ctx, client, call, backupcalls.CredentialName{Name: name})
 	if err != nil {
 		found.Warnings = []string{"could not be tried: " + err.Error()}
 	}

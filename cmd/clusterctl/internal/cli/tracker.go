@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/contexts"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
@@ -116,8 +116,8 @@ func (t *tracker) learn(client *api.Client) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), learnWait)
 	defer cancel()
-	list, err := rpc.Do(ctx, client, logins.ListCall, api.None{})
-	machines := logins.Candidates(list.Machines)
+	list, err := rpc.Do(ctx, client, machinecalls.ListLoginsCall, api.None{})
+	machines := machinecalls.LoginCandidates(list.Machines)
 	if err != nil || len(machines) == 0 {
 		return
 	}
@@ -127,10 +127,10 @@ func (t *tracker) learn(client *api.Client) {
 	t.save()
 }
 
-func (t *tracker) loginsOf(machines []logins.Machine) map[registry.MachineID][]logins.Login {
+func (t *tracker) loginsOf(machines []machinecalls.MachineLogin) map[registry.MachineID][]machinecalls.Login {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	all := map[registry.MachineID][]logins.Login{}
+	all := map[registry.MachineID][]machinecalls.Login{}
 	memory := t.context.Learn(t.memory, machines)
 	for _, m := range machines {
 		all[m.ID] = t.context.LoginsOf(m, memory)

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
@@ -15,10 +15,10 @@ func DescribeSets(ctx context.Context, socket string, sets []string) (notes []st
 	if len(sets) == 0 {
 		return nil
 	}
-	var list grant.List
+	var list appcalls.GrantList
 	// RegisterOperator has reported a cluster that doesn't answer.
 	_ = askLocal(ctx, socket, func(ctx context.Context, client *api.Client) (err error) {
-		list, err = rpc.Do(ctx, client, grant.ListCall, api.None{})
+		list, err = rpc.Do(ctx, client, appcalls.ListGrantsCall, api.None{})
 		return err
 	})
 	for _, g := range list.Grants {

@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 )
@@ -101,8 +101,8 @@ func (f *Follower) follow(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	report := rekey.Report{InForce: f.certain(ring), Made: ring.Other.Pin(), MadeFor: rekey.ID(ring.MadeFor)}
-	order, err := ask(ctx, f, ring, rekey.ReportCall, report)
+	report := accesscalls.RotationReport{InForce: f.certain(ring), Made: ring.Other.Pin(), MadeFor: accesscalls.RotationID(ring.MadeFor)}
+	order, err := ask(ctx, f, ring, accesscalls.RotationReportCall, report)
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("report this machine's keys: %w", err)
@@ -148,7 +148,7 @@ func isLoaded(own *pki.Credentials, ring pki.Ring) bool {
 }
 
 // make makes the new keys, which this machine hands out before it accepts them itself.
-func (f *Follower) make(ctx context.Context, ring pki.Ring, rotation rekey.ID) (err error) {
+func (f *Follower) make(ctx context.Context, ring pki.Ring, rotation accesscalls.RotationID) (err error) {
 	if ring.MadeFor == int64(rotation) {
 		return errors.New("the control machine has not recorded the new keys")
 	}
@@ -161,7 +161,7 @@ func (f *Follower) make(ctx context.Context, ring pki.Ring, rotation rekey.ID) (
 }
 
 // gather returns the ring that is ordered, with the sets that this machine has and those that it fetches.
-func (f *Follower) gather(ctx context.Context, ring pki.Ring, order rekey.Order) (next pki.Ring, err error) {
+func (f *Follower) gather(ctx context.Context, ring pki.Ring, order accesscalls.RotationOrder) (next pki.Ring, err error) {
 	next.Active, err = f.set(ctx, ring, order, order.Active)
 	if err != nil {
 		return next, err
@@ -172,7 +172,7 @@ func (f *Follower) gather(ctx context.Context, ring pki.Ring, order rekey.Order)
 	return next, err
 }
 
-func (f *Follower) set(ctx context.Context, ring pki.Ring, order rekey.Order, pin string) (pki.KeySet, error) {
+func (f *Follower) set(ctx context.Context, ring pki.Ring, order accesscalls.RotationOrder, pin string) (pki.KeySet, error) {
 	held, isHeld := ring.Set(pin)
 	if isHeld && (fits(ring, held) || order.Rotation == 0) {
 		return held, nil
@@ -181,7 +181,7 @@ func (f *Follower) set(ctx context.Context, ring pki.Ring, order rekey.Order, pi
 	if err != nil {
 		return held, err
 	}
-	got, err := ask(ctx, f, ring, rekey.FetchCall, rekey.Fetch{Pin: pin, CSR: csr})
+	got, err := ask(ctx, f, ring, accesscalls.FetchKeysCall, accesscalls.KeyRequest{Pin: pin, CSR: csr})
 	if err != nil {
 		return held, fmt.Errorf("fetch the cluster's keys: %w", err)
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
-	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -20,7 +20,7 @@ import (
 type bench struct {
 	*Follower
 	ring     pki.Ring
-	order    rekey.Order
+	order    accesscalls.RotationOrder
 	reported pki.Holding
 	used     pki.Holding
 }
@@ -51,7 +51,7 @@ func newBench(t *testing.T) *bench {
 	check(t, err)
 
 	control := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var report rekey.Report
+		var report accesscalls.RotationReport
 		_ = json.NewDecoder(r.Body).Decode(&report) // the test looks at the result
 		b.reported = report.InForce
 		w.Header().Set("Content-Type", "application/json")
@@ -78,7 +78,7 @@ func TestKeysThatARestartIsAboutToReplaceAreNotReported(t *testing.T) {
 	first := b.ring.Holding()
 	b.InForce = func(pki.Holding) pki.Holding { return first }
 	check(t, b.Certificates.SetRing(pki.Ring{Active: b.ring.Other, Other: b.ring.Active}))
-	b.order = rekey.Order{Rotation: 1, Active: first.Active, Other: first.Other, Wait: true} // an undo
+	b.order = accesscalls.RotationOrder{Rotation: 1, Active: first.Active, Other: first.Other, Wait: true} // an undo
 	_, err := b.follow(t.Context())
 	check(t, err)
 	if b.order.IsMet(b.reported) {

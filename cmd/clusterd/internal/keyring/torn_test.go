@@ -3,7 +3,7 @@ package keyring
 import (
 	"testing"
 
-	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
@@ -17,7 +17,7 @@ func TestKeysThatWereOnlyWrittenArePutIntoUse(t *testing.T) {
 			check(t, b.Certificates.SetRing(pki.Ring{Active: b.ring.Active}))
 		}
 		check(t, b.Certificates.Self.PKI.WriteRing(written))
-		b.order = rekey.Order{Rotation: 1, Active: written.Active.Pin(), Other: written.Other.Pin()}
+		b.order = accesscalls.RotationOrder{Rotation: 1, Active: written.Active.Pin(), Other: written.Other.Pin()}
 		_, err := b.follow(t.Context())
 		check(t, err)
 		if b.order.IsMet(b.reported) || !b.order.IsMet(b.used) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/hook/volumes/carry"
-	calls "github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
@@ -19,12 +19,12 @@ func (d *daemon) carryHook(env hook.Env) *carry.Hook {
 }
 
 // askCarry takes a control machine at random, so that one that does not answer only costs an attempt.
-func (d *daemon) askCarry(ctx context.Context, in calls.Request, w io.Writer) error {
+func (d *daemon) askCarry(ctx context.Context, in calls.CarryRequest, w io.Writer) error {
 	client, err := d.certificates.DialAnyControl()
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	_, err = rpc.Copy(ctx, client, calls.Call, in, w)
+	_, err = rpc.Copy(ctx, client, calls.CarryCall, in, w)
 	return err
 }

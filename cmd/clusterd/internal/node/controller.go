@@ -16,7 +16,7 @@ import (
 	"github.com/clusterd/clusterd/engine/advice"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/migrate"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -175,7 +175,7 @@ func (c *controller) serveState(copied *registry.Cache) error {
 		Foresee: func(ctx context.Context, f api.Foreseen) (api.Prospect, error) {
 			return advice.Foresee(ctx, c.engine.Load(), f)
 		},
-		Survival: func(ctx context.Context, p *status.Snapshot, in survival.Request) (survival.Report, error) {
+		Survival: func(ctx context.Context, p *status.Snapshot, in machinecalls.SurvivalRequest) (machinecalls.SurvivalReport, error) {
 			return advice.Survival(ctx, c.engine.Load(), p, in)
 		},
 		ForeseeMove: func(ctx context.Context, m api.ForeseenMove) (api.Prospect, error) {

@@ -52,7 +52,7 @@ import (
 	"github.com/clusterd/clusterd/engine/metrics"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/session"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/network/nat"
 	"github.com/clusterd/clusterd/registry/network/provider"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -134,7 +134,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 	if err != nil {
 		return err
 	}
-	forPage, err := listenUnix(filepath.Join(c.RunDir, session.SocketName), 0, 0o666)
+	forPage, err := listenUnix(filepath.Join(c.RunDir, accesscalls.WebSocketName), 0, 0o666)
 	if err != nil {
 		return err
 	}

@@ -39,8 +39,8 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/pool"
 	copies "github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/agent/volume/statedir"
-	"github.com/clusterd/clusterd/registry/calls/repository"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/volume/repository"
 	"github.com/clusterd/clusterd/unit"
 	unitbundle "github.com/clusterd/clusterd/unit/bundle"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/fences"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -30,21 +30,21 @@ func (d *daemon) copyJournal(ctx context.Context) {
 			}
 			return d.gossip.Boot(m)
 		},
-		LogHosts: func(ctx context.Context) (journals.LogHosts, error) {
-			return identity.CallControl(ctx, d.certificates, journals.LogHostsCall, api.None{})
+		LogHosts: func(ctx context.Context) (monitorcalls.LogHosts, error) {
+			return identity.CallControl(ctx, d.certificates, monitorcalls.LogHostsCall, api.None{})
 		},
-		Send: func(ctx context.Context, k journals.LogHost, batch journals.Batch) (journals.Receipt, error) {
+		Send: func(ctx context.Context, k monitorcalls.LogHost, batch monitorcalls.JournalBatch) (monitorcalls.JournalReceipt, error) {
 			client, err := d.server.Peers.Client(k.Machine, k.API)
 			if err != nil {
-				return journals.Receipt{}, err
+				return monitorcalls.JournalReceipt{}, err
 			}
-			return rpc.Do(ctx, client, journals.KeepCall, batch)
+			return rpc.Do(ctx, client, monitorcalls.KeepJournalCall, batch)
 		},
 	}}
 	sender.Run(ctx)
 }
 
-func (d *daemon) reportFence(ctx context.Context, f fences.Fence) error {
-	_, err := identity.CallControl(ctx, d.certificates, fences.ReportCall, f)
+func (d *daemon) reportFence(ctx context.Context, f calls.Fence) error {
+	_, err := identity.CallControl(ctx, d.certificates, calls.ReportFenceCall, f)
 	return err
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/engine/task/notify"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/receiver"
-	"github.com/clusterd/clusterd/registry/calls/receiver/delivery"
+	"github.com/clusterd/clusterd/registry/calls/delivery"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/status/attention"
 )
 
@@ -29,7 +29,7 @@ func (c *controller) notify(ctx context.Context, copied *registry.Cache, store r
 		Find: func(ctx context.Context) ([]attention.Problem, error) {
 			return attention.Current(c.server.Problems(ctx))
 		},
-		Send: receiver.Sender{Authority: authority, Deliver: deliverer()}.Send,
+		Send: monitorcalls.NotificationSender{Authority: authority, Deliver: deliverer()}.Send,
 	})
 	return nil
 }

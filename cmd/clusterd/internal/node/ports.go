@@ -2,12 +2,12 @@ package node
 
 import (
 	"github.com/clusterd/clusterd/agent/network"
-	"github.com/clusterd/clusterd/registry/calls/ports"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // publishedPorts reads the ports of a unit's running containers.
-func (d *daemon) publishedPorts(name unit.Name) (all []ports.PublishedPort, _ error) {
+func (d *daemon) publishedPorts(name unit.Name) (all []unitcalls.PublishedPort, _ error) {
 	containers, err := d.containers.List()
 	if err != nil {
 		return nil, err
@@ -26,7 +26,7 @@ func (d *daemon) publishedPorts(name unit.Name) (all []ports.PublishedPort, _ er
 		}
 		for _, f := range record.Ports {
 			for _, host := range f.Hosts(network.ServesIPv6()) {
-				all = append(all, ports.PublishedPort{Address: host, Port: f.Port, Inside: f.Inside, Protocol: f.Protocol})
+				all = append(all, unitcalls.PublishedPort{Address: host, Port: f.Port, Inside: f.Inside, Protocol: f.Protocol})
 			}
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/backupverifier"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/verification"
 )
 
 func (c *controller) backupVerifier(copied *registry.Cache, leader registry.Precondition) backupverifier.Verifier {

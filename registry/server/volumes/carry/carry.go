@@ -1,6 +1,6 @@
 // Package carry passes a unit's StateDirectory= from its former machine to its new one.
 //
-// A machine gets only what the leader has named in its assignment. Package registry/calls/carry
+// A machine gets only what the leader has named in its assignment. Package registry/calls
 // describes the steps.
 package carry
 
@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -20,7 +20,7 @@ import (
 // Store has this machine's directories.
 type Store interface {
 	// GiveDirectory carries out a step, and writes its answer to w.
-	GiveDirectory(ctx context.Context, in carry.Request, w io.Writer) error
+	GiveDirectory(ctx context.Context, in calls.CarryRequest, w io.Writer) error
 }
 
 type handlers struct {
@@ -32,10 +32,10 @@ type handlers struct {
 // Routes are the calls of both machines. The store is nil on a machine without volumes.
 func Routes(e *handler.Env, remote *handler.Remote, store Store) []handler.Route {
 	h := handlers{e, remote, store}
-	return []handler.Route{handler.Stream(carry.Call, h.relay), handler.Stream(carry.LocalCall, h.give)}
+	return []handler.Route{handler.Stream(calls.CarryCall, h.relay), handler.Stream(calls.LocalCarryCall, h.give)}
 }
 
-func (h handlers) relay(r *handler.Request, in carry.Request) error {
+func (h handlers) relay(r *handler.Request, in calls.CarryRequest) error {
 	caller := registry.MachineID(r.Caller.ID.Name)
 	p, err := h.Fresh(r.Context())
 	if err != nil {
@@ -53,19 +53,19 @@ func (h handlers) relay(r *handler.Request, in carry.Request) error {
 		return err
 	}
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
-		_, err := rpc.Copy(ctx, client, carry.LocalCall, in, out)
+		_, err := rpc.Copy(ctx, client, calls.LocalCarryCall, in, out)
 		return 0, handler.MachineError(p, in.From, err)
 	})
 }
 
 // check says why a machine may not ask for a step.
-func check(p *status.Snapshot, caller registry.MachineID, in carry.Request) error {
+func check(p *status.Snapshot, caller registry.MachineID, in calls.CarryRequest) error {
 	v := p.View
 	a := registry.Lookup[registry.Assignment](v, registry.AssignmentKey(caller, in.Unit))
 	if a == nil || a.Target == registry.Target_GONE || in.From == caller {
 		return api.Refused("fetch %s: %s has not moved to machine %s", in.Directory, in.Unit, caller.Short())
 	}
-	if in.Step != carry.Discard {
+	if in.Step != calls.CarryDiscard {
 		_, isNamed := a.Carry.GetUsed()[in.Directory]
 		if !isNamed || a.Carry.Machine != string(in.From) {
 			return api.Refused("fetch %s: it is not to follow %s from machine %s", in.Directory, in.Unit, in.From.Short())
@@ -80,7 +80,7 @@ func check(p *status.Snapshot, caller registry.MachineID, in carry.Request) erro
 	return checkArrived(v, caller, in)
 }
 
-func (h handlers) give(r *handler.Request, in carry.Request) error {
+func (h handlers) give(r *handler.Request, in calls.CarryRequest) error {
 	if h.store == nil {
 		return api.NotFound("this machine keeps no data of units")
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/store/mem"
 	"github.com/clusterd/clusterd/unit"
@@ -91,7 +91,7 @@ func TestMachineGetsOnlyWhatFollowsItsUnit(t *testing.T) {
 		"m2 discard house.service /var/lib/house m1 7": "its copy of /var/lib/house/room",
 	} {
 		var caller registry.MachineID
-		var in carry.Request
+		var in calls.CarryRequest
 		if _, err := fmt.Sscan(asked, &caller, &in.Step, &in.Unit, &in.Directory, &in.From, &in.Used); err != nil {
 			t.Fatal(err)
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/carry"
+	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -15,7 +15,7 @@ import (
 // A directory can have the directories of other units in it. Those travel in its copy, and are deleted with it.
 
 // within yields the former machine's records of a request's directory, and of those inside it.
-func within(v registry.View, in carry.Request) iter.Seq2[string, *registry.Volume] {
+func within(v registry.View, in calls.CarryRequest) iter.Seq2[string, *registry.Volume] {
 	return func(yield func(string, *registry.Volume) bool) {
 		for rest, rec := range registry.Under[string](v, registry.VolumeKey(in.From, in.Directory)) {
 			if rest != "" && !strings.HasPrefix(rest, "/") {
@@ -29,7 +29,7 @@ func within(v registry.View, in carry.Request) iter.Seq2[string, *registry.Volum
 	}
 }
 
-func usersWithin(v registry.View, in carry.Request) (users []string) {
+func usersWithin(v registry.View, in calls.CarryRequest) (users []string) {
 	for _, record := range within(v, in) {
 		users = append(users, record.GetUnits()...)
 	}
@@ -37,7 +37,7 @@ func usersWithin(v registry.View, in carry.Request) (users []string) {
 }
 
 // checkLeft delays a copy while a unit that moves, too, may still write into the directory.
-func checkLeft(p *status.Snapshot, in carry.Request) error {
+func checkLeft(p *status.Snapshot, in calls.CarryRequest) error {
 	assignment := func(name string) *registry.Assignment {
 		return registry.Lookup[registry.Assignment](p.View, registry.AssignmentKey(in.From, unit.Name(name)))
 	}
@@ -64,7 +64,7 @@ func checkLeft(p *status.Snapshot, in carry.Request) error {
 
 // checkArrived delays a deletion until the caller has taken over the directory, and all that are inside it.
 // Otherwise the cluster would lose track of the data, or another unit would find nothing to fetch.
-func checkArrived(v registry.View, caller registry.MachineID, in carry.Request) error {
+func checkArrived(v registry.View, caller registry.MachineID, in calls.CarryRequest) error {
 	for dir, former := range within(v, in) {
 		own := registry.Lookup[registry.Volume](v, registry.VolumeKey(caller, dir))
 		isUser := func(name string) bool { return slices.Contains(former.GetUnits(), name) }

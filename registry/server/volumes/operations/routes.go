@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
@@ -25,9 +25,9 @@ type handlers struct {
 func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
 	h := handlers{e, w}
 	return []handler.Route{
-		handler.JSON(volumeop.ListCall, h.list),
-		handler.JSON(volumeop.GetCall, h.get),
-		handler.Action(volumeop.CancelCall, h.cancel),
+		handler.JSON(volumecalls.ListOperationsCall, h.list),
+		handler.JSON(volumecalls.GetOperationCall, h.get),
+		handler.Action(volumecalls.CancelOperationCall, h.cancel),
 	}
 }
 
@@ -40,7 +40,7 @@ func Find(p *status.Snapshot, id string) (*registry.Operation, error) {
 }
 
 // Describe returns an operation as it is now.
-func Describe(ctx context.Context, e *handler.Env, id string) (*volumeop.Operation, error) {
+func Describe(ctx context.Context, e *handler.Env, id string) (*volumecalls.Operation, error) {
 	p, err := e.Fresh(ctx)
 	if err != nil {
 		return nil, err
@@ -52,24 +52,24 @@ func Describe(ctx context.Context, e *handler.Env, id string) (*volumeop.Operati
 	return new(p.DescribeOperation(o)), nil
 }
 
-func (h handlers) list(r *handler.Request, _ api.None) (*volumeop.List, error) {
+func (h handlers) list(r *handler.Request, _ api.None) (*volumecalls.OperationList, error) {
 	p, err := h.Recent(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	list := &volumeop.List{Operations: []volumeop.Operation{}, Stale: p.Stale}
+	list := &volumecalls.OperationList{Operations: []volumecalls.Operation{}, Stale: p.Stale}
 	for _, o := range p.Operations() {
 		list.Operations = append(list.Operations, p.DescribeOperation(o))
 	}
 	return list, nil
 }
 
-func (h handlers) get(r *handler.Request, _ api.None) (*volumeop.Operation, error) {
+func (h handlers) get(r *handler.Request, _ api.None) (*volumecalls.Operation, error) {
 	return describeNext(r.Context(), h.Env, r.PathValue("operation"), r.URL.Query().Get("revision"))
 }
 
 // describeNext is [Describe], but first waits a while if the operation still has a revision.
-func describeNext(ctx context.Context, e *handler.Env, id, revision string) (*volumeop.Operation, error) {
+func describeNext(ctx context.Context, e *handler.Env, id, revision string) (*volumecalls.Operation, error) {
 	waiting, cancel := context.WithTimeout(ctx, changeWait)
 	defer cancel()
 	for waiting.Err() == nil {
@@ -88,21 +88,21 @@ func describeNext(ctx context.Context, e *handler.Env, id, revision string) (*vo
 // Await returns an operation once it has reached a state. It calls reached at each change, and every
 // few seconds.
 func Await(ctx context.Context, e *handler.Env, id string,
-	reached func(volumeop.Operation) bool) (volumeop.Operation, error) {
+	reached func(volumecalls.Operation) bool) (volumecalls.Operation, error) {
 	for revision := ""; ctx.Err() == nil; {
 		o, err := describeNext(ctx, e, id, revision)
 		if err != nil {
-			return volumeop.Operation{}, err
+			return volumecalls.Operation{}, err
 		}
 		if reached(*o) {
 			return *o, nil
 		}
 		revision = strconv.FormatInt(o.Revision, 10)
 	}
-	return volumeop.Operation{}, handler.CutShort(ctx)
+	return volumecalls.Operation{}, handler.CutShort(ctx)
 }
 
-func (h handlers) cancel(r *handler.Request, in volumeop.Cancellation) error {
+func (h handlers) cancel(r *handler.Request, in volumecalls.Cancellation) error {
 	id := r.PathValue("operation")
 	err := Update(r.Context(), h.Writer, func(p *status.Snapshot) (operation.Step, error) {
 		o, err := Find(p, id)

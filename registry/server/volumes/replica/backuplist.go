@@ -13,19 +13,19 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/setbackup"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/setbackup"
 )
 
 const (
 	// repositoryWait is below the time for which clients wait for an answer. restic's cache lets a second
 	// attempt go on where the first one ended.
-	repositoryWait = backuplist.ListMax + 2*time.Second
+	repositoryWait = backupcalls.ListMax + 2*time.Second
 	// defaultSecret is that of a unit without BackupSecret=.
 	defaultSecret = "backup"
 )
@@ -54,18 +54,18 @@ func (l Lister) Routes(e *handler.Env, replicator *api.Client) []handler.Route {
 	}
 	return []handler.Route{
 		handler.JSON(setbackup.CompleteCall, complete),
-		handler.JSON(backuplist.Call, func(r *handler.Request, _ api.None) (*backuplist.List, error) {
+		handler.JSON(backupcalls.ListCall, func(r *handler.Request, _ api.None) (*backupcalls.List, error) {
 			p, err := e.Recent(r.Context())
 			if err != nil {
 				return nil, err
 			}
 			return l.answer(r, p)
 		}),
-		handler.JSON(backuplist.LocalCall, func(r *handler.Request, in backuplist.Repository) (*backuplist.List, error) {
+		handler.JSON(backupcalls.LocalListCall, func(r *handler.Request, in backupcalls.Repository) (*backupcalls.List, error) {
 			if replicator == nil {
 				return nil, handler.RunsNothing()
 			}
-			list, err := rpc.Do(r.Context(), replicator, backuplist.LocalCall, in)
+			list, err := rpc.Do(r.Context(), replicator, backupcalls.LocalListCall, in)
 			return &list, err
 		}),
 	}
@@ -73,7 +73,7 @@ func (l Lister) Routes(e *handler.Env, replicator *api.Client) []handler.Route {
 
 // List returns the backups of all volumes in a repository, the oldest first, from the first machine
 // that can read it.
-func (l Lister) List(ctx context.Context, p *status.Snapshot, q ListQuery) ([]backuplist.Backup, error) {
+func (l Lister) List(ctx context.Context, p *status.Snapshot, q ListQuery) ([]backupcalls.Backup, error) {
 	value, err := secrets.Current(p, l.Authority, q.Secret)
 	if err != nil {
 		return nil, err
@@ -98,12 +98,12 @@ func (l Lister) List(ctx context.Context, p *status.Snapshot, q ListQuery) ([]ba
 	return nil, api.Conflict("read the repository of the secret %s: %s", q.Secret, cmp.Or(strings.Join(causes, "; "), "no machine to ask is alive"))
 }
 
-func (l Lister) listOn(ctx context.Context, p *status.Snapshot, m registry.MachineID, secret []byte) ([]backuplist.Backup, error) {
+func (l Lister) listOn(ctx context.Context, p *status.Snapshot, m registry.MachineID, secret []byte) ([]backupcalls.Backup, error) {
 	client, err := l.Remote.Peer(p, m)
 	if err != nil {
 		return nil, err
 	}
-	list, err := rpc.Do(ctx, client, backuplist.LocalCall, backuplist.Repository{Secret: secret})
+	list, err := rpc.Do(ctx, client, backupcalls.LocalListCall, backupcalls.Repository{Secret: secret})
 	return list.Backups, err
 }
 
@@ -151,7 +151,7 @@ func queriesFor(datasets map[string]status.Dataset, volume, secret string) (all 
 	return all
 }
 
-func (l Lister) answer(r *handler.Request, p *status.Snapshot) (*backuplist.List, error) {
+func (l Lister) answer(r *handler.Request, p *status.Snapshot) (*backupcalls.List, error) {
 	asked := r.URL.Query()
 	if strings.HasPrefix(asked.Get("secret"), registry.LoginSecretPrefix) { // only admins may pass those on
 		return nil, api.BadRequest("the secret %s is a login for images; name one that describes a repository", asked.Get("secret"))
@@ -168,7 +168,7 @@ func (l Lister) answer(r *handler.Request, p *status.Snapshot) (*backuplist.List
 		}
 		queries = slices.SortedFunc(maps.Values(bySecret), func(a, b ListQuery) int { return cmp.Compare(a.Secret, b.Secret) })
 	}
-	found, errs := make([][]backuplist.Backup, len(queries)), make([]error, len(queries))
+	found, errs := make([][]backupcalls.Backup, len(queries)), make([]error, len(queries))
 	var asking sync.WaitGroup
 	for i, q := range queries {
 		asking.Go(func() { found[i], errs[i] = l.List(r.Context(), p, q) })
@@ -177,7 +177,7 @@ func (l Lister) answer(r *handler.Request, p *status.Snapshot) (*backuplist.List
 	if !slices.Contains(errs, nil) {
 		return nil, errors.Join(errs...)
 	}
-	list := &backuplist.List{Backups: mergeBackups(found, asked.Get("volume"))}
+	list := &backupcalls.List{Backups: mergeBackups(found, asked.Get("volume"))}
 	for _, err := range errs {
 		if err != nil {
 			list.Missing = append(list.Missing, err.Error())
@@ -187,13 +187,13 @@ func (l Lister) answer(r *handler.Request, p *status.Snapshot) (*backuplist.List
 }
 
 // mergeBackups returns each backup once, by volume. If volume is not empty, others are left out.
-func mergeBackups(found [][]backuplist.Backup, volume string) []backuplist.Backup {
-	all, seen := []backuplist.Backup{}, map[string]bool{}
+func mergeBackups(found [][]backupcalls.Backup, volume string) []backupcalls.Backup {
+	all, seen := []backupcalls.Backup{}, map[string]bool{}
 	for _, b := range slices.Concat(found...) {
 		if !seen[b.ID] && cmp.Or(volume, b.Volume) == b.Volume {
 			all, seen[b.ID] = append(all, b), true
 		}
 	}
-	slices.SortStableFunc(all, func(a, b backuplist.Backup) int { return cmp.Compare(a.Volume, b.Volume) })
+	slices.SortStableFunc(all, func(a, b backupcalls.Backup) int { return cmp.Compare(a.Volume, b.Volume) })
 	return all
 }

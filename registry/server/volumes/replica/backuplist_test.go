@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -39,10 +39,10 @@ func TestWhereBackupsAreLookedFor(t *testing.T) {
 }
 
 func TestASharedRepositoryIsListedOnce(t *testing.T) {
-	shared := []backuplist.Backup{{Volume: "wiki", ID: "c"}, {Volume: "db", ID: "b"}, {Volume: "db", ID: "a"}}
+	shared := []backupcalls.Backup{{Volume: "wiki", ID: "c"}, {Volume: "db", ID: "b"}, {Volume: "db", ID: "a"}}
 	for volume, want := range map[string]string{"": "bac", "db": "ba", "other": ""} {
 		got := ""
-		for _, b := range mergeBackups([][]backuplist.Backup{shared, shared}, volume) {
+		for _, b := range mergeBackups([][]backupcalls.Backup{shared, shared}, volume) {
 			got += b.ID
 		}
 		if got != want {

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/history"
@@ -36,9 +36,9 @@ func HistoryRoutes(e *handler.Env, remote *handler.Remote, replicator *api.Clien
 		Relay(replicator, calls.LocalTakeSnapshotCall),
 		Relay(replicator, calls.LocalDeleteSnapshotCall),
 		Relay(replicator, calls.LocalRestoreCall),
-		Relay(replicator, volumeop.LocalRevertCall),
-		Relay(replicator, volumeop.LocalDownloadCall),
-		Relay(replicator, volumeop.LocalSwapCall),
+		Relay(replicator, volumecalls.LocalRevertCall),
+		Relay(replicator, volumecalls.LocalDownloadCall),
+		Relay(replicator, volumecalls.LocalSwapCall),
 	}
 }
 

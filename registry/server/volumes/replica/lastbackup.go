@@ -8,12 +8,12 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/lastbackup"
-	"github.com/clusterd/clusterd/registry/calls/setbackup"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/setbackup"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
@@ -25,7 +25,7 @@ type LastBackups struct {
 
 // Routes are the calls of package lastbackup. replicator is this machine's service; nil: it has none.
 func (l LastBackups) Routes(e *handler.Env, replicator *api.Client) []handler.Route {
-	take := func(r *handler.Request, in lastbackup.Request) (*api.VolumeBackups, error) {
+	take := func(r *handler.Request, in volumecalls.LastBackupRequest) (*api.VolumeBackups, error) {
 		p, err := e.Fresh(r.Context())
 		if err != nil {
 			return nil, err
@@ -37,12 +37,12 @@ func (l LastBackups) Routes(e *handler.Env, replicator *api.Client) []handler.Ro
 		}
 		return &made, err
 	}
-	return []handler.Route{handler.JSON(lastbackup.Call, take), Relay(replicator, lastbackup.LocalCall)}
+	return []handler.Route{handler.JSON(volumecalls.LastBackupCall, take), Relay(replicator, volumecalls.LocalLastBackupCall)}
 }
 
 // WaivesLastBackup reports whether a request allows a deletion without a last backup.
 func WaivesLastBackup(r *handler.Request) bool {
-	return r.URL.Query().Get(lastbackup.AllowNone) == "yes"
+	return r.URL.Query().Get(volumecalls.AllowNoBackup) == "yes"
 }
 
 // NeedLastBackup returns those of some volumes that have backups, or were to have some. A drill has
@@ -68,20 +68,20 @@ func backupSecretOf(d status.Dataset, volume string) string {
 }
 
 // Take makes one backup of the volumes that need one, or waits a while for its end.
-func (l LastBackups) Take(ctx context.Context, p *status.Snapshot, in lastbackup.Request) (api.VolumeBackups, error) {
-	return l.ask(ctx, p, in.Volumes, lastbackup.Order{Attempt: in.Attempt})
+func (l LastBackups) Take(ctx context.Context, p *status.Snapshot, in volumecalls.LastBackupRequest) (api.VolumeBackups, error) {
+	return l.ask(ctx, p, in.Volumes, volumecalls.LastBackupOrder{Attempt: in.Attempt})
 }
 
 // TakeIfChanged is Take for the volumes that have changed since their primary has made a last backup.
 func (l LastBackups) TakeIfChanged(
-	ctx context.Context, p *status.Snapshot, in lastbackup.Request,
+	ctx context.Context, p *status.Snapshot, in volumecalls.LastBackupRequest,
 ) (api.VolumeBackups, error) {
-	return l.ask(ctx, p, in.Volumes, lastbackup.Order{Attempt: in.Attempt, IfChanged: true})
+	return l.ask(ctx, p, in.Volumes, volumecalls.LastBackupOrder{Attempt: in.Attempt, IfChanged: true})
 }
 
 // ask completes an order for each dataset, and sends them all at once.
 func (l LastBackups) ask(
-	ctx context.Context, p *status.Snapshot, volumes []string, order lastbackup.Order,
+	ctx context.Context, p *status.Snapshot, volumes []string, order volumecalls.LastBackupOrder,
 ) (api.VolumeBackups, error) {
 	datasets := p.Datasets()
 	byDataset := map[string][]string{}
@@ -112,15 +112,15 @@ func (l LastBackups) ask(
 }
 
 func (l LastBackups) askPrimary(
-	ctx context.Context, p *status.Snapshot, d status.Dataset, volumes []string, order lastbackup.Order,
+	ctx context.Context, p *status.Snapshot, d status.Dataset, volumes []string, order volumecalls.LastBackupOrder,
 ) (api.VolumeBackups, error) {
-	order.Repositories = map[string]lastbackup.Repository{}
+	order.Repositories = map[string]volumecalls.LastBackupRepository{}
 	for _, volume := range volumes {
 		secret := backupSecretOf(d, volume)
 		value, _ := secrets.Current(p, l.Authority, secret) // the primary misses it only if the volume has data
-		order.Repositories[volume] = lastbackup.Repository{Secret: secret, Value: value}
+		order.Repositories[volume] = volumecalls.LastBackupRepository{Secret: secret, Value: value}
 	}
-	made, err := AskPrimary(ctx, l.Remote, p, d, lastbackup.LocalCall, order)
+	made, err := AskPrimary(ctx, l.Remote, p, d, volumecalls.LocalLastBackupCall, order)
 	if err != nil {
 		return api.VolumeBackups{}, err
 	}

@@ -13,10 +13,10 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
-	"github.com/clusterd/clusterd/registry/calls/setbackup"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/volume/setbackup"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -184,9 +184,9 @@ func (l Lister) completeBackups(
 // another repository on each machine.
 func (l Lister) ListAll(
 	ctx context.Context, p *status.Snapshot, queries []ListQuery,
-) func(ListQuery) ([]backuplist.Backup, error) {
+) func(ListQuery) ([]backupcalls.Backup, error) {
 	type listing struct {
-		backups []backuplist.Backup
+		backups []backupcalls.Backup
 		err     error
 	}
 	key := func(q ListQuery) [2]string { return [2]string{q.Secret, q.Dataset.Primary} }
@@ -199,5 +199,5 @@ func (l Lister) ListAll(
 		}
 	}
 	asking.Wait()
-	return func(q ListQuery) ([]backuplist.Backup, error) { return lists[key(q)].backups, lists[key(q)].err }
+	return func(q ListQuery) ([]backupcalls.Backup, error) { return lists[key(q)].backups, lists[key(q)].err }
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
@@ -21,8 +21,8 @@ type Context struct {
 	Name          string
 	Cluster       string // the cluster's ID; empty: that of the first answer
 	Endpoints     []string
-	Cert, Key, CA string                              // files, for https endpoints and ?tls
-	Logins        map[registry.MachineID]logins.Login // of the machines that were added from this computer
+	Cert, Key, CA string                                    // files, for https endpoints and ?tls
+	Logins        map[registry.MachineID]machinecalls.Login // of the machines that were added from this computer
 }
 
 var (
@@ -58,7 +58,7 @@ func (c Context) Configured() []string {
 }
 
 func parse(file string, text []byte) (Context, error) {
-	c := Context{Logins: map[registry.MachineID]logins.Login{}}
+	c := Context{Logins: map[registry.MachineID]machinecalls.Login{}}
 	f, err := unit.ParseConfig(file, "Cluster", text)
 	if err != nil {
 		return c, err
@@ -94,7 +94,7 @@ func (c *Context) set(section, key, value string) (err error) {
 		if len(words) != 2 || !idForm().MatchString(words[0]) {
 			return fmt.Errorf("the value of Machine= is %q; write the machine's ID, and then ssh://user@host", value)
 		}
-		c.Logins[registry.MachineID(words[0])], err = logins.Parse(words[1])
+		c.Logins[registry.MachineID(words[0])], err = machinecalls.ParseLogin(words[1])
 	default:
 		return fmt.Errorf("[%s] %s= is unknown; [Cluster] takes CA=, Cert=, Endpoint=, ID=, Key=, Machine=", section, key)
 	}

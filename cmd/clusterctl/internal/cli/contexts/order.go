@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 )
 
 // Memory is what a cluster has answered. None of its text reaches ssh unchecked.
@@ -18,12 +18,14 @@ type Memory struct {
 	Reached map[string]registry.MachineID `json:"reached"` // the machine that answered at each endpoint
 	// IsDetour says that Last answered after others had failed. It then stays first without being a
 	// control machine: it may be the only one that this computer can reach.
-	IsDetour bool             `json:"isDetour,omitempty"`
-	Machines []logins.Machine `json:"machines"`
+	IsDetour bool                        `json:"isDetour,omitempty"`
+	Machines []machinecalls.MachineLogin `json:"machines"`
 }
 
 func (m Memory) isLastControl() bool {
-	return slices.ContainsFunc(m.Machines, func(k logins.Machine) bool { return k.ID == m.Reached[m.Last] && k.Role == logins.Control })
+	return slices.ContainsFunc(m.Machines, func(k machinecalls.MachineLogin) bool {
+		return k.ID == m.Reached[m.Last] && k.Role == machinecalls.RoleControl
+	})
 }
 
 // Prefer returns the memory with these machines as the first control machines. After a restore, all
@@ -32,11 +34,11 @@ func (m Memory) Prefer(control []registry.MachineID) Memory {
 	if len(control) == 0 {
 		return m
 	}
-	var first []logins.Machine
+	var first []machinecalls.MachineLogin
 	for _, id := range control {
-		first = append(first, logins.Machine{ID: id, Role: logins.Control})
+		first = append(first, machinecalls.MachineLogin{ID: id, Role: machinecalls.RoleControl})
 	}
-	isFirst := func(k logins.Machine) bool { return slices.Contains(control, k.ID) }
+	isFirst := func(k machinecalls.MachineLogin) bool { return slices.Contains(control, k.ID) }
 	m.Machines = append(first, slices.DeleteFunc(slices.Clone(m.Machines), isFirst)...)
 	m.Last = ""
 	m.IsDetour = false
@@ -46,7 +48,7 @@ func (m Memory) Prefer(control []registry.MachineID) Memory {
 // Order returns the endpoints to try: the one that answered last, the control machines, the
 // machines that may replace them, and then second guesses.
 func (c Context) Order(m Memory) []string {
-	candidates := logins.Candidates(m.Machines)
+	candidates := machinecalls.LoginCandidates(m.Machines)
 	if len(candidates) == 0 {
 		return withFirst(m.Last, c.Configured())
 	}
@@ -56,7 +58,7 @@ func (c Context) Order(m Memory) []string {
 		ways := c.waysTo(machine, m)
 		switch {
 		case len(ways) == 0:
-		case machine.Role == logins.Control:
+		case machine.Role == machinecalls.RoleControl:
 			control, guesses = append(control, ways[0]), append(guesses, ways[1:]...)
 		default:
 			spares = append(spares, ways[0])
@@ -75,7 +77,7 @@ func (c Context) Order(m Memory) []string {
 }
 
 // waysTo returns the endpoints of a machine, the best first, in the schemes that the user has configured.
-func (c Context) waysTo(machine logins.Machine, m Memory) (ways []string) {
+func (c Context) waysTo(machine machinecalls.MachineLogin, m Memory) (ways []string) {
 	for _, e := range c.Endpoints {
 		if m.Reached[e] == machine.ID {
 			ways = append(ways, e)
@@ -87,7 +89,7 @@ func (c Context) waysTo(machine logins.Machine, m Memory) (ways []string) {
 	}
 	// ssh does not prove a machine's role, so a spare is asked only if the user has added it.
 	_, isOwn := c.Logins[machine.ID]
-	isTrusted := isOwn || machine.Role != logins.Spare
+	isTrusted := isOwn || machine.Role != machinecalls.RoleSpare
 	if _, _, usesSSH := c.model(m); usesSSH && isTrusted {
 		for _, l := range c.LoginsOf(machine, m) {
 			ways = append(ways, l.Endpoint())
@@ -97,13 +99,13 @@ func (c Context) waysTo(machine logins.Machine, m Memory) (ways []string) {
 }
 
 // LoginsOf returns the logins that may lead to a machine, the best first.
-func (c Context) LoginsOf(machine logins.Machine, m Memory) (all []logins.Login) {
+func (c Context) LoginsOf(machine machinecalls.MachineLogin, m Memory) (all []machinecalls.Login) {
 	if own, found := c.ownLogins(m)[machine.ID]; found {
-		return []logins.Login{own}
+		return []machinecalls.Login{own}
 	}
 	model, at, hasModel := c.model(m)
-	if recorded, err := logins.Parse(machine.Login); err == nil {
-		modelRecorded, err := logins.Parse(at.Login)
+	if recorded, err := machinecalls.ParseLogin(machine.Login); err == nil {
+		modelRecorded, err := machinecalls.ParseLogin(at.Login)
 		sharesAccounts := err == nil && modelRecorded.User == model.User
 		recorded.TLS = model.TLS // a certificate works wherever its user can log in
 		if sharesAccounts || !hasModel {
@@ -124,14 +126,14 @@ func (c Context) LoginsOf(machine logins.Machine, m Memory) (all []logins.Login)
 		all = append(all, named)
 	}
 	numbered.Host, _, _ = net.SplitHostPort(machine.API)
-	return slices.DeleteFunc(distinct(append(all, numbered)), func(l logins.Login) bool { return l.Check() != nil })
+	return slices.DeleteFunc(distinct(append(all, numbered)), func(l machinecalls.Login) bool { return l.Check() != nil })
 }
 
 // ownLogins returns the user's logins by machine. The empty ID has one whose machine is not known.
-func (c Context) ownLogins(m Memory) map[registry.MachineID]logins.Login {
-	own := map[registry.MachineID]logins.Login{}
+func (c Context) ownLogins(m Memory) map[registry.MachineID]machinecalls.Login {
+	own := map[registry.MachineID]machinecalls.Login{}
 	for _, e := range slices.Backward(c.Endpoints) {
-		if l, err := logins.Parse(e); err == nil {
+		if l, err := machinecalls.ParseLogin(e); err == nil {
 			own[m.Reached[e]] = l
 		}
 	}
@@ -140,7 +142,7 @@ func (c Context) ownLogins(m Memory) map[registry.MachineID]logins.Login {
 }
 
 // model returns one of the user's logins, from which others are derived, and its machine if that is known.
-func (c Context) model(m Memory) (model logins.Login, at logins.Machine, found bool) {
+func (c Context) model(m Memory) (model machinecalls.Login, at machinecalls.MachineLogin, found bool) {
 	own := c.ownLogins(m)
 	for _, machine := range m.Machines {
 		if l, has := own[machine.ID]; has {
@@ -155,12 +157,12 @@ func (c Context) model(m Memory) (model logins.Login, at logins.Machine, found b
 
 // Learn returns the memory with a new list of machines. The model's machine stays in it when it has
 // lost its role or left, so that the same logins are derived as before.
-func (c Context) Learn(m Memory, machines []logins.Machine) Memory {
+func (c Context) Learn(m Memory, machines []machinecalls.MachineLogin) Memory {
 	_, before, _ := c.model(m)
 	m.Machines = machines
 	m.IsDetour = m.IsDetour && !m.isLastControl()
 	if _, after, _ := c.model(m); after.ID == "" && before.ID != "" {
-		before.Role = logins.Never
+		before.Role = machinecalls.RoleNever
 		m.Machines = append(slices.Clip(machines), before)
 	}
 	return m

@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 )
 
 // machinesOf reads "m1 control [LOGIN]; ...". Machine mN has the address 10.0.0.N.
-func machinesOf(text string) (all []logins.Machine) {
+func machinesOf(text string) (all []machinecalls.MachineLogin) {
 	for _, line := range strings.FieldsFunc(text, func(r rune) bool { return r == ';' }) {
 		w := append(strings.Fields(line), "")
-		all = append(all, logins.Machine{ID: registry.MachineID(w[0]), Hostname: w[0], API: "10.0.0." + w[0][1:] + ":7421", Role: logins.Role(w[1]), Login: w[2]})
+		all = append(all, machinecalls.MachineLogin{ID: registry.MachineID(w[0]), Hostname: w[0], API: "10.0.0." + w[0][1:] + ":7421", Role: machinecalls.LoginRole(w[1]), Login: w[2]})
 	}
 	return all
 }
@@ -148,7 +148,7 @@ func TestOddTextOfAServerMakesNoEndpoint(t *testing.T) {
 	c := contextOf(t, "Machine=m1 root@m1; Endpoint=https://10.0.0.1:7421")
 	for _, text := range []string{"", "-oProxyCommand=x", "-J", "a b", "$(id)", "`id`", "a,unix:///s", "a\nb", "a?x", "%h", "a'b"} {
 		m := Memory{Last: "ssh://" + text, Machines: append(machinesOf("m1 control"),
-			logins.Machine{ID: "m2", Role: logins.Control, Hostname: text, API: text + ":7421", Login: "ssh://" + text})}
+			machinecalls.MachineLogin{ID: "m2", Role: machinecalls.RoleControl, Hostname: text, API: text + ":7421", Login: "ssh://" + text})}
 		if got := strings.Join(c.Order(m), " "); got != "https://10.0.0.1:7421 ssh://root@m1" {
 			t.Errorf("%q: %s", text, got)
 		}
@@ -160,9 +160,9 @@ func TestLargeClusterIsNotTriedInFull(t *testing.T) {
 	for i := range 200 {
 		m.Machines = append(m.Machines, machinesOf(fmt.Sprintf("m%d spare", i))...)
 	}
-	m.Machines[199].Role = logins.Control
+	m.Machines[199].Role = machinecalls.RoleControl
 	got := contextOf(t, "Endpoint=https://a:443").Order(m)
-	if len(got) != 1+logins.CandidatesMax || got[1] != "https://10.0.0.199:7421" {
+	if len(got) != 1+machinecalls.LoginCandidatesMax || got[1] != "https://10.0.0.199:7421" {
 		t.Error(got)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 )
 
 func must(t *testing.T, err error) {
@@ -26,7 +26,7 @@ func storeIn(home string) Store {
 }
 
 func withMachine(name string) Context {
-	return Context{Name: "prod", Cluster: "c1", Logins: map[registry.MachineID]logins.Login{registry.MachineID(name): {Host: name}}}
+	return Context{Name: "prod", Cluster: "c1", Logins: map[registry.MachineID]machinecalls.Login{registry.MachineID(name): {Host: name}}}
 }
 
 func TestCommandsAtOnceLoseNoMachine(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/worker"
 	"github.com/clusterd/clusterd/registry/status/expiry"
 )
 
@@ -159,7 +159,7 @@ func NewToken(p *cli.Program) *cobra.Command {
 	create.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		call := rpc.Of(api.CreateTokenCall)
 		if *forWorker {
-			call = worker.TokenCall
+			call = machinecalls.WorkerTokenCall
 		}
 		reply, err := rpc.Do(cmd.Context(), client, call, api.TokenRequest{TTL: *ttl})
 		if err != nil {

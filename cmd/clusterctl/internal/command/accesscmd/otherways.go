@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/keptbackup"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/access"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -20,14 +20,14 @@ func noteOtherWays(ctx context.Context, p *cli.Program, client *api.Client) {
 	if p.IsSaved() {
 		return
 	}
-	found, err := rpc.Do(ctx, client, access.SudoRulesCall, api.None{})
+	found, err := rpc.Do(ctx, client, accesscalls.SudoRulesCall, api.None{})
 	if api.ExitCode(err) != api.ExitRefused { // only admins see them
 		p.NoteAll(sudoNotes(found, err))
 	}
 	p.NoteAll(backupNotes(keptbackup.List(keptbackup.DefaultDir(p.Getenv))))
 }
 
-func sudoNotes(found access.SudoRules, err error) (notes []string) {
+func sudoNotes(found accesscalls.SudoRules, err error) (notes []string) {
 	if err != nil {
 		return []string{"the sudo rules of machine add are not known: " + err.Error()}
 	}

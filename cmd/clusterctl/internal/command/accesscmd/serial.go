@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/access"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
@@ -43,7 +43,7 @@ func revokeSerial(ctx context.Context, p *cli.Program, client *api.Client, names
 		return cli.UsageError("operator revoke: --serial has no number; see clusterctl operator list --output wide")
 	}
 	name := names[0]
-	done, err := rpc.Do(ctx, client, rpc.At(access.RevokeCall, name, serial), api.None{})
+	done, err := rpc.Do(ctx, client, rpc.At(accesscalls.RevokeCall, name, serial), api.None{})
 	if err != nil {
 		return fmt.Errorf("operator revoke %s: %w", name, err)
 	}

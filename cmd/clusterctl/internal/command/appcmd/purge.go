@@ -12,9 +12,9 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/lastbackup"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -25,7 +25,7 @@ const purgePoll = 250 * time.Millisecond
 // purgeFacts are the fields of a report about a purge.
 type purgeFacts struct {
 	cli.Facts
-	Kept []setpurge.Item `json:"kept"`
+	Kept []appcalls.PurgeItem `json:"kept"`
 }
 
 // Purge removes the set with its data, and waits for that.
@@ -33,18 +33,18 @@ func (c Change) Purge(ctx context.Context) error {
 	if err := c.Wait.Check("destroy"); err != nil {
 		return err
 	}
-	shown, err := rpc.Do(ctx, c.Client, rpc.At(setpurge.DryRunCall, c.Set), api.None{})
+	shown, err := rpc.Do(ctx, c.Client, rpc.At(appcalls.DryRunPurgeCall, c.Set), api.None{})
 	if err != nil {
 		return fmt.Errorf("destroy: %w", err)
 	}
-	c.printItems(shown, setpurge.Plan{})
+	c.printItems(shown, appcalls.PurgePlan{})
 	if c.DryRun {
 		c.planSitesDown(ctx)
 		fmt.Fprint(c.Stdout, c.ProtectionLines(api.DryRun{Unprotects: shown.Unprotects}))
 		c.reportPurge(shown)
 		return nil
 	}
-	call := lastbackup.Waiving(rpc.At(setpurge.BeginCall, c.Set), c.AllowNoBackup)
+	call := volumecalls.WaivingBackup(rpc.At(appcalls.PurgeCall, c.Set), c.AllowNoBackup)
 	if !c.Yes && !shown.UnderWay {
 		if err := c.Confirm(ctx, "destroy", "Delete the set "+c.Set+" with all this, permanently?"); err != nil {
 			return err
@@ -76,7 +76,7 @@ func (c Change) Purge(ctx context.Context) error {
 }
 
 // printItems prints the lines of a plan that an earlier one lacks.
-func (c Change) printItems(plan, earlier setpurge.Plan) {
+func (c Change) printItems(plan, earlier appcalls.PurgePlan) {
 	for _, item := range plan.Deletes {
 		if !slices.Contains(earlier.Deletes, item) {
 			fmt.Fprintf(c.Stdout, "%-9s %s\n", "delete", item)
@@ -89,12 +89,12 @@ func (c Change) printItems(plan, earlier setpurge.Plan) {
 	}
 }
 
-func (c Change) reportPurge(plan setpurge.Plan) {
+func (c Change) reportPurge(plan appcalls.PurgePlan) {
 	report := unitreport.PlanOf(c.Program)
 	report.Set = c.Set
 	report.Units = []unitreport.Step{}
 	for _, item := range plan.Deletes {
-		if item.Kind == setpurge.Unit {
+		if item.Kind == appcalls.PurgeUnit {
 			report.Units = append(report.Units, unitreport.Step{Unit: unit.Name(item.Name), Action: unitreport.Destroy})
 		} else {
 			c.Report.Changed(cli.Change{Kind: string(item.Kind), Name: item.Name, Action: "remove"})
@@ -127,7 +127,7 @@ func (c Change) awaitPurge(ctx context.Context) (hasEnded bool, _ error) {
 			return true, nil
 		case set.Purge.BackupFailed:
 			return false, cli.Failure(api.ExitFailed, "destroy: %s; the units are gone, but no data was deleted; correct that, or add --%s",
-				set.Purge.Obstacle, lastbackup.AllowNone)
+				set.Purge.Obstacle, volumecalls.AllowNoBackup)
 		case set.Purge.AbsentMachine != "":
 			fmt.Fprintf(c.Stdout, "Set %s is not purged yet: %s; the rest is deleted when that machine is back\n",
 				c.Set, set.Purge.Obstacle)
@@ -149,18 +149,18 @@ func (c Change) awaitPurge(ctx context.Context) (hasEnded bool, _ error) {
 
 // conclude looks at what is left after a purge: it spares what others have begun to use, and ends early
 // if the set is applied again. The result is the plan as it was carried out.
-func (c Change) conclude(ctx context.Context, plan setpurge.Plan) (setpurge.Plan, error) {
-	left, err := rpc.Do(ctx, c.Client, rpc.At(setpurge.DryRunCall, c.Set), api.None{})
+func (c Change) conclude(ctx context.Context, plan appcalls.PurgePlan) (appcalls.PurgePlan, error) {
+	left, err := rpc.Do(ctx, c.Client, rpc.At(appcalls.DryRunPurgeCall, c.Set), api.None{})
 	if err != nil && api.ExitCode(err) != api.ExitUnknown {
 		return plan, fmt.Errorf("destroy: the purge has ended, but what it has left is not known: %w", err)
 	}
 	for _, item := range slices.Concat(left.Deletes, left.Keeps) {
-		i := slices.Index(plan.Deletes, setpurge.Item{Kind: item.Kind, Name: item.Name})
+		i := slices.Index(plan.Deletes, appcalls.PurgeItem{Kind: item.Kind, Name: item.Name})
 		if i < 0 {
 			continue
 		}
 		item.Why = "it was spared after all; see clusterctl events"
-		c.printItems(setpurge.Plan{Keeps: []setpurge.Item{item}}, setpurge.Plan{})
+		c.printItems(appcalls.PurgePlan{Keeps: []appcalls.PurgeItem{item}}, appcalls.PurgePlan{})
 		plan.Deletes = slices.Delete(plan.Deletes, i, i+1)
 		plan.Keeps = append(plan.Keeps, item)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit"
@@ -42,12 +42,12 @@ func (c Change) acceptRollback(ctx context.Context, set api.Set) error {
 		return cli.ExitStatus(api.ExitChanges)
 	}
 	list, err := c.Client.UnitsOfSet(ctx, c.Set)
-	repair := problems.Repair{Set: c.Set, Release: failed.ID, Units: map[unit.Name]uint64{}}
+	repair := monitorcalls.Repair{Set: c.Set, Release: failed.ID, Units: map[unit.Name]uint64{}}
 	for _, u := range slices.DeleteFunc(list.Units, func(u api.Unit) bool { return !attention.AwaitsRepair(u) }) {
 		repair.Units[u.Name] = u.Rollout.Generation
 	}
 	if err == nil {
-		err = rpc.Send(api.WithReason(ctx, c.Why), c.Client, problems.RepairCall, repair)
+		err = rpc.Send(api.WithReason(ctx, c.Why), c.Client, monitorcalls.RepairCall, repair)
 	}
 	if err != nil {
 		return fmt.Errorf("rollback: end the problem of release %d: %w", failed.Number, err)

@@ -2,7 +2,7 @@ package backupcmd
 
 import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/registry/calls/clusterbackup"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 )
 
 // fileResult is a backup or a snapshot in a file.
@@ -15,7 +15,7 @@ type fileResult struct {
 
 type scheduleResult struct {
 	cli.Facts
-	Schedule clusterbackup.State `json:"schedule"`
+	Schedule backupcalls.ScheduleState `json:"schedule"`
 }
 
 type checkResult struct {

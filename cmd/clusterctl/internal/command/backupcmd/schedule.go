@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/clusterbackup"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -26,7 +26,7 @@ const takeOverQuestion = "After a take-over, clusterd restore uses this cluster'
 
 // scheduleFlags are the flags of backup that are about a repository, and not a file.
 type scheduleFlags struct {
-	settings                       clusterbackup.Settings
+	settings                       backupcalls.ScheduleSettings
 	status, now, takeOver, noBlock bool
 	verify                         bool
 	newRepository, yes             bool
@@ -109,18 +109,18 @@ func (s *scheduleFlags) send(ctx context.Context, p *cli.Program) error {
 	case s.status:
 		return showSchedule(ctx, p, client)
 	case s.settings.Calendar == "off":
-		if err = rpc.Send(ctx, client, clusterbackup.EndCall, api.None{}); err == nil {
+		if err = rpc.Send(ctx, client, backupcalls.EndScheduleCall, api.None{}); err == nil {
 			p.Report.Changed(cli.Change{Kind: "backup-schedule", Action: "remove"})
 			fmt.Fprintln(p.Stdout, "No more backups of the cluster are made; those in the repository stay")
 		}
 		return err
 	case s.now, s.takeOver:
-		err = rpc.Send(ctx, client, clusterbackup.RunCall, clusterbackup.Run{TakeOver: s.takeOver, NewRepository: s.newRepository})
+		err = rpc.Send(ctx, client, backupcalls.RunScheduleCall, backupcalls.ScheduledRun{TakeOver: s.takeOver, NewRepository: s.newRepository})
 		if err == nil && s.takeOver {
 			p.Note("clusterctl: note: restored volumes need their own take-over: clusterctl volume backup --all --take-over")
 		}
 	default:
-		if err = rpc.Send(ctx, client, clusterbackup.SetCall, s.settings); err == nil {
+		if err = rpc.Send(ctx, client, backupcalls.SetScheduleCall, s.settings); err == nil {
 			p.Report.Changed(cli.Change{Kind: "backup-schedule", Action: "set"})
 			fmt.Fprintf(p.Stdout, "Backups of the cluster scheduled: %s\n", s.settings.Calendar)
 		}
@@ -137,11 +137,11 @@ func (s *scheduleFlags) send(ctx context.Context, p *cli.Program) error {
 
 // TakeOver continues the scheduled backups of a lost cluster, if it had any.
 func TakeOver(ctx context.Context, p *cli.Program, client *api.Client) error {
-	state, err := rpc.Do(ctx, client, clusterbackup.ShowCall, api.None{})
+	state, err := rpc.Do(ctx, client, backupcalls.ShowScheduleCall, api.None{})
 	if err != nil || state.Settings == nil {
 		return err
 	}
-	err = rpc.Send(ctx, client, clusterbackup.RunCall, clusterbackup.Run{TakeOver: true})
+	err = rpc.Send(ctx, client, backupcalls.RunScheduleCall, backupcalls.ScheduledRun{TakeOver: true})
 	if err == nil {
 		err = awaitBackup(ctx, p, client)
 	}
@@ -154,7 +154,7 @@ func TakeOver(ctx context.Context, p *cli.Program, client *api.Client) error {
 func awaitBackup(ctx context.Context, p *cli.Program, client *api.Client) error {
 	p.Note("Waiting for the backup; it goes on without this command")
 	for shown := ""; ; {
-		state, err := rpc.Do(ctx, client, clusterbackup.ShowCall, api.None{})
+		state, err := rpc.Do(ctx, client, backupcalls.ShowScheduleCall, api.None{})
 		switch {
 		case err != nil:
 			return err
@@ -178,9 +178,11 @@ func awaitBackup(ctx context.Context, p *cli.Program, client *api.Client) error 
 	}
 }
 
-func problemError(p clusterbackup.Problem) error { return fmt.Errorf("it %s; %s", p.What, p.Next) }
+func problemError(p backupcalls.ScheduleProblem) error {
+	return fmt.Errorf("it %s; %s", p.What, p.Next)
+}
 
-func describeBackup(b clusterbackup.Backup) string {
+func describeBackup(b backupcalls.ClusterBackup) string {
 	if b.ID == "" {
 		return "none"
 	}
@@ -188,7 +190,7 @@ func describeBackup(b clusterbackup.Backup) string {
 }
 
 func showSchedule(ctx context.Context, p *cli.Program, client *api.Client) error {
-	state, err := rpc.Do(ctx, client, clusterbackup.ShowCall, api.None{})
+	state, err := rpc.Do(ctx, client, backupcalls.ShowScheduleCall, api.None{})
 	if err != nil {
 		return err
 	}

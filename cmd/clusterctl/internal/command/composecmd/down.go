@@ -18,8 +18,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/calls/lastbackup"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
@@ -198,7 +198,7 @@ func (c *command) removeVolumes(
 		done := "would be removed"
 		if !dry {
 			call := rpc.Of(api.RemoveVolumeCall.At(v.Name).With("machine", string(v.Machine)))
-			if err := rpc.Send(ctx, d.client, lastbackup.Waiving(call, removal.allowNoBackup), api.None{}); err != nil {
+			if err := rpc.Send(ctx, d.client, volumecalls.WaivingBackup(call, removal.allowNoBackup), api.None{}); err != nil {
 				return err
 			}
 			done = "removed"

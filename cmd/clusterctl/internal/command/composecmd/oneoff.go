@@ -17,8 +17,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/calls/oneoff"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -101,7 +101,7 @@ func untilMachineIsLost(ctx context.Context, client *api.Client, name unit.Name)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		for update := range updates {
-			if update.Unit.Why == oneoff.MachineLost {
+			if update.Unit.Why == unitcalls.OneOffMachineLost {
 				cancel(errMachineLost)
 			}
 		}
@@ -111,8 +111,8 @@ func untilMachineIsLost(ctx context.Context, client *api.Client, name unit.Name)
 
 // keepLease takes a unit's lease, and renews it until end is called.
 func keepLease(ctx context.Context, client *api.Client, set string, name unit.Name) (end func(), err error) {
-	const interval = oneoff.TTL / 6
-	if err := rpc.Send(ctx, client, rpc.At(oneoff.RenewCall, set, string(name)), api.None{}); err != nil {
+	const interval = unitcalls.OneOffTTL / 6
+	if err := rpc.Send(ctx, client, rpc.At(unitcalls.RenewOneOffCall, set, string(name)), api.None{}); err != nil {
 		return nil, err
 	}
 	try := func(ctx context.Context, call rpc.Call[api.None, api.None]) {
@@ -124,13 +124,13 @@ func keepLease(ctx context.Context, client *api.Client, set string, name unit.Na
 	var renewer sync.WaitGroup
 	renewer.Go(func() {
 		for backoff.Sleep(ctx, interval) {
-			try(ctx, oneoff.RenewCall)
+			try(ctx, unitcalls.RenewOneOffCall)
 		}
 	})
 	return func() {
 		cancel()
 		renewer.Wait()
-		try(context.WithoutCancel(ctx), oneoff.EndCall)
+		try(context.WithoutCancel(ctx), unitcalls.EndOneOffCall)
 	}, nil
 }
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/ports"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/publish"
@@ -100,7 +100,7 @@ func (d *deployed) publishers(ctx context.Context, r replica, file *unit.File) (
 	if fixed {
 		return all, nil
 	}
-	answer, err := rpc.Do(ctx, d.client, rpc.With(rpc.At(ports.Call, string(r.Name)), "machine", string(r.on.Machine)), api.None{})
+	answer, err := rpc.Do(ctx, d.client, rpc.With(rpc.At(unitcalls.PortsCall, string(r.Name)), "machine", string(r.on.Machine)), api.None{})
 	if err != nil {
 		return all, fmt.Errorf("%sthe ports that were chosen for %s are not known: %w", d.prefix, r.service, err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -43,8 +43,8 @@ The other flags say what its deployers may do with data, guards and storage; see
 		},
 		SuggestionsMinimumDistance: 2,
 	}
-	var asked grant.Grant
-	addItemFlags(cmd, &asked.Set, &asked.Items)
+	var asked appcalls.Grant
+	addItemFlags(cmd, &asked.Set, &asked.GrantItems)
 	addPolicyFlags(cmd, &asked.Policy)
 	addLimitFlags(cmd, &asked.Policy)
 	memory := cmd.Flags().String("memory", "", "limit for the memory of all its units together, such as 512M or 4G")
@@ -60,7 +60,7 @@ The other flags say what its deployers may do with data, guards and storage; see
 		if err := checkFlags(cmd, asked.Policy); err != nil {
 			return err
 		}
-		done, err := rpc.Do(cmd.Context(), client, grant.AddCall, asked)
+		done, err := rpc.Do(cmd.Context(), client, appcalls.AddGrantCall, asked)
 		if err != nil {
 			return fmt.Errorf("grant: %w", err)
 		}
@@ -71,7 +71,7 @@ The other flags say what its deployers may do with data, guards and storage; see
 	return cmd
 }
 
-func addItemFlags(cmd *cobra.Command, set *string, items *grant.Items) {
+func addItemFlags(cmd *cobra.Command, set *string, items *appcalls.GrantItems) {
 	flags := cmd.Flags()
 	flags.StringVar(set, "set", "", "name of the set")
 	flags.StringSliceVar(&items.Ports, "port", nil, "port or range of ports of the machines, such as 8080 or 9000-9010/udp; may be repeated")
@@ -81,7 +81,7 @@ func addItemFlags(cmd *cobra.Command, set *string, items *grant.Items) {
 	flags.StringSliceVar(&items.Addresses, "address", nil, "floating address for Address=, such as 192.0.2.53; may be repeated")
 }
 
-func checkFlags(cmd *cobra.Command, policy grant.Policy) error {
+func checkFlags(cmd *cobra.Command, policy appcalls.Policy) error {
 	flags := cmd.Flags()
 	for _, name := range []string{"port", "volume", "secret", "host", "address"} {
 		if values, _ := flags.GetStringSlice(name); flags.Changed(name) && len(values) == 0 {
@@ -112,8 +112,8 @@ No unit is stopped, and no volume or secret is deleted. The units that still use
 		Example: "  clusterctl grant remove --set shop --port 8080\n  clusterctl grant remove --set shop --memory --cpus",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
-	var asked grant.Removal
-	addItemFlags(cmd, &asked.Set, &asked.Items)
+	var asked appcalls.GrantRemoval
+	addItemFlags(cmd, &asked.Set, &asked.GrantItems)
 	addPolicyFlags(cmd, &asked.Policy)
 	addLimitRemovalFlags(cmd, &asked.Policy)
 	cmd.Flags().BoolVar(&asked.MemoryLimit, "memory", false, "remove the memory limit")
@@ -122,7 +122,7 @@ No unit is stopped, and no volume or secret is deleted. The units that still use
 		if err := checkFlags(cmd, asked.Policy); err != nil {
 			return err
 		}
-		done, err := rpc.Do(cmd.Context(), client, grant.RemoveCall, asked)
+		done, err := rpc.Do(cmd.Context(), client, appcalls.RemoveGrantCall, asked)
 		if err != nil {
 			return fmt.Errorf("grant remove: %w", err)
 		}
@@ -132,7 +132,7 @@ No unit is stopped, and no volume or secret is deleted. The units that still use
 	return cmd
 }
 
-func describe(g grant.Grant) (parts []string) {
+func describe(g appcalls.Grant) (parts []string) {
 	for _, c := range columns(true)[1:] {
 		if text := c.Cell(g); text != "" {
 			parts = append(parts, c.Name+" "+text)
@@ -142,7 +142,7 @@ func describe(g grant.Grant) (parts []string) {
 }
 
 // printResult says all that the set has now.
-func printResult(p *cli.Program, done grant.Result) {
+func printResult(p *cli.Program, done appcalls.GrantResult) {
 	p.Report.Set(grantResult{Grant: done.Grant})
 	if done.Changed {
 		p.Report.Changed(cli.Change{Kind: "grant", Name: done.Grant.Set, Action: "change"})
@@ -155,22 +155,22 @@ func printResult(p *cli.Program, done grant.Result) {
 	p.WarnEach(done.Warnings)
 }
 
-func columns(bool) []output.Column[grant.Grant] {
+func columns(bool) []output.Column[appcalls.Grant] {
 	limit := func(n uint64, text func(uint64) string) string {
 		if n == 0 {
 			return ""
 		}
 		return text(n)
 	}
-	return append([]output.Column[grant.Grant]{
-		{Name: "set", Cell: func(g grant.Grant) string { return g.Set }},
-		{Name: "ports", Cell: func(g grant.Grant) string { return strings.Join(g.Ports, ",") }},
-		{Name: "volumes", Cell: func(g grant.Grant) string { return strings.Join(g.Volumes, ",") }},
-		{Name: "secrets", Cell: func(g grant.Grant) string { return strings.Join(g.Secrets, ",") }},
-		{Name: "memory", Cell: func(g grant.Grant) string { return limit(g.MemoryBytes, phrase.Size) }},
-		{Name: "cpus", Cell: func(g grant.Grant) string { return limit(g.CPUMillis, grant.CPUsText) }},
-		{Name: "hosts", Cell: func(g grant.Grant) string { return strings.Join(g.Hosts, ",") }},
-		{Name: "addresses", Cell: func(g grant.Grant) string { return strings.Join(g.Addresses, ",") }},
+	return append([]output.Column[appcalls.Grant]{
+		{Name: "set", Cell: func(g appcalls.Grant) string { return g.Set }},
+		{Name: "ports", Cell: func(g appcalls.Grant) string { return strings.Join(g.Ports, ",") }},
+		{Name: "volumes", Cell: func(g appcalls.Grant) string { return strings.Join(g.Volumes, ",") }},
+		{Name: "secrets", Cell: func(g appcalls.Grant) string { return strings.Join(g.Secrets, ",") }},
+		{Name: "memory", Cell: func(g appcalls.Grant) string { return limit(g.MemoryBytes, phrase.Size) }},
+		{Name: "cpus", Cell: func(g appcalls.Grant) string { return limit(g.CPUMillis, appcalls.CPUsText) }},
+		{Name: "hosts", Cell: func(g appcalls.Grant) string { return strings.Join(g.Hosts, ",") }},
+		{Name: "addresses", Cell: func(g appcalls.Grant) string { return strings.Join(g.Addresses, ",") }},
 	}, policyColumns()...)
 }
 
@@ -186,11 +186,11 @@ func newList(p *cli.Program) *cobra.Command {
 	flags := output.AddTableFlags(cmd, columns, "set", "ports", "volumes", "secrets", "memory", "cpus", "hosts", "addresses")
 	set := cmd.Flags().String("set", "", "list only this set")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		list, err := rpc.Do(cmd.Context(), client, grant.ListCall, api.None{})
+		list, err := rpc.Do(cmd.Context(), client, appcalls.ListGrantsCall, api.None{})
 		if err != nil {
 			return fmt.Errorf("grant list: %w", err)
 		}
-		rows := slices.DeleteFunc(list.Grants, func(g grant.Grant) bool { return *set != "" && g.Set != *set })
+		rows := slices.DeleteFunc(list.Grants, func(g appcalls.Grant) bool { return *set != "" && g.Set != *set })
 		if output.IsTerminal(p.Stdout) && !cmd.Flags().Changed("fields") {
 			flags.Fields = append(flags.Fields, policyFields(rows)...)
 		}
@@ -202,5 +202,5 @@ func newList(p *cli.Program) *cobra.Command {
 // grantResult is all that a set has after the command.
 type grantResult struct {
 	cli.Facts
-	Grant grant.Grant `json:"grant"`
+	Grant appcalls.Grant `json:"grant"`
 }

@@ -10,13 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // addPolicyFlags adds the flags that are the same for grant and grant remove.
-func addPolicyFlags(cmd *cobra.Command, p *grant.Policy) {
+func addPolicyFlags(cmd *cobra.Command, p *appcalls.Policy) {
 	flags := cmd.Flags()
 	flags.BoolVar(&p.Isolated, "isolate", false, "refuse what would let its deployers reach beyond the set")
 	flags.BoolVar(&p.NoControlMachines, "no-control-machines", false, "keep its units off control machines")
@@ -37,7 +37,7 @@ func addPolicyFlags(cmd *cobra.Command, p *grant.Policy) {
 	}
 }
 
-func addLimitFlags(cmd *cobra.Command, p *grant.Policy) {
+func addLimitFlags(cmd *cobra.Command, p *appcalls.Policy) {
 	flags := cmd.Flags()
 	flags.Func("copies", "allow Copies= up to this `number`", readCount(&p.Copies))
 	flags.Func("units", "limit for the `number` of its units", readCount(&p.Units))
@@ -45,7 +45,7 @@ func addLimitFlags(cmd *cobra.Command, p *grant.Policy) {
 	flags.Func("images", "limit for the `size` of its pushed images, such as 20G", readSize(&p.ImageBytes))
 }
 
-func addLimitRemovalFlags(cmd *cobra.Command, p *grant.Policy) {
+func addLimitRemovalFlags(cmd *cobra.Command, p *appcalls.Policy) {
 	flags := cmd.Flags()
 	flags.BoolFunc("copies", "no longer allow Copies=", readSwitch(&p.Copies))
 	flags.BoolFunc("units", "remove the limit for units", readSwitch(&p.Units))
@@ -85,23 +85,23 @@ func readSwitch[T uint32 | uint64](to *T) func(string) error {
 	}
 }
 
-func policyColumns() []output.Column[grant.Grant] {
+func policyColumns() []output.Column[appcalls.Grant] {
 	yes := map[bool]string{true: "yes"}
 	count := func(n uint64) string { return strconv.FormatUint(n, 10) }
-	used := func(g grant.Grant) *grant.Usage { return cmp.Or(g.Used, &grant.Usage{}) }
-	return []output.Column[grant.Grant]{
-		{Name: "isolate", Cell: func(g grant.Grant) string { return yes[g.Isolated] }},
-		{Name: "no-control-machines", Cell: func(g grant.Grant) string { return yes[g.NoControlMachines] }},
-		{Name: "copies", Cell: func(g grant.Grant) string { return share(0, uint64(g.Copies), count) }},
-		{Name: "backup", Cell: func(g grant.Grant) string { return strings.Join(g.BackupSecrets, ",") }},
-		{Name: "may-unprotect", Cell: func(g grant.Grant) string { return yes[g.MayUnprotect] }},
-		{Name: "units", Cell: func(g grant.Grant) string { return share(used(g).Units, g.Units, count) }},
-		{Name: "records", Cell: func(g grant.Grant) string { return share(used(g).RecordBytes, g.RecordBytes, phrase.Size) }},
-		{Name: "images", Cell: func(g grant.Grant) string { return share(used(g).ImageBytes, g.ImageBytes, phrase.Size) }},
-		{Name: "run-images", Cell: func(g grant.Grant) string { return strings.Join(g.RunImages, " ") }},
-		{Name: "route-options", Cell: func(g grant.Grant) string { return strings.Join(g.RouteOptions, " ") }},
-		{Name: "guards", Cell: func(g grant.Grant) string { return strings.Join(g.Guards, ", ") }},
-		{Name: "external-volumes", Cell: func(g grant.Grant) string { return strings.Join(g.ExternalVolumes, ",") }},
+	used := func(g appcalls.Grant) *appcalls.GrantUsage { return cmp.Or(g.Used, &appcalls.GrantUsage{}) }
+	return []output.Column[appcalls.Grant]{
+		{Name: "isolate", Cell: func(g appcalls.Grant) string { return yes[g.Isolated] }},
+		{Name: "no-control-machines", Cell: func(g appcalls.Grant) string { return yes[g.NoControlMachines] }},
+		{Name: "copies", Cell: func(g appcalls.Grant) string { return share(0, uint64(g.Copies), count) }},
+		{Name: "backup", Cell: func(g appcalls.Grant) string { return strings.Join(g.BackupSecrets, ",") }},
+		{Name: "may-unprotect", Cell: func(g appcalls.Grant) string { return yes[g.MayUnprotect] }},
+		{Name: "units", Cell: func(g appcalls.Grant) string { return share(used(g).Units, g.Units, count) }},
+		{Name: "records", Cell: func(g appcalls.Grant) string { return share(used(g).RecordBytes, g.RecordBytes, phrase.Size) }},
+		{Name: "images", Cell: func(g appcalls.Grant) string { return share(used(g).ImageBytes, g.ImageBytes, phrase.Size) }},
+		{Name: "run-images", Cell: func(g appcalls.Grant) string { return strings.Join(g.RunImages, " ") }},
+		{Name: "route-options", Cell: func(g appcalls.Grant) string { return strings.Join(g.RouteOptions, " ") }},
+		{Name: "guards", Cell: func(g appcalls.Grant) string { return strings.Join(g.Guards, ", ") }},
+		{Name: "external-volumes", Cell: func(g appcalls.Grant) string { return strings.Join(g.ExternalVolumes, ",") }},
 	}
 }
 
@@ -119,9 +119,9 @@ func share(used, limit uint64, text func(uint64) string) string {
 }
 
 // policyFields are the columns in which some row has a value.
-func policyFields(rows []grant.Grant) (names []string) {
+func policyFields(rows []appcalls.Grant) (names []string) {
 	for _, c := range policyColumns() {
-		if slices.ContainsFunc(rows, func(g grant.Grant) bool { return c.Cell(g) != "" }) {
+		if slices.ContainsFunc(rows, func(g appcalls.Grant) bool { return c.Cell(g) != "" }) {
 			names = append(names, c.Name)
 		}
 	}

@@ -2,8 +2,8 @@ package ingresscmd
 
 import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/registry/calls/declare"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ingress/declare"
 )
 
 // stateResult is the ingress after enable.

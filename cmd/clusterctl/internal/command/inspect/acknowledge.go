@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -64,10 +64,10 @@ func acknowledge(ctx context.Context, p *cli.Program, client *api.Client, names 
 		return err
 	}
 	for _, t := range chosen {
-		a := problems.Acknowledgement{
+		a := monitorcalls.Acknowledgement{
 			Code: string(t.Code), Subject: t.Subject, About: t.About, Machine: t.Machine, Bad: t.Bad,
 		}
-		if err := rpc.Send(ctx, client, rpc.At(problems.AcknowledgeCall, string(t.ID)), a); err != nil {
+		if err := rpc.Send(ctx, client, rpc.At(monitorcalls.AcknowledgeCall, string(t.ID)), a); err != nil {
 			return err
 		}
 		p.Report.Changed(cli.Change{Kind: "problem", Name: string(t.ID), Action: "acknowledge"})
@@ -87,7 +87,7 @@ func unacknowledge(ctx context.Context, p *cli.Program, client *api.Client, name
 		return err
 	}
 	for _, t := range chosen {
-		if err := rpc.Send(ctx, client, rpc.At(problems.TakeBackCall, string(t.ID)), api.None{}); err != nil {
+		if err := rpc.Send(ctx, client, rpc.At(monitorcalls.UnacknowledgeCall, string(t.ID)), api.None{}); err != nil {
 			return err
 		}
 		p.Report.Changed(cli.Change{Kind: "problem", Name: string(t.ID), Action: "unacknowledge"})

@@ -15,10 +15,10 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/machinecmd"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/calls/receiver"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/verification"
 	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/registry/volume/verification"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
@@ -117,7 +117,7 @@ func printFirst(p *cli.Program, groups []attention.Group) {
 }
 
 func printMutes(ctx context.Context, p *cli.Program, client *api.Client) {
-	list, _ := rpc.Do(ctx, client, receiver.ListCall, api.None{}) // its failure is among the problems
+	list, _ := rpc.Do(ctx, client, monitorcalls.ListReceiversCall, api.None{}) // its failure is among the problems
 	for _, r := range list.Receivers {
 		if !r.MutedUntil.IsZero() {
 			fmt.Fprintf(p.Stdout, "      Muted: %s until %s\n", r.Name, output.LocalTime(r.MutedUntil, time.DateTime))

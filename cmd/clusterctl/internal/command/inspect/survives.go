@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
@@ -18,7 +18,7 @@ const survivalWait = 3 * time.Second
 type survives struct {
 	AnyOneMachine bool   `json:"anyOneMachine"`
 	Text          string `json:"text"`
-	survival.Report
+	machinecalls.SurvivalReport
 }
 
 // askSurvives never fails: its text says why there is no answer.
@@ -31,7 +31,7 @@ func askSurvives(ctx context.Context, client *api.Client, machines api.Machines,
 		ctx, cancel = context.WithTimeout(ctx, survivalWait)
 		defer cancel()
 	}
-	report, err := rpc.Do(ctx, client, survival.Call, survival.Request{Full: full})
+	report, err := rpc.Do(ctx, client, machinecalls.SurvivalCall, machinecalls.SurvivalRequest{Full: full})
 	if err != nil {
 		return survives{Text: "not known: " + strings.Map(phrase.Printable, err.Error())}
 	}

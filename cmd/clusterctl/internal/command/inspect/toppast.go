@@ -11,8 +11,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/usage"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -45,7 +45,7 @@ func usedBeforeColumns(bool) []output.Column[usedBefore] {
 // printPast is top --since. It does not look the names up, because a destroyed unit has a past too.
 func printPast(cmd *cobra.Command, p *cli.Program, flags *output.TableFlags, globs []string, since, by string) error {
 	period, ok := unit.ParseSpan(strings.TrimPrefix(since, "-"), time.Second) // journal and events take -1h
-	if !ok || period <= 0 || period > usage.Kept {
+	if !ok || period <= 0 || period > monitorcalls.UsageKept {
 		return cli.UsageError("top: --since %s: write a duration of at most 24h, such as 30min or 1h", since)
 	}
 	if by == "tasks" || by == "restarts" {
@@ -58,7 +58,7 @@ func printPast(cmd *cobra.Command, p *cli.Program, flags *output.TableFlags, glo
 	if err != nil {
 		return err
 	}
-	past, err := rpc.Do(cmd.Context(), client, rpc.With(rpc.With(rpc.With(usage.PastCall, "since", period.String()), "samples", "1"), "name", globs...), api.None{})
+	past, err := rpc.Do(cmd.Context(), client, rpc.With(rpc.With(rpc.With(monitorcalls.UsageHistoryCall, "since", period.String()), "samples", "1"), "name", globs...), api.None{})
 	if err != nil {
 		return fmt.Errorf("top: %w", err)
 	}

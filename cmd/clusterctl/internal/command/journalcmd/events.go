@@ -19,7 +19,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/unit/lib/lazy"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -141,7 +141,7 @@ func eventOf(e api.JournalEntry) event {
 		condition: cmp.Or(of("CONDITION"), conditionOf(of("STATE")))}
 	out.source, out.sourceName = string(e.Machine), fields.text("_HOSTNAME")
 	out.Person = of("PERSON")
-	out.gap = fields.text(journals.GapField)
+	out.gap = fields.text(monitorcalls.GapField)
 	message := fields.text("MESSAGE")
 	at := len(message)
 	if first := changeDetails().FindStringIndex(message); first != nil {

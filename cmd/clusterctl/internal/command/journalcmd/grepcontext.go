@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/journals"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 )
 
 // contextLines says how many lines around each match of --grep are printed.
@@ -39,7 +39,7 @@ func (c contextLines) filter(flags *pflag.FlagSet, ask api.JournalRequest) (*con
 	if !flags.Changed("after-context") {
 		c.after = c.both
 	}
-	pattern, err := journals.Pattern(ask.Grep)
+	pattern, err := monitorcalls.JournalPattern(ask.Grep)
 	if err != nil {
 		return nil, cli.UsageError("journal: --grep: %v; with context lines, the syntax is that of RE2", err)
 	}

@@ -15,9 +15,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/enroll"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/worker"
 )
 
 // addedCluster is the [enroll.Cluster] that machines are added to.
@@ -79,7 +78,7 @@ func (c *addedCluster) Connect(
 	ctx context.Context, id string, members []*enroll.Machine, credentials *contexts.Credentials,
 ) (err error) {
 	c.hasCertificate = c.hasCertificate || credentials != nil
-	all := map[registry.MachineID]logins.Login{}
+	all := map[registry.MachineID]machinecalls.Login{}
 	for _, m := range members {
 		login := m.Target.Login(m.Login.Sudo)
 		login.TLS = m.TakesCertificate && c.hasCertificate
@@ -115,9 +114,9 @@ func (c *addedCluster) Connect(
 }
 
 // record tells the cluster how its machines are reached, for other clients.
-func (c *addedCluster) record(ctx context.Context, all map[registry.MachineID]logins.Login) {
+func (c *addedCluster) record(ctx context.Context, all map[registry.MachineID]machinecalls.Login) {
 	for id, login := range all {
-		err := rpc.Send(ctx, c.client, rpc.At(logins.SetCall, string(id)), login)
+		err := rpc.Send(ctx, c.client, rpc.At(machinecalls.SetLoginCall, string(id)), login)
 		if err != nil && ctx.Err() == nil {
 			c.p.Warn(fmt.Sprintf("other clients won't learn the login %s: %v", login.Endpoint(), err))
 		}
@@ -135,7 +134,7 @@ func (c *addedCluster) Machines(ctx context.Context) ([]api.Machine, error) {
 func (c *addedCluster) Token(ctx context.Context, ttl time.Duration, forWorker bool) (string, error) {
 	call := rpc.Of(api.CreateTokenCall)
 	if forWorker {
-		call = worker.TokenCall
+		call = machinecalls.WorkerTokenCall
 	}
 	reply, err := rpc.Do(ctx, c.client, call, api.TokenRequest{TTL: ttl})
 	return reply.Token, err

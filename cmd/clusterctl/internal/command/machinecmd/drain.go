@@ -19,8 +19,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -82,7 +82,7 @@ stays in force until clusterctl machine restore.` + cli.MachineLong,
 // noteTiedInstances warns of the instances, and the members of stores, that can't leave one at a time.
 func noteTiedInstances(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine) {
 	// The drain reports a cluster that doesn't answer.
-	report, _ := rpc.Do(ctx, client, survival.Call, survival.Request{Lose: idsOf(machines)})
+	report, _ := rpc.Do(ctx, client, machinecalls.SurvivalCall, machinecalls.SurvivalRequest{Lose: idsOf(machines)})
 	for _, q := range report.Quorums {
 		p.Warn(q.Warning)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/calls/keepcopy"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -64,7 +64,7 @@ func newRoleChange(p *cli.Program, cmd *cobra.Command, control bool) *cobra.Comm
 		}
 		if keepCopy {
 			choose = func(ctx context.Context, id registry.MachineID) error {
-				return rpc.Send(ctx, client, rpc.At(keepcopy.DemoteCall, string(id)), api.None{})
+				return rpc.Send(ctx, client, rpc.At(machinecalls.DemoteCall, string(id)), api.None{})
 			}
 		}
 		if err := choose(ctx, m.ID); err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit/lib/smallfile"
@@ -86,7 +86,7 @@ func (o *ownFiles) follow(ctx context.Context, client *api.Client) (hasChanged b
 	if err != nil {
 		return false, err
 	}
-	order, err := rpc.Do(ctx, client, rekey.ReportCall, rekey.Report{InForce: ring.Holding()})
+	order, err := rpc.Do(ctx, client, accesscalls.RotationReportCall, accesscalls.RotationReport{InForce: ring.Holding()})
 	if err != nil || order.Wait || order.IsMet(ring.Holding()) {
 		return false, err
 	}
@@ -125,7 +125,7 @@ func (o *ownFiles) fetch(ctx context.Context, client *api.Client, pin string) (s
 	if err != nil {
 		return set, err
 	}
-	return rpc.Do(ctx, client, rekey.FetchCall, rekey.Fetch{Pin: pin, CSR: csr})
+	return rpc.Do(ctx, client, accesscalls.FetchKeysCall, accesscalls.KeyRequest{Pin: pin, CSR: csr})
 }
 
 func (o *ownFiles) write(ctx context.Context, name string, text []byte) error {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/rekey"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -20,7 +20,7 @@ const rotateVerb = "machine rotate-keys"
 // rotateResult is the JSON report of machine rotate-keys.
 type rotateResult struct {
 	cli.Facts
-	rekey.Effects
+	accesscalls.RotationEffects
 }
 
 func newMachineRotateKeys(p *cli.Program) *cobra.Command {
@@ -65,7 +65,7 @@ type rotator struct {
 }
 
 func (r *rotator) rotate(ctx context.Context) error {
-	plan, err := rpc.Do(ctx, r.client, rekey.BeginCall, rekey.Begin{DryRun: true})
+	plan, err := rpc.Do(ctx, r.client, accesscalls.BeginRotationCall, accesscalls.RotationRequest{DryRun: true})
 	if err != nil {
 		return fmt.Errorf("%s: %w", rotateVerb, err)
 	}
@@ -76,7 +76,7 @@ func (r *rotator) rotate(ctx context.Context) error {
 		r.printPlan(plan)
 	}
 	if r.isDry {
-		r.Report.Set(rotateResult{Effects: plan.Effects})
+		r.Report.Set(rotateResult{RotationEffects: plan.Effects})
 		r.Report.Changed(cli.Change{Kind: "keys", Action: "replace"})
 		return nil
 	}
@@ -85,7 +85,7 @@ func (r *rotator) rotate(ctx context.Context) error {
 			return err
 		}
 	}
-	begun, err := rpc.Do(ctx, r.client, rekey.BeginCall, rekey.Begin{})
+	begun, err := rpc.Do(ctx, r.client, accesscalls.BeginRotationCall, accesscalls.RotationRequest{})
 	if err != nil {
 		return fmt.Errorf("%s: %w", rotateVerb, err)
 	}
@@ -97,14 +97,14 @@ func (r *rotator) rotate(ctx context.Context) error {
 	if state.Undone == begun.Rotation {
 		return cli.Failure(api.ExitFailed, "%s: the rotation is undone, and the old keys stay: %s", rotateVerb, state.UndoneWhy)
 	}
-	r.Report.Set(rotateResult{Effects: state.Effects})
+	r.Report.Set(rotateResult{RotationEffects: state.Effects})
 	r.Report.Changed(cli.Change{Kind: "keys", Action: "replace"})
 	r.printOutcome(state.Effects)
 	return nil
 }
 
 func (r *rotator) undo(ctx context.Context) error {
-	begun, err := rpc.Do(ctx, r.client, rekey.UndoCall, api.None{})
+	begun, err := rpc.Do(ctx, r.client, accesscalls.UndoRotationCall, api.None{})
 	if err != nil {
 		return fmt.Errorf("%s: %w", rotateVerb, err)
 	}
@@ -119,7 +119,7 @@ func (r *rotator) undo(ctx context.Context) error {
 	return nil
 }
 
-func (r *rotator) openOwnFiles(begun rekey.Begun) (err error) {
+func (r *rotator) openOwnFiles(begun accesscalls.RotationBegun) (err error) {
 	if begun.RenewsCaller {
 		r.own, err = openOwnFiles(r.Program)
 	}
@@ -130,7 +130,7 @@ func (r *rotator) openOwnFiles(begun rekey.Begun) (err error) {
 const silenceMax = 2 * time.Minute
 
 // await follows a rotation to its end, and keeps the caller's own certificate in step with it.
-func (r *rotator) await(ctx context.Context, begun rekey.Begun) (rekey.State, error) {
+func (r *rotator) await(ctx context.Context, begun accesscalls.RotationBegun) (accesscalls.RotationState, error) {
 	goesOn := "the cluster continues the rotation; clusterctl status shows it until it has ended"
 	if r.own != nil {
 		goesOn = "the rotation may be waiting for this command to replace your certificate; if clusterctl status still shows it, run the command again"
@@ -155,11 +155,11 @@ func (r *rotator) await(ctx context.Context, begun rekey.Begun) (rekey.State, er
 	}
 }
 
-func (r *rotator) look(ctx context.Context) (rekey.State, error) {
+func (r *rotator) look(ctx context.Context) (accesscalls.RotationState, error) {
 	if err := r.followOrder(ctx); err != nil {
-		return rekey.State{}, err
+		return accesscalls.RotationState{}, err
 	}
-	return rpc.Do(ctx, r.client, rekey.StateCall, api.None{})
+	return rpc.Do(ctx, r.client, accesscalls.RotationStateCall, api.None{})
 }
 
 func (r *rotator) followOrder(ctx context.Context) error {
@@ -177,12 +177,12 @@ func (r *rotator) followOrder(ctx context.Context) error {
 // progressPrinter prints each phase once, and whom a phase waits for if that takes long.
 type progressPrinter struct {
 	*cli.Program
-	last     rekey.Progress
+	last     accesscalls.RotationProgress
 	since    time.Time
 	reported string // what was last said to be awaited in this phase
 }
 
-func (p *progressPrinter) print(now rekey.Progress) {
+func (p *progressPrinter) print(now accesscalls.RotationProgress) {
 	const timeout = 20 * time.Second
 	if now.Phase != p.last.Phase {
 		p.Note("%s", now.Phase)
@@ -198,7 +198,7 @@ func (p *progressPrinter) print(now rekey.Progress) {
 	}
 }
 
-func (r *rotator) printPlan(plan rekey.Begun) {
+func (r *rotator) printPlan(plan accesscalls.RotationBegun) {
 	if plan.IsJoined {
 		fmt.Fprintln(r.Stdout, "A rotation is under way.")
 	}
@@ -214,7 +214,7 @@ func (r *rotator) printPlan(plan rekey.Begun) {
 	}
 }
 
-func (r *rotator) printOutcome(left rekey.Effects) {
+func (r *rotator) printOutcome(left accesscalls.RotationEffects) {
 	fmt.Fprintln(r.Stdout, "The cluster's keys are replaced, and the old ones give no access any more.")
 	if r.own != nil {
 		fmt.Fprintf(r.Stdout, "Your new certificate is in %s, and its CA in %s.\n", r.own.cert, r.own.ca)
@@ -228,7 +228,7 @@ func (r *rotator) printOutcome(left rekey.Effects) {
 	fmt.Fprintln(r.Stdout, "Make a new backup of the cluster: an earlier one restores the old keys.")
 }
 
-func (r *rotator) printReadable(e rekey.Effects) {
+func (r *rotator) printReadable(e accesscalls.RotationEffects) {
 	r.printList("The old keys could read these secrets; if a disk may have been read, change their values", e.Secrets)
 	if len(e.Secrets) > 0 {
 		fmt.Fprintln(r.Stdout, "Change a password where it is checked first; for a repository of backups: restic key passwd")
@@ -245,9 +245,9 @@ func (r *rotator) printList(heading string, names []string) {
 
 // noteExposedKeys advises a rotation after a removal, if the cluster's keys have left with a machine.
 func noteExposedKeys(ctx context.Context, p *cli.Program, client *api.Client) {
-	list, _ := rpc.Do(ctx, client, rekey.ProblemsCall, api.None{}) // status says it, too
+	list, _ := rpc.Do(ctx, client, accesscalls.RotationProblemsCall, api.None{}) // status says it, too
 	for _, problem := range list.Problems {
-		if problem.Kind == rekey.KindExposed {
+		if problem.Kind == accesscalls.KindExposed {
 			p.Note("clusterctl: warning: the cluster's keys %s; unless you wipe it, replace them: %s", problem.What, problem.Next)
 		}
 	}

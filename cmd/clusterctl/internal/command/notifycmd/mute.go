@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/receiver"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -48,11 +48,11 @@ func newUnmute(p *cli.Program) *cobra.Command {
 }
 
 func mute(cmd *cobra.Command, p *cli.Program, client *api.Client, args []string, lasts time.Duration) error {
-	request := receiver.Mute{For: lasts}
+	request := monitorcalls.Mute{For: lasts}
 	if len(args) > 0 {
 		request.Name = args[0]
 	}
-	muted, err := rpc.Do(cmd.Context(), client, receiver.MuteCall, request)
+	muted, err := rpc.Do(cmd.Context(), client, monitorcalls.MuteCall, request)
 	if err != nil {
 		return fmt.Errorf("notify %s: %w", cmd.Name(), err)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/receiver"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
@@ -40,7 +40,7 @@ func counted(least, most int) cobra.PositionalArgs {
 			return cli.UsageError("%swrong number of arguments; write clusterctl notify %s", cli.ErrorPrefix(cmd), cmd.Use)
 		}
 		if len(args) > 0 {
-			if err := receiver.CheckName(args[0]); err != nil {
+			if err := monitorcalls.ValidateReceiverName(args[0]); err != nil {
 				return cli.UsageError("%s%v", cli.ErrorPrefix(cmd), err)
 			}
 		}
@@ -77,7 +77,7 @@ minute, so that an outside monitor can tell you when the requests stop.`,
 		if err != nil {
 			return fmt.Errorf("notify add %s: %w", name, err)
 		}
-		added, err := rpc.Do(cmd.Context(), client, rpc.At(receiver.AddCall, name), receiver.Addition{URL: strings.TrimSpace(url), Heartbeat: *heartbeat})
+		added, err := rpc.Do(cmd.Context(), client, rpc.At(monitorcalls.AddReceiverCall, name), monitorcalls.NewReceiver{URL: strings.TrimSpace(url), Heartbeat: *heartbeat})
 		if err != nil {
 			return fmt.Errorf("notify add %s: %w", name, err)
 		}
@@ -102,7 +102,7 @@ func readURL(ctx context.Context, p *cli.Program, arg string) (string, error) {
 		typed, err := p.ReadPassword(ctx, "URL: ")
 		return string(typed), err
 	}
-	text, err := io.ReadAll(io.LimitReader(os.Stdin, 2*receiver.URLBytesMax)) // the server refuses one that is too long
+	text, err := io.ReadAll(io.LimitReader(os.Stdin, 2*monitorcalls.URLBytesMax)) // the server refuses one that is too long
 	return string(text), err
 }
 
@@ -116,11 +116,11 @@ func newTest(p *cli.Program) *cobra.Command {
 	}
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, names []string) error {
 		if len(names) == 0 {
-			list, err := rpc.Do(cmd.Context(), client, receiver.ListCall, api.None{})
+			list, err := rpc.Do(cmd.Context(), client, monitorcalls.ListReceiversCall, api.None{})
 			if err != nil {
 				return fmt.Errorf("notify test: %w", err)
 			}
-			if names = output.Map(list.Receivers, func(r receiver.Receiver) string { return r.Name }); len(names) == 0 {
+			if names = output.Map(list.Receivers, func(r monitorcalls.Receiver) string { return r.Name }); len(names) == 0 {
 				return api.NotFound("notify test: there is no receiver; add one: clusterctl notify add NAME URL")
 			}
 		}
@@ -128,7 +128,7 @@ func newTest(p *cli.Program) *cobra.Command {
 		p.Report.Set(result)
 		var errs []error
 		for _, name := range names {
-			if err := rpc.Send(cmd.Context(), client, rpc.At(receiver.TestCall, name), api.None{}); err != nil {
+			if err := rpc.Send(cmd.Context(), client, rpc.At(monitorcalls.TestReceiverCall, name), api.None{}); err != nil {
 				errs = append(errs, fmt.Errorf("notify test: %w", err))
 			} else {
 				result.Sent = append(result.Sent, name)
@@ -150,7 +150,7 @@ func newRemove(p *cli.Program) *cobra.Command {
 		Args:    counted(1, 1),
 	}
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
-		if err := rpc.Send(cmd.Context(), client, rpc.At(receiver.RemoveCall, args[0]), api.None{}); err != nil {
+		if err := rpc.Send(cmd.Context(), client, rpc.At(monitorcalls.RemoveReceiverCall, args[0]), api.None{}); err != nil {
 			return fmt.Errorf("notify rm: %w", err)
 		}
 		p.Report.Changed(cli.Change{Kind: "receiver", Name: args[0], Action: "remove"})
@@ -160,17 +160,17 @@ func newRemove(p *cli.Program) *cobra.Command {
 	return cmd
 }
 
-func columns(bool) []output.Column[receiver.Receiver] {
-	return []output.Column[receiver.Receiver]{
-		{Name: "name", Cell: func(r receiver.Receiver) string { return r.Name }},
-		{Name: "kind", Cell: func(r receiver.Receiver) string { return r.Kind }},
-		{Name: "sent", Cell: func(r receiver.Receiver) string {
+func columns(bool) []output.Column[monitorcalls.Receiver] {
+	return []output.Column[monitorcalls.Receiver]{
+		{Name: "name", Cell: func(r monitorcalls.Receiver) string { return r.Name }},
+		{Name: "kind", Cell: func(r monitorcalls.Receiver) string { return r.Kind }},
+		{Name: "sent", Cell: func(r monitorcalls.Receiver) string {
 			if r.Sent.IsZero() {
 				return ""
 			}
 			return output.LocalTime(r.Sent, time.DateTime)
 		}},
-		{Name: "state", Cell: func(r receiver.Receiver) string {
+		{Name: "state", Cell: func(r monitorcalls.Receiver) string {
 			switch {
 			case !r.MutedUntil.IsZero():
 				return "muted until " + output.LocalTime(r.MutedUntil, time.DateTime)
@@ -181,7 +181,7 @@ func columns(bool) []output.Column[receiver.Receiver] {
 			}
 			return "failing since " + output.LocalTime(r.FailingSince, time.DateTime) + ": " + r.Failure
 		}},
-		{Name: "who", Cell: func(r receiver.Receiver) string { return r.Who }},
+		{Name: "who", Cell: func(r monitorcalls.Receiver) string { return r.Who }},
 	}
 }
 
@@ -196,7 +196,7 @@ func newList(p *cli.Program) *cobra.Command {
 	}
 	flags := output.AddTableFlags(cmd, columns, "name", "kind", "sent", "state")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		list, err := rpc.Do(cmd.Context(), client, receiver.ListCall, api.None{})
+		list, err := rpc.Do(cmd.Context(), client, monitorcalls.ListReceiversCall, api.None{})
 		if err != nil {
 			return fmt.Errorf("notify list: %w", err)
 		}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/dryrun"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 )
 
 // setResult has each secret that was given, whether it changes or not.
@@ -45,7 +45,7 @@ func reportSecrets(p *cli.Program, set api.SecretsSet) {
 
 // planSecrets is the dry run of secret set.
 func planSecrets(ctx context.Context, p *cli.Program, client *api.Client, values api.SecretValues) error {
-	set, err := rpc.Do(ctx, client, dryrun.SetSecretsCall, values)
+	set, err := rpc.Do(ctx, client, unitcalls.DryRunSetSecretsCall, values)
 	if err != nil {
 		return fmt.Errorf("secret set: %w", err)
 	}

@@ -24,7 +24,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -260,7 +260,7 @@ type application struct {
 	members    []api.Unit             // of the set, before the plan
 	surplus    []deploy.Surplus
 	noPrecheck bool
-	repair     problems.Repair
+	repair     monitorcalls.Repair
 	lifetime   lifetimePlan
 	releaser
 	pulling

@@ -7,15 +7,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
 // externalData returns the volumes and secrets that the files call external. Unit files have no key for secrets.
-func (a *application) externalData() (external setpurge.Declaration) {
+func (a *application) externalData() (external appcalls.Declaration) {
 	var volumes []string
 	if project := a.env.Compose.Project; project != nil {
 		volumes = slices.Clone(project.ExternalVolumes)
@@ -72,7 +72,7 @@ func (a *application) declareData(ctx context.Context) error {
 			declaration = a.externalData()
 		}
 	}
-	err := rpc.Send(ctx, a.client, rpc.At(setpurge.DeclareCall, a.set.Name), declaration)
+	err := rpc.Send(ctx, a.client, rpc.At(appcalls.DeclareCall, a.set.Name), declaration)
 	if err != nil && !a.toleratesUndeclared(err) {
 		return fmt.Errorf("apply: %w; no unit of the set was changed", err)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/declare"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/ingress/declare"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )

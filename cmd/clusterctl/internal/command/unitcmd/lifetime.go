@@ -12,23 +12,23 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/appcmd"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/setpurge"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // lifetimePlan is what an apply does to its set's lifetime.
 type lifetimePlan struct {
-	asked    setpurge.LifetimeChange // by --lifetime
-	change   setpurge.LifetimeChange
+	asked    appcalls.LifetimeChange // by --lifetime
+	change   appcalls.LifetimeChange
 	action   string // for the report; empty: nothing is sent
 	line     string // of the plan
 	differs  bool   // it is more than a renewal
-	external setpurge.Declaration
+	external appcalls.Declaration
 }
 
 // parseLifetime reads --lifetime. as is the value of --as.
-func parseLifetime(cmd *cobra.Command, text, as string) (asked setpurge.LifetimeChange, _ error) {
+func parseLifetime(cmd *cobra.Command, text, as string) (asked appcalls.LifetimeChange, _ error) {
 	if !cmd.Flags().Changed("lifetime") {
 		return asked, nil
 	}
@@ -36,14 +36,14 @@ func parseLifetime(cmd *cobra.Command, text, as string) (asked setpurge.Lifetime
 		return asked, cli.UsageError("apply: --lifetime is only for a separate copy; add --as NAME")
 	}
 	if text == "none" {
-		return setpurge.LifetimeChange{Remove: true}, nil
+		return appcalls.LifetimeChange{Remove: true}, nil
 	}
 	length, isSpan := unit.ParseSpan(text, 0) // a number without a unit is refused
-	if !isSpan || length < setpurge.LifetimeMin || length > setpurge.LifetimeMax {
+	if !isSpan || length < appcalls.LifetimeMin || length > appcalls.LifetimeMax {
 		return asked, cli.UsageError("apply: --lifetime %q is not a time from 1s to %dd; write for example 72h or 7d, or none",
-			text, setpurge.LifetimeDaysMax)
+			text, appcalls.LifetimeDaysMax)
 	}
-	return setpurge.LifetimeChange{Length: length}, nil
+	return appcalls.LifetimeChange{Length: length}, nil
 }
 
 // decide fills in the plan. isCopy says that the files are applied as a separate copy.
@@ -82,10 +82,10 @@ func (l lifetimePlan) print(out io.Writer) {
 		return
 	}
 	for _, name := range l.external.ExternalVolumes {
-		fmt.Fprintf(out, "%-9s volume %s: %s\n", "keep", name, setpurge.WhyExternal)
+		fmt.Fprintf(out, "%-9s volume %s: %s\n", "keep", name, appcalls.WhyExternal)
 	}
 	for _, name := range l.external.ExternalSecrets {
-		fmt.Fprintf(out, "%-9s secret %s: %s\n", "keep", name, setpurge.WhyExternal)
+		fmt.Fprintf(out, "%-9s secret %s: %s\n", "keep", name, appcalls.WhyExternal)
 	}
 }
 
@@ -100,7 +100,7 @@ func (a *application) planLifetime(ctx context.Context) error {
 	if a.lifetime.action == "" && a.set.Purge == nil {
 		return nil
 	}
-	err := rpc.Send(ctx, a.client, rpc.At(setpurge.DryRunLifetimeCall, a.set.Name), a.lifetime.change)
+	err := rpc.Send(ctx, a.client, rpc.At(appcalls.DryRunLifetimeCall, a.set.Name), a.lifetime.change)
 	if err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}
@@ -113,7 +113,7 @@ func (a *application) sendLifetime(ctx context.Context) error {
 		return nil
 	}
 	ctx = api.WithReason(ctx, a.request.Why)
-	if err := rpc.Send(ctx, a.client, rpc.At(setpurge.LifetimeCall, a.set.Name), a.lifetime.change); err != nil {
+	if err := rpc.Send(ctx, a.client, rpc.At(appcalls.LifetimeCall, a.set.Name), a.lifetime.change); err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/calls/problems"
+	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit"
@@ -15,7 +15,7 @@ import (
 
 // planRepair finds the rollbacks whose result the files match. The plan changes nothing there, so
 // the cluster would not learn that the failed version is no longer wanted.
-func (a *application) planRepair(cluster deploy.Cluster) (repair problems.Repair) {
+func (a *application) planRepair(cluster deploy.Cluster) (repair monitorcalls.Repair) {
 	if a.env.Compose.Request.OneOff != nil {
 		return repair
 	}
@@ -59,7 +59,7 @@ func (a *application) recordRepair(ctx context.Context) {
 	if a.repair.Release == "" && len(a.repair.Units) == 0 {
 		return
 	}
-	if err := rpc.Send(api.WithReason(ctx, a.request.Why), a.client, problems.RepairCall, a.repair); err != nil {
+	if err := rpc.Send(api.WithReason(ctx, a.request.Why), a.client, monitorcalls.RepairCall, a.repair); err != nil {
 		a.p.Warn("the earlier rollback stays a problem: " + err.Error())
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/whatif"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -198,12 +198,12 @@ func simulate(ctx context.Context, p *cli.Program, w whatIf) error {
 
 // simulated is the output of simulate as JSON.
 type simulated struct {
-	Loss survival.Loss `json:"loss,omitzero"`
+	Loss machinecalls.Loss `json:"loss,omitzero"`
 	api.Prospect
 }
 
 func (w *whatIf) print(ctx context.Context, p *cli.Program, client *api.Client, machines []api.Machine, s api.Scenario, prospect api.Prospect) (err error) {
-	var loss survival.Loss
+	var loss machinecalls.Loss
 	if len(s.Lose) > 0 {
 		if loss, err = whatif.AskLoss(ctx, client, s.Lose); err != nil {
 			return err

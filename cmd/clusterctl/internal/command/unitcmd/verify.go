@@ -20,7 +20,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/calls/grant"
+	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -341,7 +341,7 @@ func lookUpNeeds(ctx context.Context, client *api.Client) (needs, error) {
 
 // isDeployer is false if the cluster doesn't tell, or if the caller's sets have no grant and no volume.
 func isDeployer(ctx context.Context, client *api.Client) bool {
-	list, err := rpc.Do(ctx, client, grant.ListCall, api.None{})
+	list, err := rpc.Do(ctx, client, appcalls.ListGrantsCall, api.None{})
 	if err != nil || len(list.Grants) == 0 {
 		return false
 	}

@@ -11,15 +11,15 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/sshhost"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // connections are the logins of an upgrade. They stay open, so that nobody is asked for a password halfway.
 type connections struct {
 	*cli.Program
-	known         map[registry.MachineID][]logins.Login
-	given, worked map[registry.MachineID]logins.Login
+	known         map[registry.MachineID][]machinecalls.Login
+	given, worked map[registry.MachineID]machinecalls.Login
 	shells        []*sshhost.Shell
 }
 
@@ -32,12 +32,12 @@ func newConnections(ctx context.Context, p *cli.Program, all []api.Machine, flag
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", verb, err)
 	}
-	return &connections{Program: p, known: known, given: given, worked: map[registry.MachineID]logins.Login{}}, nil
+	return &connections{Program: p, known: known, given: given, worked: map[registry.MachineID]machinecalls.Login{}}, nil
 }
 
 // parseLogins reads the values of --ssh. One for a single machine wins over USER@.
-func parseLogins(all []api.Machine, flags []string) (map[registry.MachineID]logins.Login, error) {
-	given, single := map[registry.MachineID]logins.Login{}, map[registry.MachineID]logins.Login{}
+func parseLogins(all []api.Machine, flags []string) (map[registry.MachineID]machinecalls.Login, error) {
+	given, single := map[registry.MachineID]machinecalls.Login{}, map[registry.MachineID]machinecalls.Login{}
 	for _, flag := range flags {
 		name, target, isSingle := strings.Cut(flag, "=")
 		user, isUser := strings.CutSuffix(flag, "@")
@@ -54,7 +54,7 @@ func parseLogins(all []api.Machine, flags []string) (map[registry.MachineID]logi
 			single[named[0].ID] = parsed.Login(false) // the login finds out whether it needs sudo
 		case isUser:
 			for _, m := range all {
-				given[m.ID] = logins.Login{User: user, Host: m.Address}
+				given[m.ID] = machinecalls.Login{User: user, Host: m.Address}
 			}
 		default:
 			return nil, cli.UsageError("%s: --ssh=%s: write MACHINE=USER@HOST, or USER@ for each machine's address", verb, flag)
@@ -78,7 +78,7 @@ func (c *connections) open(ctx context.Context, chosen []api.Machine) (machines 
 func (c *connections) reach(ctx context.Context, m *machine) error {
 	ways := c.known[m.ID]
 	if given, isGiven := c.given[m.ID]; isGiven {
-		ways = []logins.Login{given}
+		ways = []machinecalls.Login{given}
 	}
 	if len(ways) == 0 {
 		return fmt.Errorf("no ssh login is known for it; add --ssh %s=USER@HOST, or --ssh root@ for all machines", m.name())
@@ -94,7 +94,7 @@ func (c *connections) reach(ctx context.Context, m *machine) error {
 	return first
 }
 
-func (c *connections) inspect(ctx context.Context, m *machine, login logins.Login) error {
+func (c *connections) inspect(ctx context.Context, m *machine, login machinecalls.Login) error {
 	target := sshhost.Target{User: login.User, Host: login.Host, Port: login.Port}
 	m.target = target.String()
 	if err := cmp.Or(ctx.Err(), login.Check()); err != nil { // a machine reports its own address
@@ -125,12 +125,12 @@ func (c *connections) record(ctx context.Context, client *api.Client) error {
 	if len(c.given) == 0 {
 		return nil
 	}
-	list, err := rpc.Do(ctx, client, rpc.With(logins.ListCall, "all", "yes"), api.None{})
+	list, err := rpc.Do(ctx, client, rpc.With(machinecalls.ListLoginsCall, "all", "yes"), api.None{})
 	for _, m := range list.Machines {
 		login, hasWorked := c.worked[m.ID]
 		_, isGiven := c.given[m.ID]
 		if hasWorked && (isGiven || m.Login == "") {
-			err = cmp.Or(err, rpc.Send(ctx, client, rpc.At(logins.SetCall, string(m.ID)), login))
+			err = cmp.Or(err, rpc.Send(ctx, client, rpc.At(machinecalls.SetLoginCall, string(m.ID)), login))
 		}
 	}
 	return err

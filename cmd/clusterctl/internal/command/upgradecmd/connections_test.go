@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/sshhost"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 )
 
 func TestATargetMeansTheSameAsForMachineAdd(t *testing.T) {
@@ -33,15 +33,15 @@ func TestOnlyAGivenLoginThatWorkedReplacesARecordedOne(t *testing.T) {
 			written = append(written, path.Base(path.Dir(r.URL.Path)))
 		}
 		const old = "ssh://old"
-		_ = json.NewEncoder(w).Encode(logins.List{Machines: []logins.Machine{
+		_ = json.NewEncoder(w).Encode(machinecalls.LoginList{Machines: []machinecalls.MachineLogin{
 			{ID: "given", Login: old}, {ID: "mistyped", Login: old}, {ID: "own", Login: old}, {ID: "unrecorded"}, {ID: "unchosen"},
 		}})
 	}))
 	defer client.Close()
-	of := func(ids string) map[registry.MachineID]logins.Login {
-		all := map[registry.MachineID]logins.Login{}
+	of := func(ids string) map[registry.MachineID]machinecalls.Login {
+		all := map[registry.MachineID]machinecalls.Login{}
 		for id := range strings.FieldsSeq(ids) {
-			all[registry.MachineID(id)] = logins.Login{Host: id}
+			all[registry.MachineID(id)] = machinecalls.Login{Host: id}
 		}
 		return all
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
@@ -25,7 +25,7 @@ import (
 type applicationRestore struct {
 	p           *cli.Program
 	client      *api.Client
-	query       volumeop.RestoreQuery
+	query       volumecalls.RestoreQuery
 	wait        await.Flags
 	at          string
 	why         *string
@@ -97,11 +97,11 @@ func backupMoment(verb, text string) (time.Time, error) {
 	return at, nil
 }
 
-func planRestore(ctx context.Context, p *cli.Program, client *api.Client, verb string, query volumeop.RestoreQuery) (volumeop.RestorePlan, error) {
+func planRestore(ctx context.Context, p *cli.Program, client *api.Client, verb string, query volumecalls.RestoreQuery) (volumecalls.RestorePlan, error) {
 	line := p.Live()
 	defer line.Clear()
 	line.Show("Reading the list of backups")
-	plan, err := rpc.Do(ctx, client, volumeop.PlanRestoreCall, query)
+	plan, err := rpc.Do(ctx, client, volumecalls.PlanRestoreCall, query)
 	if err != nil {
 		return plan, fmt.Errorf("%s: %w", verb, err)
 	}
@@ -139,7 +139,7 @@ func (m *applicationRestore) run(ctx context.Context, args []string) error {
 }
 
 // show prints the plan, and returns the applications that can be restored, and why the others can't.
-func (m *applicationRestore) show(plan volumeop.RestorePlan) (possible []volumeop.Application, refused error) {
+func (m *applicationRestore) show(plan volumecalls.RestorePlan) (possible []volumecalls.Application, refused error) {
 	m.p.WarnEach(plan.Notes)
 	for _, a := range plan.Applications {
 		if a.Failure == "" {
@@ -156,7 +156,7 @@ func (m *applicationRestore) show(plan volumeop.RestorePlan) (possible []volumeo
 	return possible, refused
 }
 
-func describeRestore(a volumeop.Application, now time.Time) string {
+func describeRestore(a volumecalls.Application, now time.Time) string {
 	lines := []string{"Restore " + strings.TrimPrefix(a.Name, "--") + ":"}
 	var fates []string
 	for _, b := range a.Backups {
@@ -177,7 +177,7 @@ func describeRestore(a volumeop.Application, now time.Time) string {
 	return strings.Join(append(lines, slices.Compact(fates)...), "\n  ") + "\n"
 }
 
-func describeBackup(b volumeop.Backup) string {
+func describeBackup(b volumecalls.Backup) string {
 	text := fmt.Sprintf("backup %.8s of %s", b.ID, output.LocalTime(b.Time, time.DateTime))
 	if b.Of != b.Volume {
 		return b.Of + "'s " + text
@@ -186,20 +186,20 @@ func describeBackup(b volumeop.Backup) string {
 }
 
 // restore begins all operations before it follows any, so the cluster finishes them without the client.
-func (m *applicationRestore) restore(ctx context.Context, all []volumeop.Application) (failed error) {
+func (m *applicationRestore) restore(ctx context.Context, all []volumecalls.Application) (failed error) {
 	var begun []*watcher
 	for _, a := range all {
 		w := &watcher{p: m.p, client: m.client, verb: "restore " + a.Name, wait: &m.wait, noted: a.Notes}
-		w.report = func(part volumeop.Part) {
+		w.report = func(part volumecalls.Part) {
 			printRestored(m.p, part)
-			wasLost := slices.ContainsFunc(a.Backups, func(b volumeop.Backup) bool { return b.Volume == part.Volumes[0] && b.LostOn != "" })
+			wasLost := slices.ContainsFunc(a.Backups, func(b volumecalls.Backup) bool { return b.Volume == part.Volumes[0] && b.LostOn != "" })
 			if part.Kept != "" && !wasLost {
 				fmt.Fprintf(m.p.Stdout, "The state before is kept; to go back: clusterctl volume restore %s --at %s --stop%s\n",
 					strings.Join(part.Volumes, " "), part.Kept, leaveOutFlag(m.query.LeaveOut))
 			}
 		}
 		how := &api.BackupRestore{Replace: m.mayReplace(a), LeaveOut: m.query.LeaveOut}
-		err := w.begin(ctx, volumeop.Request{Stop: true, Backup: how, Backups: a.Backups, Why: *m.why})
+		err := w.begin(ctx, volumecalls.OperationRequest{Stop: true, Backup: how, Backups: a.Backups, Why: *m.why})
 		if failed = errors.Join(failed, err); err == nil {
 			begun = append(begun, w)
 		}
@@ -208,7 +208,7 @@ func (m *applicationRestore) restore(ctx context.Context, all []volumeop.Applica
 		failed = errors.Join(failed, w.watch(ctx))
 	}
 	isDone := func(w *watcher) bool { return w.now.Launched && w.now.Failure == "" }
-	isForeign := slices.ContainsFunc(all, func(a volumeop.Application) bool { return a.Foreign })
+	isForeign := slices.ContainsFunc(all, func(a volumecalls.Application) bool { return a.Foreign })
 	if slices.ContainsFunc(begun, isDone) && isForeign && !m.isForNewSite {
 		m.p.Note("The backups are from another cluster, or from before clusterd restore. Unless this is a drill, continue them: clusterctl volume backup --all --take-over")
 	}
@@ -223,6 +223,6 @@ func leaveOutFlag(volumes []string) string {
 }
 
 // mayReplace is false if only a report says that the volumes are empty. Their primary then checks that itself.
-func (m *applicationRestore) mayReplace(a volumeop.Application) bool {
-	return !m.isForNewSite || slices.ContainsFunc(a.Backups, func(b volumeop.Backup) bool { return b.LostOn != "" })
+func (m *applicationRestore) mayReplace(a volumecalls.Application) bool {
+	return !m.isForNewSite || slices.ContainsFunc(a.Backups, func(b volumecalls.Backup) bool { return b.LostOn != "" })
 }

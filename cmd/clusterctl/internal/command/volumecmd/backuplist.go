@@ -11,13 +11,13 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
-func backupColumns(full bool) []output.Column[backuplist.Backup] {
-	type backup = backuplist.Backup
+func backupColumns(full bool) []output.Column[backupcalls.Backup] {
+	type backup = backupcalls.Backup
 	return []output.Column[backup]{
 		{Name: "id", Cell: func(b backup) string {
 			if full {
@@ -56,7 +56,7 @@ if a repository can't be read.`,
 	flags := output.AddTableFlags(cmd, backupColumns, "id", "volume", "time", "age", "size")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		volume := cmp.Or(args...)
-		list, err := rpc.Do(cmd.Context(), client, rpc.With(rpc.With(rpc.With(backuplist.Call, "volume", volume), "secret", *secret), "machine", *machine), api.None{})
+		list, err := rpc.Do(cmd.Context(), client, rpc.With(rpc.With(rpc.With(backupcalls.ListCall, "volume", volume), "secret", *secret), "machine", *machine), api.None{})
 		if err != nil {
 			return fmt.Errorf("volume backups: %w", err)
 		}
@@ -65,7 +65,7 @@ if a repository can't be read.`,
 		}
 		for i, b := range list.Backups {
 			if isLatest := i+1 == len(list.Backups) || list.Backups[i+1].Volume != b.Volume; isLatest {
-				p.WarnEach(backuplist.OmissionNotes(b.Volume, b.ID, b.Tags))
+				p.WarnEach(backupcalls.OmissionNotes(b.Volume, b.ID, b.Tags))
 			}
 		}
 		if len(list.Missing) > 0 {

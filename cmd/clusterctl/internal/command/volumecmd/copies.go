@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/whatif"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -263,7 +263,7 @@ func (m *volumeMove) handOver(ctx context.Context, all []api.Volume) error {
 		return m.watchHandOver(ctx, moving)
 	}
 	for _, v := range moving {
-		reportPart(m.p, "move", volumeop.Part{Volumes: v.Replication.Volumes, Machine: v.Called()}, output.MachineName(m.to))
+		reportPart(m.p, "move", volumecalls.Part{Volumes: v.Replication.Volumes, Machine: v.Called()}, output.MachineName(m.to))
 		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s\n", strings.Join(v.Replication.Volumes, ", "), v.Called(), m.to.Called())
 	}
 	return nil
@@ -271,7 +271,7 @@ func (m *volumeMove) handOver(ctx context.Context, all []api.Volume) error {
 
 // watchHandOver waits for the units only after all datasets have moved: a unit may need several.
 func (m *volumeMove) watchHandOver(ctx context.Context, moving []api.Volume) error {
-	w := watcher{p: m.p, client: m.client, verb: "volume move", wait: m.wait, report: func(part volumeop.Part) {
+	w := watcher{p: m.p, client: m.client, verb: "volume move", wait: m.wait, report: func(part volumecalls.Part) {
 		reportPart(m.p, "move", part, output.MachineName(m.to))
 		fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s\n", strings.Join(part.Volumes, ", "), m.to.Called())
 	}}
@@ -297,7 +297,7 @@ func (m *volumeMove) watchHandOver(ctx context.Context, moving []api.Volume) err
 // handOver moves replicated volumes in one operation. For a volume that is on the target already, it
 // calls off the move to another machine.
 func (w *watcher) handOver(ctx context.Context, moving []api.Volume, move api.VolumeMove) error {
-	request := volumeop.Request{Move: &move}
+	request := volumecalls.OperationRequest{Move: &move}
 	for _, v := range moving {
 		if string(v.Machine) != move.Machine {
 			request.Volumes = append(request.Volumes, v.Name)
@@ -307,7 +307,7 @@ func (w *watcher) handOver(ctx context.Context, moving []api.Volume, move api.Vo
 		if err := api.HandOverVolumeCall.At(v.Name).Send(ctx, w.client, stay); err != nil {
 			return fmt.Errorf("%s: %w", w.verb, err)
 		}
-		w.report(volumeop.Part{Volumes: v.Replication.Volumes})
+		w.report(volumecalls.Part{Volumes: v.Replication.Volumes})
 	}
 	if len(request.Volumes) == 0 {
 		return nil

@@ -8,15 +8,15 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
-	"github.com/clusterd/clusterd/registry/calls/dryrun"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 // plan is the dry run of an import or a restore. The cluster drafts the operation, and stores nothing.
-func (w *watcher) plan(ctx context.Context, request volumeop.Request) error {
-	draft, err := rpc.Do(ctx, w.client, dryrun.OperationCall, request)
+func (w *watcher) plan(ctx context.Context, request volumecalls.OperationRequest) error {
+	draft, err := rpc.Do(ctx, w.client, unitcalls.DryRunOperationCall, request)
 	if err != nil {
 		return fmt.Errorf("%s: %w", w.verb, err)
 	}
@@ -47,7 +47,7 @@ func (w *watcher) plan(ctx context.Context, request volumeop.Request) error {
 
 // findBackups completes the backups that a draft leaves to the volume's primary: the latest, or one
 // of which the beginning of its ID is given.
-func (w *watcher) findBackups(ctx context.Context, parts []volumeop.Part) error {
+func (w *watcher) findBackups(ctx context.Context, parts []volumecalls.Part) error {
 	for _, part := range parts {
 		for i := range part.Backups {
 			if err := w.findBackup(ctx, &part.Backups[i]); err != nil {
@@ -58,12 +58,12 @@ func (w *watcher) findBackups(ctx context.Context, parts []volumeop.Part) error 
 	return nil
 }
 
-func (w *watcher) findBackup(ctx context.Context, wanted *volumeop.Backup) error {
-	list, err := rpc.Do(ctx, w.client, rpc.With(backuplist.Call, "volume", wanted.Of), api.None{})
+func (w *watcher) findBackup(ctx context.Context, wanted *volumecalls.Backup) error {
+	list, err := rpc.Do(ctx, w.client, rpc.With(backupcalls.ListCall, "volume", wanted.Of), api.None{})
 	if err != nil {
 		return err
 	}
-	isOther := func(b backuplist.Backup) bool { return !strings.HasPrefix(b.ID, wanted.ID) }
+	isOther := func(b backupcalls.Backup) bool { return !strings.HasPrefix(b.ID, wanted.ID) }
 	matches := slices.DeleteFunc(list.Backups, isOther)
 	switch {
 	case len(matches) == 0 && len(list.Missing) > 0:
@@ -77,11 +77,11 @@ func (w *watcher) findBackup(ctx context.Context, wanted *volumeop.Backup) error
 	wanted.ID = latest.ID
 	wanted.Time = latest.Instant
 	wanted.Bytes = latest.Bytes
-	w.p.WarnEach(backuplist.OmissionNotes(latest.Volume, latest.ID, latest.Tags))
+	w.p.WarnEach(backupcalls.OmissionNotes(latest.Volume, latest.ID, latest.Tags))
 	return nil
 }
 
-func printRestorePlan(p *cli.Program, part volumeop.Part) {
+func printRestorePlan(p *cli.Program, part volumecalls.Part) {
 	reportPart(p, "restore", part, "")
 	if len(part.Backups) == 0 {
 		fmt.Fprintf(p.Stdout, "Would restore volume %s from %s\n", strings.Join(part.Volumes, ", "), part.Source)

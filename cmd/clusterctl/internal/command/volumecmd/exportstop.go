@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -27,7 +27,7 @@ type unitPause struct {
 
 // begin returns once the units have stopped. end must follow, also after an error.
 func (u *unitPause) begin(ctx context.Context, v api.Volume) error {
-	plan, err := rpc.Do(ctx, u.client, rpc.With(rpc.At(volumeop.PlanExportCall, v.Name), "machine", string(v.Machine)), api.None{})
+	plan, err := rpc.Do(ctx, u.client, rpc.With(rpc.At(volumecalls.PlanExportCall, v.Name), "machine", string(v.Machine)), api.None{})
 	if err != nil || len(plan.Stop) == 0 {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 func newVolumeImport(p *cli.Program) *cobra.Command {
@@ -87,10 +87,10 @@ func (m *volumeImport) run(ctx context.Context, archive io.Reader) (err error) {
 	if len(copiesOf(all, m.name)) == 0 {
 		done = "created and imported"
 	}
-	w := watcher{p: m.p, client: m.client, verb: "volume import " + m.name, wait: m.wait, archive: archive, report: func(part volumeop.Part) {
+	w := watcher{p: m.p, client: m.client, verb: "volume import " + m.name, wait: m.wait, archive: archive, report: func(part volumecalls.Part) {
 		reportPart(m.p, "import", part, "")
 		fmt.Fprintf(m.p.Stdout, "Volume %s %s on %s\n", m.name, done, part.Machine)
 	}}
 	w.dryRun = m.dryRun
-	return w.run(ctx, volumeop.Request{Volumes: []string{m.name}, Stop: m.request.Stop, Import: &m.request})
+	return w.run(ctx, volumecalls.OperationRequest{Volumes: []string{m.name}, Stop: m.request.Stop, Import: &m.request})
 }

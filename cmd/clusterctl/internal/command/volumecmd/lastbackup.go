@@ -8,17 +8,17 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/dryrun"
-	"github.com/clusterd/clusterd/registry/calls/lastbackup"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
+	"github.com/clusterd/clusterd/registry/calls/unitcalls"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 // BackUpLast makes one backup of volumes that are about to be deleted, and waits for it.
 func BackUpLast(ctx context.Context, p *cli.Program, client *api.Client, volumes []string) error {
-	request := lastbackup.Request{Attempt: rand.Text(), Volumes: volumes}
-	_, err := awaitBackups(p, func() (api.VolumeBackups, error) { return rpc.Do(ctx, client, lastbackup.Call, request) })
+	request := volumecalls.LastBackupRequest{Attempt: rand.Text(), Volumes: volumes}
+	_, err := awaitBackups(p, func() (api.VolumeBackups, error) { return rpc.Do(ctx, client, volumecalls.LastBackupCall, request) })
 	if err != nil && ctx.Err() == nil {
-		return fmt.Errorf("%w; no volume was deleted; correct that, or add --%s", err, lastbackup.AllowNone)
+		return fmt.Errorf("%w; no volume was deleted; correct that, or add --%s", err, volumecalls.AllowNoBackup)
 	}
 	return err
 }
@@ -64,7 +64,7 @@ func (r *removal) call(call rpc.Call[api.None, api.None]) rpc.Call[api.None, api
 
 // check makes the checks of the removal, and changes nothing.
 func (r *removal) check(ctx context.Context) error {
-	return rpc.Send(ctx, r.client, r.call(dryrun.RemoveVolumeCall), api.None{})
+	return rpc.Send(ctx, r.client, r.call(unitcalls.DryRunRemoveVolumeCall), api.None{})
 }
 
 func (r *removal) run(ctx context.Context) error {
@@ -76,5 +76,5 @@ func (r *removal) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return rpc.Send(ctx, r.client, lastbackup.Waiving(r.call(rpc.Of(api.RemoveVolumeCall)), r.allowNoBackup), api.None{})
+	return rpc.Send(ctx, r.client, volumecalls.WaivingBackup(r.call(rpc.Of(api.RemoveVolumeCall)), r.allowNoBackup), api.None{})
 }

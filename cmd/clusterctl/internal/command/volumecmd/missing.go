@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -22,13 +22,13 @@ func RestoreMissing(ctx context.Context, p *cli.Program, client *api.Client) err
 	if err != nil {
 		return err
 	}
-	var wanted []volumeop.Application
+	var wanted []volumecalls.Application
 	for _, a := range plan.Applications {
 		if a.NeverBackedUp {
 			p.Warn(strings.TrimPrefix(a.Name, "--") + " has never been backed up, so none of its volumes is restored")
 			continue
 		}
-		a.Backups = slices.DeleteFunc(a.Backups, func(b volumeop.Backup) bool { return !isMissing(b) })
+		a.Backups = slices.DeleteFunc(a.Backups, func(b volumecalls.Backup) bool { return !isMissing(b) })
 		if len(a.Backups) > 0 || a.Failure != "" {
 			wanted = append(wanted, a)
 		}
@@ -36,7 +36,7 @@ func RestoreMissing(ctx context.Context, p *cli.Program, client *api.Client) err
 	why := "machine add --restore"
 	m := &applicationRestore{p: p, client: client, why: &why, wait: await.Flags{Timeout: defaultTimeout}}
 	m.isForNewSite = true
-	possible, refused := m.show(volumeop.RestorePlan{Applications: wanted})
+	possible, refused := m.show(volumecalls.RestorePlan{Applications: wanted})
 	return errors.Join(m.restore(ctx, possible), refused)
 }
 
@@ -65,7 +65,7 @@ func TakeOverRestored(ctx context.Context, p *cli.Program, client *api.Client) e
 // planAll returns the plan of restore --all, which is empty if no volume has backups.
 func planAll(
 	ctx context.Context, p *cli.Program, client *api.Client,
-) (plan volumeop.RestorePlan, isMissing func(volumeop.Backup) bool, _ error) {
+) (plan volumecalls.RestorePlan, isMissing func(volumecalls.Backup) bool, _ error) {
 	restored, err := awaitOperations(ctx, p, client)
 	if err != nil {
 		return plan, nil, err
@@ -74,15 +74,15 @@ func planAll(
 	if err != nil {
 		return plan, nil, err
 	}
-	isMissing = func(b volumeop.Backup) bool { return b.LostOn != "" || slices.Contains(held, b.Volume) }
-	plan, err = planRestore(ctx, p, client, "restore", volumeop.RestoreQuery{All: true, MayBeEmpty: true})
+	isMissing = func(b volumecalls.Backup) bool { return b.LostOn != "" || slices.Contains(held, b.Volume) }
+	plan, err = planRestore(ctx, p, client, "restore", volumecalls.RestoreQuery{All: true, MayBeEmpty: true})
 	return plan, isMissing, err
 }
 
 // awaitOperations waits for the restores that an interrupted command has begun, and returns the volumes
 // of all that have succeeded. One that fails leaves its volumes missing, and so is repeated.
 func awaitOperations(ctx context.Context, p *cli.Program, client *api.Client) (restored []string, _ error) {
-	list, err := rpc.Do(ctx, client, volumeop.ListCall, api.None{})
+	list, err := rpc.Do(ctx, client, volumecalls.ListOperationsCall, api.None{})
 	if err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
 	}
@@ -90,12 +90,12 @@ func awaitOperations(ctx context.Context, p *cli.Program, client *api.Client) (r
 		w := watcher{p: p, client: client, verb: "restore", now: o}
 		if !o.Ended() {
 			p.Note("Waiting for the %s", o.Title)
-			if err := w.until(ctx, volumeop.Operation.Ended); err != nil {
+			if err := w.until(ctx, volumecalls.Operation.Ended); err != nil {
 				return nil, err
 			}
 		}
 		for _, part := range w.now.Parts {
-			if w.now.Phase == volumeop.Done && len(part.Backups) > 0 {
+			if w.now.Phase == volumecalls.PhaseDone && len(part.Backups) > 0 {
 				restored = append(restored, part.Volumes...)
 			}
 		}

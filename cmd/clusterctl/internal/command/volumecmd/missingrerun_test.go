@@ -5,37 +5,39 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 // A repeated machine add --restore must not undo the writes since the first one has restored a volume.
 func TestRestoreMissingNeverReplacesDataThatIsBack(t *testing.T) {
-	backups := []volumeop.Backup{{Volume: "rows", Of: "rows"}}
-	parts := []volumeop.Part{{Volumes: []string{"rows"}, Backups: backups}}
-	done := volumeop.Operation{ID: "op-1", Phase: volumeop.Done, Launched: true, Parts: parts}
-	running := volumeop.Operation{ID: "op-1", Phase: volumeop.Act, Parts: parts}
+	backups := []volumecalls.Backup{{Volume: "rows", Of: "rows"}}
+	parts := []volumecalls.Part{{Volumes: []string{"rows"}, Backups: backups}}
+	done := volumecalls.Operation{ID: "op-1", Phase: volumecalls.PhaseDone, Launched: true, Parts: parts}
+	running := volumecalls.Operation{ID: "op-1", Phase: volumecalls.PhaseAct, Parts: parts}
 	for _, tt := range []struct {
 		name       string
-		operations []volumeop.Operation
+		operations []volumecalls.Operation
 		want       string
 	}{
-		{"the restore is still running", []volumeop.Operation{running}, "nothing"},
-		{"it has just ended", []volumeop.Operation{done}, "nothing"},
+		{"the restore is still running", []volumecalls.Operation{running}, "nothing"},
+		{"it has just ended", []volumecalls.Operation{done}, "nothing"},
 		{"only the report says that the volume is empty", nil, "a restore of an empty volume"},
 	} {
 		c := newControl(t)
-		answer(c, volumeop.ListCall, func(string, api.None) volumeop.List { return volumeop.List{Operations: tt.operations} })
-		answer(c, volumeop.GetCall, func(string, api.None) volumeop.Operation { return done })
+		answer(c, volumecalls.ListOperationsCall, func(string, api.None) volumecalls.OperationList {
+			return volumecalls.OperationList{Operations: tt.operations}
+		})
+		answer(c, volumecalls.GetOperationCall, func(string, api.None) volumecalls.Operation { return done })
 		staleReports := 2
 		answer(c, rpc.Of(api.DataProblemsCall), func(string, api.None) api.DataProblems {
 			staleReports--
 			return api.DataProblems{Backups: []api.BackupStatus{{Volume: "rows", Held: staleReports >= 0}}}
 		})
-		answer(c, volumeop.PlanRestoreCall, func(string, volumeop.RestoreQuery) volumeop.RestorePlan {
-			return volumeop.RestorePlan{Applications: []volumeop.Application{{Name: "--set shop", Backups: backups}}}
+		answer(c, volumecalls.PlanRestoreCall, func(string, volumecalls.RestoreQuery) volumecalls.RestorePlan {
+			return volumecalls.RestorePlan{Applications: []volumecalls.Application{{Name: "--set shop", Backups: backups}}}
 		})
 		begun := "nothing"
-		answer(c, volumeop.BeginCall, func(_ string, in volumeop.Request) volumeop.Operation {
+		answer(c, volumecalls.BeginOperationCall, func(_ string, in volumecalls.OperationRequest) volumecalls.Operation {
 			begun = "a restore of an empty volume"
 			if in.Backup.Replace {
 				begun = "a restore that replaces data"

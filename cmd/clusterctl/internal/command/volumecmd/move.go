@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
@@ -80,7 +80,7 @@ func (m *volumeMove) run(ctx context.Context, names []string, machine string) er
 	if m.dryRun {
 		return m.printPlan(ctx)
 	}
-	w := watcher{p: m.p, client: m.client, verb: verb, wait: m.wait, report: func(part volumeop.Part) {
+	w := watcher{p: m.p, client: m.client, verb: verb, wait: m.wait, report: func(part volumecalls.Part) {
 		kept := ""
 		if m.request.Keep {
 			kept = "; the old copy stays on " + part.Machine
@@ -88,12 +88,12 @@ func (m *volumeMove) run(ctx context.Context, names []string, machine string) er
 		reportPart(m.p, "move", part, output.MachineName(m.to))
 		fmt.Fprintf(m.p.Stdout, "Volume %s moved to %s, %s copied%s\n", part.Volumes[0], m.to.Called(), phrase.Size(uint64(part.Bytes)), kept)
 	}}
-	return w.run(ctx, volumeop.Request{Volumes: names, Stop: m.request.Stop, Move: &m.request.VolumeMove})
+	return w.run(ctx, volumecalls.OperationRequest{Volumes: names, Stop: m.request.Stop, Move: &m.request.VolumeMove})
 }
 
 func (m *volumeMove) printPlan(ctx context.Context) error {
 	// The cluster makes no plan for a busy volume.
-	list, _ := rpc.Do(ctx, m.client, volumeop.ListCall, api.None{}) // without the list, the plan's error is the answer
+	list, _ := rpc.Do(ctx, m.client, volumecalls.ListOperationsCall, api.None{}) // without the list, the plan's error is the answer
 	for _, o := range list.Operations {
 		if o.Fulfils(m.names, m.request.VolumeMove) {
 			m.p.Report.Set(operationResult{Operation: o.ID})
@@ -113,7 +113,7 @@ func (m *volumeMove) printPlan(ctx context.Context) error {
 		fmt.Fprintf(m.p.Stdout, "Would stop %s\n", name)
 	}
 	for _, v := range plan.Volumes {
-		part := volumeop.Part{Volumes: []string{v.Name}, Machine: v.Called(), Bytes: int64(v.Bytes)}
+		part := volumecalls.Part{Volumes: []string{v.Name}, Machine: v.Called(), Bytes: int64(v.Bytes)}
 		reportPart(m.p, "move", part, output.MachineName(m.to))
 		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s, %s\n", v.Name, v.Called(), m.to.Called(), phrase.Size(v.Bytes))
 	}

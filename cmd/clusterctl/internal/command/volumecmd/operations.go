@@ -14,20 +14,20 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
-func operationColumns(bool) []output.Column[volumeop.Operation] {
-	return []output.Column[volumeop.Operation]{
-		{Name: "id", Cell: func(o volumeop.Operation) string { return o.ID }},
-		{Name: "begun", Cell: func(o volumeop.Operation) string { return output.LocalTime(o.Begun, time.DateTime) }},
-		{Name: "who", Cell: func(o volumeop.Operation) string { return o.Who }},
-		{Name: "operation", Cell: func(o volumeop.Operation) string { return o.Title }},
-		{Name: "phase", Cell: func(o volumeop.Operation) string { return o.Phase }},
-		{Name: "detail", Cell: func(o volumeop.Operation) string {
+func operationColumns(bool) []output.Column[volumecalls.Operation] {
+	return []output.Column[volumecalls.Operation]{
+		{Name: "id", Cell: func(o volumecalls.Operation) string { return o.ID }},
+		{Name: "begun", Cell: func(o volumecalls.Operation) string { return output.LocalTime(o.Begun, time.DateTime) }},
+		{Name: "who", Cell: func(o volumecalls.Operation) string { return o.Who }},
+		{Name: "operation", Cell: func(o volumecalls.Operation) string { return o.Title }},
+		{Name: "phase", Cell: func(o volumecalls.Operation) string { return o.Phase }},
+		{Name: "detail", Cell: func(o volumecalls.Operation) string {
 			details := append([]string{o.Failure, o.Waits}, o.Notes...)
 			for _, part := range o.Parts {
-				if o.Phase == volumeop.Act && !part.Done && part.Bytes > 0 {
+				if o.Phase == volumecalls.PhaseAct && !part.Done && part.Bytes > 0 {
 					details = append(details, describeProgress(part))
 				}
 			}
@@ -47,7 +47,7 @@ have ended. The phases are prepare, stop, act and start. After a failure, undo c
 	}
 	flags := output.AddTableFlags(cmd, operationColumns, "begun", "who", "operation", "phase", "detail")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
-		list, err := rpc.Do(cmd.Context(), client, volumeop.ListCall, api.None{})
+		list, err := rpc.Do(cmd.Context(), client, volumecalls.ListOperationsCall, api.None{})
 		if err != nil {
 			return fmt.Errorf("volume operations: %w", err)
 		}
@@ -67,7 +67,7 @@ func newVolumeCancel(p *cli.Program) *cobra.Command {
 		Example: "  clusterctl volume cancel pgdata",
 		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
 	}
-	var in volumeop.Cancellation
+	var in volumecalls.Cancellation
 	cmd.Flags().BoolVar(&in.Force, "force", false, "if it is being undone already: give that up, and start the units on the data as it is")
 	wait := await.AddFlags(cmd)
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
@@ -77,24 +77,24 @@ func newVolumeCancel(p *cli.Program) *cobra.Command {
 	return cmd
 }
 
-func (w *watcher) cancel(ctx context.Context, volume string, in volumeop.Cancellation) error {
+func (w *watcher) cancel(ctx context.Context, volume string, in volumecalls.Cancellation) error {
 	if w.wait.Timeout > 0 {
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, w.wait.Timeout)
 		defer stop()
 	}
-	list, err := rpc.Do(ctx, w.client, volumeop.ListCall, api.None{})
+	list, err := rpc.Do(ctx, w.client, volumecalls.ListOperationsCall, api.None{})
 	if err != nil {
 		return fmt.Errorf("%s: %w", w.verb, err)
 	}
-	i := slices.IndexFunc(list.Operations, func(o volumeop.Operation) bool {
-		return !o.Ended() && slices.ContainsFunc(o.Parts, func(part volumeop.Part) bool { return slices.Contains(part.Volumes, volume) })
+	i := slices.IndexFunc(list.Operations, func(o volumecalls.Operation) bool {
+		return !o.Ended() && slices.ContainsFunc(o.Parts, func(part volumecalls.Part) bool { return slices.Contains(part.Volumes, volume) })
 	})
 	if i < 0 {
 		return cli.Failure(api.ExitUnknown, "%s: no operation on %s is under way; see clusterctl volume operations", w.verb, volume)
 	}
 	w.now = list.Operations[i]
-	if err := rpc.Send(ctx, w.client, rpc.At(volumeop.CancelCall, w.now.ID), in); err != nil {
+	if err := rpc.Send(ctx, w.client, rpc.At(volumecalls.CancelOperationCall, w.now.ID), in); err != nil {
 		return fmt.Errorf("%s: %w", w.verb, err)
 	}
 	w.p.Report.Set(operationResult{Operation: w.now.ID})

@@ -13,8 +13,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/journalcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/backuplist"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/backupcalls"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/volume/history"
 )
 
@@ -47,14 +47,14 @@ clusterctl restore.`,
 	addLeaveOut(cmd, &m.request.LeaveOut)
 	dry := cli.AddDryRun(cmd)
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) (err error) {
-		w := watcher{p: p, client: client, verb: "volume restore", wait: m.wait, report: func(part volumeop.Part) { printRestored(p, part) }}
+		w := watcher{p: p, client: client, verb: "volume restore", wait: m.wait, report: func(part volumecalls.Part) { printRestored(p, part) }}
 		w.dryRun = *dry
 		switch {
 		case backup.ID != "" && *at != "":
 			return cli.UsageError("volume restore: give --at or --backup-id, not both")
 		case *fromBackup:
 			backup.LeaveOut = m.request.LeaveOut
-			return w.restoreFromBackups(cmd.Context(), volumeop.Request{Volumes: args, Stop: m.request.Stop, Backup: &backup}, *at)
+			return w.restoreFromBackups(cmd.Context(), volumecalls.OperationRequest{Volumes: args, Stop: m.request.Stop, Backup: &backup}, *at)
 		case backup.ID != "" || backup.Replace:
 			return cli.UsageError("volume restore: --backup-id and --replace are for backups; add --from-backup")
 		}
@@ -62,7 +62,7 @@ clusterctl restore.`,
 		if m.request.Snapshot, err = m.snapshotAt(cmd.Context(), *at); err != nil {
 			return err
 		}
-		return w.run(cmd.Context(), volumeop.Request{Stop: m.request.Stop, Restores: []api.VolumeRestore{m.request}})
+		return w.run(cmd.Context(), volumecalls.OperationRequest{Stop: m.request.Stop, Restores: []api.VolumeRestore{m.request}})
 	})
 	return cmd
 }
@@ -103,21 +103,21 @@ func (m *volumeRestore) snapshotAt(ctx context.Context, text string) (string, er
 }
 
 // restoreFromBackups leaves the choice of a single volume's backup to its primary.
-func (w *watcher) restoreFromBackups(ctx context.Context, r volumeop.Request, atText string) error {
+func (w *watcher) restoreFromBackups(ctx context.Context, r volumecalls.OperationRequest, atText string) error {
 	at, err := backupMoment(w.verb, atText)
 	if err != nil {
 		return err
 	}
 	if r.Backup.ID != "" || len(r.Volumes) == 1 && at.IsZero() {
-		w.report = func(part volumeop.Part) { // there is no plan that could warn
+		w.report = func(part volumecalls.Part) { // there is no plan that could warn
 			printRestored(w.p, part)
 			for _, b := range part.Backups {
-				w.p.WarnEach(backuplist.OmissionNotes(b.Of, b.ID, b.Tags))
+				w.p.WarnEach(backupcalls.OmissionNotes(b.Of, b.ID, b.Tags))
 			}
 		}
 		return w.run(ctx, r)
 	}
-	query := volumeop.RestoreQuery{Volumes: r.Volumes, At: at, LeaveOut: r.Backup.LeaveOut}
+	query := volumecalls.RestoreQuery{Volumes: r.Volumes, At: at, LeaveOut: r.Backup.LeaveOut}
 	plan, err := planRestore(ctx, w.p, w.client, w.verb, query)
 	if err != nil {
 		return err
@@ -132,7 +132,7 @@ func (w *watcher) restoreFromBackups(ctx context.Context, r volumeop.Request, at
 	return w.run(ctx, r)
 }
 
-func printRestored(p *cli.Program, part volumeop.Part) {
+func printRestored(p *cli.Program, part volumecalls.Part) {
 	reportPart(p, "restore", part, "")
 	if len(part.Backups) == 0 {
 		fmt.Fprintf(p.Stdout, "Volume %s restored from %s\nThe state before is kept as %s\n", strings.Join(part.Volumes, ", "), part.Source, part.Kept)

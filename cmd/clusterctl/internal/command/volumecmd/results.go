@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status/attention"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -16,11 +16,11 @@ import (
 // partDetails is what an operation does to a volume.
 type partDetails struct {
 	cli.Facts
-	From     string           `json:"from,omitempty"`     // the host name of the machine that a moved volume leaves
-	Snapshot string           `json:"snapshot,omitempty"` // from which it is restored
-	Backup   *volumeop.Backup `json:"backup,omitempty"`
-	Kept     string           `json:"kept,omitempty"` // the snapshot of the state before
-	Bytes    int64            `json:"bytes,omitempty"`
+	From     string              `json:"from,omitempty"`     // the host name of the machine that a moved volume leaves
+	Snapshot string              `json:"snapshot,omitempty"` // from which it is restored
+	Backup   *volumecalls.Backup `json:"backup,omitempty"`
+	Kept     string              `json:"kept,omitempty"` // the snapshot of the state before
+	Bytes    int64               `json:"bytes,omitempty"`
 }
 
 // operationResult names the operation that the command has begun or canceled.
@@ -31,7 +31,7 @@ type operationResult struct {
 
 type restorePlanResult struct {
 	cli.Facts
-	Applications []volumeop.Application `json:"applications"`
+	Applications []volumecalls.Application `json:"applications"`
 }
 
 type backupDetails struct {
@@ -68,13 +68,13 @@ type problemsResult struct {
 }
 
 // reportPart adds a change for each volume of an operation's part. to is the target of a move.
-func reportPart(p *cli.Program, action string, part volumeop.Part, to string) {
+func reportPart(p *cli.Program, action string, part volumecalls.Part, to string) {
 	for _, volume := range part.Volumes {
 		details := partDetails{Snapshot: part.Source, Kept: part.Kept, Bytes: part.Bytes}
 		if to != "" {
 			details.From = part.Machine
 		}
-		if i := slices.IndexFunc(part.Backups, func(b volumeop.Backup) bool { return b.Volume == volume }); i >= 0 {
+		if i := slices.IndexFunc(part.Backups, func(b volumecalls.Backup) bool { return b.Volume == volume }); i >= 0 {
 			details.Snapshot = ""
 			details.Backup = &part.Backups[i]
 		}
@@ -91,10 +91,10 @@ func reportStops(p *cli.Program, units []unit.Name) {
 }
 
 // reportRestores adds the changes of a plan for whole applications.
-func reportRestores(p *cli.Program, applications []volumeop.Application) {
+func reportRestores(p *cli.Program, applications []volumecalls.Application) {
 	for _, a := range applications {
-		volumes := output.Map(a.Backups, func(b volumeop.Backup) string { return b.Volume })
-		reportPart(p, "restore", volumeop.Part{Volumes: volumes, Backups: a.Backups}, "")
+		volumes := output.Map(a.Backups, func(b volumecalls.Backup) string { return b.Volume })
+		reportPart(p, "restore", volumecalls.Part{Volumes: volumes, Backups: a.Backups}, "")
 		reportStops(p, a.Stops)
 	}
 }

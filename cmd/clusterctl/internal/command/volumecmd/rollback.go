@@ -14,7 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/appcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/unitcmd"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/volume/history"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -45,7 +45,7 @@ func rollBackData(ctx context.Context, m dataRollback) error {
 	}
 	if m.DryRun {
 		for _, restore := range m.restores {
-			reportPart(m.Program, "restore", volumeop.Part{Volumes: restore.Volumes, Source: restore.Snapshot}, "")
+			reportPart(m.Program, "restore", volumecalls.Part{Volumes: restore.Volumes, Source: restore.Snapshot}, "")
 		}
 		return cli.ExitStatus(api.ExitChanges)
 	}
@@ -55,12 +55,12 @@ func rollBackData(ctx context.Context, m dataRollback) error {
 			return err
 		}
 	}
-	request := volumeop.Request{Stop: true, Timeout: defaultTimeout, Restores: m.restores, Set: m.Set, Why: m.Why}
+	request := volumecalls.OperationRequest{Stop: true, Timeout: defaultTimeout, Restores: m.restores, Set: m.Set, Why: m.Why}
 	if m.Release != nil {
 		request.BackTo = m.To
 	}
 	w := watcher{p: m.Program, client: m.Client, verb: "rollback", wait: m.Wait, release: m.Release,
-		report: func(part volumeop.Part) { printRestored(m.Program, part) }}
+		report: func(part volumecalls.Part) { printRestored(m.Program, part) }}
 	return w.run(ctx, request)
 }
 

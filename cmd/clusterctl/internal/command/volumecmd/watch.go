@@ -20,7 +20,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
@@ -36,16 +36,16 @@ type watcher struct {
 	dryRun bool // run only prints the plan
 
 	archive io.Reader                                 // of an import
-	report  func(volumeop.Part)                       // prints the result for a part
+	report  func(volumecalls.Part)                    // prints the result for a part
 	release func(context.Context, api.Released) error // waits for the release of a rollback
 
-	now      volumeop.Operation
+	now      volumecalls.Operation
 	noted    []string
 	progress progressLog
 }
 
 // run begins an operation, and returns its result.
-func (w *watcher) run(ctx context.Context, request volumeop.Request) error {
+func (w *watcher) run(ctx context.Context, request volumecalls.OperationRequest) error {
 	if w.dryRun {
 		return w.plan(ctx, request)
 	}
@@ -55,9 +55,9 @@ func (w *watcher) run(ctx context.Context, request volumeop.Request) error {
 	return w.watch(ctx)
 }
 
-func (w *watcher) begin(ctx context.Context, request volumeop.Request) (err error) {
+func (w *watcher) begin(ctx context.Context, request volumecalls.OperationRequest) (err error) {
 	request.Timeout = cmp.Or(w.wait.Timeout, request.Timeout)
-	w.now, err = rpc.Do(ctx, w.client, rpc.At(volumeop.BeginCall, registry.OperationIDPrefix+strings.ToLower(rand.Text()[:10])), request)
+	w.now, err = rpc.Do(ctx, w.client, rpc.At(volumecalls.BeginOperationCall, registry.OperationIDPrefix+strings.ToLower(rand.Text()[:10])), request)
 	switch {
 	case err == nil:
 		w.p.Report.Set(operationResult{Operation: w.now.ID})
@@ -84,10 +84,10 @@ func (w *watcher) follow(ctx context.Context) error {
 	if err := w.awaitStop(ctx); err != nil {
 		return err
 	}
-	if w.archive != nil && w.now.Phase == volumeop.Act {
-		unsent = api.SendArchive(ctx, w.client, rpc.Public(rpc.At(volumeop.FeedCall, w.now.ID)), api.None{}, w.archive)
+	if w.archive != nil && w.now.Phase == volumecalls.PhaseAct {
+		unsent = api.SendArchive(ctx, w.client, rpc.Public(rpc.At(volumecalls.FeedCall, w.now.ID)), api.None{}, w.archive)
 	}
-	if err := w.until(ctx, func(o volumeop.Operation) bool { return o.Launched || o.Released != nil }); err != nil {
+	if err := w.until(ctx, func(o volumecalls.Operation) bool { return o.Launched || o.Released != nil }); err != nil {
 		return err
 	}
 	for _, part := range w.now.Parts {
@@ -103,7 +103,7 @@ func (w *watcher) follow(ctx context.Context) error {
 	}
 	err := w.finish(ctx)
 	switch {
-	case w.now.Phase == volumeop.Done && w.now.Waits != "":
+	case w.now.Phase == volumecalls.PhaseDone && w.now.Waits != "":
 		return errors.Join(cli.Failure(api.ExitFailed, "%s: the old copy is still there, and the cluster keeps trying to delete it: %s", w.verb, w.now.Waits), err)
 	case w.now.Failure == "":
 		return errors.Join(released, err)
@@ -120,7 +120,9 @@ func (w *watcher) awaitStop(ctx context.Context) error {
 			fmt.Fprintf(&stopped, "Unit %s stopped on %s\n", name, u.States[0].Called())
 		}
 	}
-	err := w.until(ctx, func(o volumeop.Operation) bool { return o.Phase != volumeop.Prepare && o.Phase != volumeop.Stop })
+	err := w.until(ctx, func(o volumecalls.Operation) bool {
+		return o.Phase != volumecalls.PhasePrepare && o.Phase != volumecalls.PhaseStop
+	})
 	if err == nil && w.now.Failure == "" {
 		reportStops(w.p, w.now.Stops)
 		fmt.Fprint(w.p.Stdout, stopped.String())
@@ -130,7 +132,7 @@ func (w *watcher) awaitStop(ctx context.Context) error {
 
 // finish waits for the units that the operation starts again, and for its end.
 func (w *watcher) finish(ctx context.Context) error {
-	if err := w.until(ctx, func(o volumeop.Operation) bool { return o.Launched }); err != nil {
+	if err := w.until(ctx, func(o volumecalls.Operation) bool { return o.Launched }); err != nil {
 		return err
 	}
 	var goals []deploy.Goal
@@ -140,11 +142,11 @@ func (w *watcher) finish(ctx context.Context) error {
 	if err := w.wait.Wait(ctx, w.p, w.client, "start", goals...); err != nil {
 		return err
 	}
-	return w.until(ctx, volumeop.Operation.Ended)
+	return w.until(ctx, volumecalls.Operation.Ended)
 }
 
 // until shows an operation's progress until it has reached a state, or its end.
-func (w *watcher) until(ctx context.Context, reached func(volumeop.Operation) bool) error {
+func (w *watcher) until(ctx context.Context, reached func(volumecalls.Operation) bool) error {
 	line := w.p.Live()
 	defer line.Clear()
 	err := cli.Reconnecting(ctx, func() (heard bool, err error) {
@@ -154,7 +156,7 @@ func (w *watcher) until(ctx context.Context, reached func(volumeop.Operation) bo
 				return heard, nil
 			}
 			w.showProgress(line)
-			next, err := rpc.Do(ctx, w.client, rpc.With(rpc.At(volumeop.GetCall, w.now.ID), "revision", strconv.FormatInt(w.now.Revision, 10)), api.None{})
+			next, err := rpc.Do(ctx, w.client, rpc.With(rpc.At(volumecalls.GetOperationCall, w.now.ID), "revision", strconv.FormatInt(w.now.Revision, 10)), api.None{})
 			if err != nil {
 				return heard, err
 			}
@@ -182,7 +184,7 @@ func (w *watcher) showProgress(line *output.Live) {
 	}
 }
 
-func describeProgress(part volumeop.Part) string {
+func describeProgress(part volumecalls.Part) string {
 	return fmt.Sprintf("%s: %s of %s", strings.Join(part.Volumes, ", "), phrase.Size(uint64(part.Bytes)), phrase.Size(uint64(max(part.Of, part.Bytes))))
 }
 
@@ -201,7 +203,7 @@ func (w *watcher) note(lasts bool) {
 	switch volume := w.now.Parts[0].Volumes[0]; {
 	case !lasts:
 		return
-	case w.now.Phase == volumeop.Undo:
+	case w.now.Phase == volumecalls.PhaseUndo:
 		w.p.Note("clusterctl: note: waiting to undo it: %s; to leave the data as it is: clusterctl volume cancel %s --force", text, volume)
 	default:
 		w.p.Note("clusterctl: note: waiting: %s; to give up: clusterctl volume cancel %s", text, volume)

@@ -10,23 +10,23 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/volumeop"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 )
 
 func (c *control) watcher() *watcher {
-	return &watcher{p: c.program, client: c.client, verb: "verb", wait: &await.Flags{}, report: func(part volumeop.Part) {
+	return &watcher{p: c.program, client: c.client, verb: "verb", wait: &await.Flags{}, report: func(part volumecalls.Part) {
 		fmt.Fprintln(&c.printed, "result", part.Volumes, part.Kept)
 	}}
 }
 
 func TestWatcherReportsAnOperation(t *testing.T) {
-	type states = []volumeop.Operation
-	done := volumeop.Operation{Phase: volumeop.Done, Launched: true}
-	failed := volumeop.Operation{Phase: volumeop.Failed, Launched: true, Failure: "no room", Exit: api.ExitUnplaced}
-	noted := volumeop.Operation{Phase: volumeop.Act, Notes: []string{"m2 is slow"}}
-	waiting := volumeop.Operation{Phase: volumeop.Act, Waits: "no holder", Revision: 1}
-	undoing := volumeop.Operation{Phase: volumeop.Undo, Waits: "no holder", Failure: "no room", Revision: 1}
-	releasing := volumeop.Operation{Phase: volumeop.Act, Released: &api.Released{}}
+	type states = []volumecalls.Operation
+	done := volumecalls.Operation{Phase: volumecalls.PhaseDone, Launched: true}
+	failed := volumecalls.Operation{Phase: volumecalls.PhaseFailed, Launched: true, Failure: "no room", Exit: api.ExitUnplaced}
+	noted := volumecalls.Operation{Phase: volumecalls.PhaseAct, Notes: []string{"m2 is slow"}}
+	waiting := volumecalls.Operation{Phase: volumecalls.PhaseAct, Waits: "no holder", Revision: 1}
+	undoing := volumecalls.Operation{Phase: volumecalls.PhaseUndo, Waits: "no holder", Failure: "no room", Revision: 1}
+	releasing := volumecalls.Operation{Phase: volumecalls.PhaseAct, Released: &api.Released{}}
 	for _, tt := range []struct {
 		name    string
 		states  states
@@ -41,22 +41,22 @@ func TestWatcherReportsAnOperation(t *testing.T) {
 		{"a short wait is not mentioned", states{waiting, done}, nil, 0, "no holder", 0},
 		{"a long one is, once", states{waiting, waiting, waiting, done}, nil, 0, "volume cancel rows\n", 1},
 		{"only force ends an undo", states{undoing, undoing, failed}, nil, api.ExitUnplaced, "cancel rows --force", 1},
-		{"an old copy stays", states{{Phase: volumeop.Done, Waits: "it is in use"}}, nil, api.ExitFailed, "result", 1},
+		{"an old copy stays", states{{Phase: volumecalls.PhaseDone, Waits: "it is in use"}}, nil, api.ExitFailed, "result", 1},
 		{"the release goes back", states{releasing, failed}, cli.Failure(api.ExitWentBack, "back"), api.ExitWentBack, "result", 1},
 		{"the wait for it times out", states{releasing, noted, done}, cli.Failure(api.ExitTimeout, "late"), api.ExitTimeout, "m2 is slow", 0},
 	} {
-		c, parts := newControl(t), []volumeop.Part{{Volumes: []string{"rows"}}}
-		answer(c, volumeop.BeginCall, func(string, volumeop.Request) volumeop.Operation {
-			return volumeop.Operation{ID: "op-1", Phase: volumeop.Prepare, Parts: parts}
+		c, parts := newControl(t), []volumecalls.Part{{Volumes: []string{"rows"}}}
+		answer(c, volumecalls.BeginOperationCall, func(string, volumecalls.OperationRequest) volumecalls.Operation {
+			return volumecalls.Operation{ID: "op-1", Phase: volumecalls.PhasePrepare, Parts: parts}
 		})
-		answer(c, volumeop.GetCall, func(string, api.None) volumeop.Operation {
+		answer(c, volumecalls.GetOperationCall, func(string, api.None) volumecalls.Operation {
 			next := tt.states[0]
 			next.ID, next.Parts, tt.states = "op-1", parts, tt.states[1:]
 			return next
 		})
 		w := c.watcher()
 		w.release = func(context.Context, api.Released) error { return tt.release }
-		if err := w.run(t.Context(), volumeop.Request{}); api.ExitCode(err) != tt.exit || strings.Count(c.printed.String(), tt.text) != tt.times {
+		if err := w.run(t.Context(), volumecalls.OperationRequest{}); api.ExitCode(err) != tt.exit || strings.Count(c.printed.String(), tt.text) != tt.times {
 			t.Errorf("%s: %v; it prints:\n%s", tt.name, err, &c.printed)
 		}
 	}
@@ -76,9 +76,9 @@ func TestMoveToThePrimaryCallsOffAMove(t *testing.T) {
 			asked = append(asked, volume+" stays on "+in.Machine)
 			return api.None{}
 		})
-		answer(c, volumeop.BeginCall, func(_ string, in volumeop.Request) volumeop.Operation {
+		answer(c, volumecalls.BeginOperationCall, func(_ string, in volumecalls.OperationRequest) volumecalls.Operation {
 			asked = append(asked, fmt.Sprint(in.Volumes, " move to ", in.Move.Machine))
-			return volumeop.Operation{Phase: volumeop.Done, Parts: []volumeop.Part{{Volumes: in.Volumes}}}
+			return volumecalls.Operation{Phase: volumecalls.PhaseDone, Parts: []volumecalls.Part{{Volumes: in.Volumes}}}
 		})
 		err := c.watcher().handOver(t.Context(), moving, api.VolumeMove{Machine: "m1"})
 		if err != nil || fmt.Sprint(asked) != want || strings.Count(c.printed.String(), "result") != len(moving) {

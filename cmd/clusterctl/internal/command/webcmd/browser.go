@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/calls/session"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 )
 
 // loginPages is the pattern of the files that lead a browser to a link.
@@ -55,7 +55,7 @@ func pageDirectory(getenv func(string) string) string {
 func removeOldPages(dir string) {
 	pages, _ := filepath.Glob(filepath.Join(dir, loginPages)) // what is missed has a used or expired link
 	for _, page := range pages {
-		if info, err := os.Lstat(page); err == nil && time.Since(info.ModTime()) > session.LinkMinutes*time.Minute {
+		if info, err := os.Lstat(page); err == nil && time.Since(info.ModTime()) > accesscalls.LoginLinkMinutes*time.Minute {
 			_ = os.Remove(page) // it may be another user's
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/web"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/session"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status/overview"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -54,7 +54,7 @@ Network=%[4]s.network
 Route=%[1]s
 RoutePort=%[5]s
 UpdateSettle=1s
-`, host, session.SocketName, registry.MetadataControl, session.Set, publishedPort)
+`, host, accesscalls.WebSocketName, registry.MetadataControl, accesscalls.WebSet, publishedPort)
 }
 
 // publish applies the page's set, as an operator could by hand.
@@ -76,17 +76,17 @@ func publish(ctx context.Context, p *cli.Program, client *api.Client, name strin
 	} else if !state.Enabled {
 		return api.Conflict("publish the page: the ingress is not enabled; run clusterctl ingress enable")
 	}
-	dir, err := os.MkdirTemp("", session.Set)
+	dir, err := os.MkdirTemp("", accesscalls.WebSet)
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	for file, text := range map[string]string{session.Set + ".network": networkFile, string(session.Unit): serviceFile(host)} {
+	for file, text := range map[string]string{accesscalls.WebSet + ".network": networkFile, string(accesscalls.WebUnit): serviceFile(host)} {
 		if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
 			return err
 		}
 	}
-	if err := runAside(ctx, p, client, run, "apply", "--yes", "--set="+session.Set, dir); err != nil {
+	if err := runAside(ctx, p, client, run, "apply", "--yes", "--set="+accesscalls.WebSet, dir); err != nil {
 		return err
 	}
 	p.Report.Changed(cli.Change{Kind: "web-page", Name: string(host), Action: "publish"})
@@ -95,14 +95,14 @@ func publish(ctx context.Context, p *cli.Program, client *api.Client, name strin
 }
 
 func unpublish(ctx context.Context, p *cli.Program, client *api.Client, run web.Run) error {
-	set, err := client.UnitsOfSet(ctx, session.Set)
+	set, err := client.UnitsOfSet(ctx, accesscalls.WebSet)
 	if err != nil {
 		return err
 	}
 	if len(set.Units) == 0 {
 		return api.NotFound("unpublish the page: it is not published, or not yours to see")
 	}
-	if err := runAside(ctx, p, client, run, "destroy", "--yes", "--set="+session.Set); err != nil {
+	if err := runAside(ctx, p, client, run, "destroy", "--yes", "--set="+accesscalls.WebSet); err != nil {
 		return err
 	}
 	p.Report.Changed(cli.Change{Kind: "web-page", Action: "unpublish"})
@@ -121,7 +121,7 @@ func runAside(ctx context.Context, p *cli.Program, client *api.Client, run web.R
 var errNotPublished = errors.New("the page is not published; see clusterctl help dashboard")
 
 func linkToPublished(ctx context.Context, p *cli.Program, client *api.Client, open bool) error {
-	link, err := rpc.Do(ctx, client, session.LinkCall, api.None{})
+	link, err := rpc.Do(ctx, client, accesscalls.LoginLinkCall, api.None{})
 	switch {
 	case err == nil && link.Host == "":
 		return errNotPublished
@@ -131,6 +131,6 @@ func linkToPublished(ctx context.Context, p *cli.Program, client *api.Client, op
 		return err
 	}
 	showLink(p, web.Link("https://"+link.Host, link.Code), open)
-	p.Note("The link logs in once, within %d minutes. If the page does not answer: clusterctl web --local", session.LinkMinutes)
+	p.Note("The link logs in once, within %d minutes. If the page does not answer: clusterctl web --local", accesscalls.LoginLinkMinutes)
 	return nil
 }

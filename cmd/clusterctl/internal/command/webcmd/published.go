@@ -6,14 +6,14 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/web"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/session"
 )
 
 // publishedPort is in the unit's own network namespace.
 const publishedPort = "8080"
 
-// servePublished is the program of the page's unit. Its client leads to [session.SocketName].
+// servePublished is the program of the page's unit. Its client leads to [accesscalls.WebSocketName].
 func servePublished(ctx context.Context, client *api.Client, host string, run web.Run) error {
 	listener, err := net.Listen("tcp", ":"+publishedPort)
 	if err != nil {
@@ -26,7 +26,7 @@ func servePublished(ctx context.Context, client *api.Client, host string, run we
 type clusterSessions struct{ client *api.Client }
 
 func (s clusterSessions) Redeem(ctx context.Context, code string) (string, error) {
-	begun, err := rpc.Do(ctx, s.client.WithToken(code), session.BeginCall, api.None{})
+	begun, err := rpc.Do(ctx, s.client.WithToken(code), accesscalls.BeginSessionCall, api.None{})
 	return begun.Token, err
 }
 
@@ -35,5 +35,5 @@ func (s clusterSessions) Client(token string) (*api.Client, error) {
 }
 
 func (s clusterSessions) End(ctx context.Context, token string) error {
-	return rpc.Send(ctx, s.client.WithToken(token), session.EndCall, api.None{})
+	return rpc.Send(ctx, s.client.WithToken(token), accesscalls.EndSessionCall, api.None{})
 }

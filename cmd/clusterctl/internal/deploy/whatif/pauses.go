@@ -9,8 +9,8 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/survival"
 )
 
 // NotePauses warns of the volumes that take no writes while some machines are gone. If a call
@@ -21,7 +21,7 @@ func NotePauses(ctx context.Context, p *cli.Program, client *api.Client, gone ..
 		return
 	}
 	ids := output.Map(gone, func(m api.Machine) registry.MachineID { return m.ID })
-	report, _ := rpc.Do(ctx, client, survival.Call, survival.Request{Lose: ids, Full: true})
+	report, _ := rpc.Do(ctx, client, machinecalls.SurvivalCall, machinecalls.SurvivalRequest{Lose: ids, Full: true})
 	for _, loss := range report.Losses {
 		for _, pause := range loss.Pauses {
 			p.Note("clusterctl: warning: without %s, writes to volume %s pause: its routes wait for a standby, and no other machine can take a copy; to avoid that, add a machine first",

@@ -10,8 +10,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -24,7 +24,7 @@ type Site struct {
 }
 
 // PrintSites prints what the loss of machines would mean for sites.
-func PrintSites(ctx context.Context, p *cli.Program, client *api.Client, loss survival.Loss, prospect api.Prospect) error {
+func PrintSites(ctx context.Context, p *cli.Program, client *api.Client, loss machinecalls.Loss, prospect api.Prospect) error {
 	if p.IsSaved() {
 		p.Note("clusterctl: note: the effect on sites is shown only for a live cluster")
 		return nil
@@ -37,7 +37,7 @@ func PrintSites(ctx context.Context, p *cli.Program, client *api.Client, loss su
 }
 
 // AskSites returns the routes that would suffer if machines were lost, with the given prospect.
-func AskSites(ctx context.Context, client *api.Client, loss survival.Loss, prospect api.Prospect) ([]Site, error) {
+func AskSites(ctx context.Context, client *api.Client, loss machinecalls.Loss, prospect api.Prospect) ([]Site, error) {
 	list, err := rpc.Do(ctx, client, ingress.ListCall, api.None{})
 	if err != nil || !list.Enabled {
 		return nil, err
@@ -47,7 +47,7 @@ func AskSites(ctx context.Context, client *api.Client, loss survival.Loss, prosp
 }
 
 // Sites judges the routes that are served now.
-func Sites(routes []ingress.RouteState, entry ingress.State, loss survival.Loss, prospect api.Prospect) (sites []Site) {
+func Sites(routes []ingress.RouteState, entry ingress.State, loss machinecalls.Loss, prospect api.Prospect) (sites []Site) {
 	lost := output.Map(loss.Machines, func(m api.MachineName) registry.MachineID { return m.Machine })
 	stops := map[unit.Name]bool{}
 	for _, s := range loss.Stops {
@@ -60,7 +60,7 @@ func Sites(routes []ingress.RouteState, entry ingress.State, loss survival.Loss,
 			return i.Ready && !stops[i.Unit] && !slices.Contains(lost, i.Machine)
 		})
 		moves := slices.ContainsFunc(prospect.Moves, func(m api.Move) bool { return len(m.To) > 0 && slices.Contains(r.Units, m.Unit) })
-		pauses := func(p survival.Pause) bool { return slices.Contains(r.Datasets, p.Dataset) }
+		pauses := func(p machinecalls.LossPause) bool { return slices.Contains(r.Datasets, p.Dataset) }
 		switch {
 		case r.Ready == 0:
 		case noEntry:

@@ -6,7 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/survival"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -42,7 +42,7 @@ func TestSitesWhenMachineAIsLost(t *testing.T) {
 		if c.moves {
 			prospect.Moves = []api.Move{{Unit: "web.service", To: []registry.MachineID{"b"}}}
 		}
-		got := append(Sites([]ingress.RouteState{route}, entry, survival.Loss{Machines: []api.MachineName{{Machine: "a"}}}, prospect), Site{})[0]
+		got := append(Sites([]ingress.RouteState{route}, entry, machinecalls.Loss{Machines: []api.MachineName{{Machine: "a"}}}, prospect), Site{})[0]
 		if got.Dark != c.dark || !strings.Contains(got.Text, c.want) || (got.Text == "") != (c.want == "") {
 			t.Errorf("%+v: got %+v", c, got)
 		}
@@ -57,7 +57,7 @@ func TestSitesWithoutAQuorum(t *testing.T) {
 	var entry ingress.Machine
 	entry.Machine, entry.State = "b", api.StateAlive
 	for stops, dark := range map[unit.Name]bool{"web.service": true, unit.IngressAddress: true, "other.service": false} {
-		loss := survival.Loss{Machines: []api.MachineName{{Machine: "a"}}, Frozen: true, Stops: []survival.Stop{{Unit: stops}}}
+		loss := machinecalls.Loss{Machines: []api.MachineName{{Machine: "a"}}, Frozen: true, Stops: []machinecalls.LossStop{{Unit: stops}}}
 		got := Sites([]ingress.RouteState{route}, ingress.State{Machines: []ingress.Machine{entry}}, loss, api.Prospect{})
 		if append(got, Site{})[0].Dark != dark {
 			t.Errorf("%s stops: got %+v", stops, got)

@@ -8,25 +8,25 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/registry/calls/survival"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // AskLoss asks what would follow if machines were lost together.
-func AskLoss(ctx context.Context, client *api.Client, lost []registry.MachineID) (survival.Loss, error) {
-	report, err := rpc.Do(ctx, client, survival.Call, survival.Request{Lose: lost, Full: true})
+func AskLoss(ctx context.Context, client *api.Client, lost []registry.MachineID) (machinecalls.Loss, error) {
+	report, err := rpc.Do(ctx, client, machinecalls.SurvivalCall, machinecalls.SurvivalRequest{Lose: lost, Full: true})
 	if err != nil {
-		return survival.Loss{}, err
+		return machinecalls.Loss{}, err
 	}
 	if len(report.Losses) != 1 {
-		return survival.Loss{}, fmt.Errorf("the control machine has judged %d losses instead of one", len(report.Losses))
+		return machinecalls.Loss{}, fmt.Errorf("the control machine has judged %d losses instead of one", len(report.Losses))
 	}
 	return report.Losses[0], nil
 }
 
 // PrintStops prints what a loss would stop, and whether the cluster would survive it.
-func PrintStops(w io.Writer, l survival.Loss) {
+func PrintStops(w io.Writer, l machinecalls.Loss) {
 	line := func(text string) { fmt.Fprintln(w, strings.Map(phrase.Printable, text)) }
 	for _, s := range l.Stops {
 		line(fmt.Sprintf("Unit %s would stop on %s: %s", s.Unit, s.Hostname, s.Why))

@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/calls/logins"
+	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 )
 
 // Target is a destination of ssh. Empty fields are left to ssh's configuration.
@@ -20,13 +20,13 @@ func ParseTarget(text string) (Target, error) {
 	if ip, err := netip.ParseAddr(rest[at:]); err == nil && ip.Is6() {
 		rest = rest[:at] + "[" + rest[at:] + "]"
 	}
-	l, err := logins.Parse(rest)
+	l, err := machinecalls.ParseLogin(rest)
 	return Target{User: l.User, Host: l.Host, Port: l.Port}, err
 }
 
 // Login is the target as the client's configuration has it.
-func (t Target) Login(sudo bool) logins.Login {
-	return logins.Login{User: t.User, Host: t.Host, Port: t.Port, Sudo: sudo}
+func (t Target) Login(sudo bool) machinecalls.Login {
+	return machinecalls.Login{User: t.User, Host: t.Host, Port: t.Port, Sudo: sudo}
 }
 
 // URL is the target as an endpoint of the API.

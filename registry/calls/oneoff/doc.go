@@ -1,2 +1,0 @@
-// Package oneoff declares the lease by which a client keeps a one-off unit; see unit/container/oneoff.
-package oneoff
