@@ -16,8 +16,17 @@ type span struct{ first, last int }
 
 func (s span) overlaps(other span) bool { return s.first <= other.last && other.first <= s.last }
 
+// change is how a file differs from the base commit.
+type change struct {
+	oldPath string // empty: the file is new
+	hunks   []hunk
+}
+
+// hunk is some lines of a file, and the lines of the base commit that they replace.
+type hunk struct{ added, removed span }
+
 // changedLines returns the lines of Go below dir that the commit base lacks, by file.
-func changedLines(dir, base string) (map[string][]span, error) {
+func changedLines(dir, base string) (map[string]change, error) {
 	scratch, err := os.MkdirTemp("", "density")
 	if err != nil {
 		return nil, err
@@ -40,7 +49,7 @@ func changedLines(dir, base string) (map[string][]span, error) {
 	if err != nil {
 		return nil, err
 	}
-	return addedLines(patch), nil
+	return readPatch(patch), nil
 }
 
 type workTree struct{ dir, index string }
@@ -49,7 +58,9 @@ func (t workTree) git(args ...string) (string, error) {
 	var stderr strings.Builder
 	cmd := exec.Command("git", args...)
 	cmd.Dir = t.dir
-	cmd.Env = append(cmd.Environ(), "GIT_INDEX_FILE="+t.index)
+	if t.index != "" {
+		cmd.Env = append(cmd.Environ(), "GIT_INDEX_FILE="+t.index)
+	}
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -58,29 +69,48 @@ func (t workTree) git(args ...string) (string, error) {
 	return string(out), nil
 }
 
-var hunkHeader = regexp.MustCompile(`^@@ \S+ \+(\d+)(?:,(\d+))? @@`)
+var hunkHeader = regexp.MustCompile(`^@@ -(\d+)(?:,(\d+))? \+(\d+)(?:,(\d+))? @@`)
 
-// addedLines reads a patch that has no lines of context.
-func addedLines(patch string) map[string][]span {
-	added := map[string][]span{}
-	path := ""
+// readPatch reads a patch that has no lines of context.
+func readPatch(patch string) map[string]change {
+	changes := map[string]change{}
+	var oldPath, path string
 	inHeader := false // in a hunk, "+++ " would be a line of the file
 	for line := range strings.Lines(patch) {
-		switch hunk := hunkHeader.FindStringSubmatch(line); {
+		switch numbers := hunkHeader.FindStringSubmatch(line); {
 		case strings.HasPrefix(line, "diff "):
 			inHeader = true
+		case inHeader && strings.HasPrefix(line, "--- "):
+			oldPath = pathIn(line)
 		case inHeader && strings.HasPrefix(line, "+++ "):
-			path = strings.TrimSpace(line[len("+++ "):])
-			if unquoted, err := strconv.Unquote(path); err == nil {
-				path = unquoted
-			}
-			path = strings.TrimPrefix(path, "b/")
+			path = pathIn(line)
 			inHeader = false
-		case hunk != nil && hunk[2] != "0":
-			first, _ := strconv.Atoi(hunk[1]) // the pattern has matched digits
-			count, _ := strconv.Atoi(cmp.Or(hunk[2], "1"))
-			added[path] = append(added[path], span{first, first + count - 1})
+		case numbers != nil && numbers[4] != "0":
+			h := hunk{added: spanOf(numbers[3], numbers[4]), removed: spanOf(numbers[1], numbers[2])}
+			changes[path] = change{oldPath: oldPath, hunks: append(changes[path].hunks, h)}
 		}
 	}
-	return added
+	return changes
+}
+
+// pathIn returns the path in a header such as "+++ b/main.go"; empty for /dev/null.
+func pathIn(header string) string {
+	path := strings.TrimSpace(header[len("+++ "):])
+	if unquoted, err := strconv.Unquote(path); err == nil {
+		path = unquoted
+	}
+	if path == "/dev/null" {
+		return ""
+	}
+	return path[len("b/"):]
+}
+
+// spanOf reads the digits of a hunk's header. A span of no lines overlaps nothing.
+func spanOf(firstText, countText string) span {
+	first, _ := strconv.Atoi(firstText)
+	count, _ := strconv.Atoi(cmp.Or(countText, "1"))
+	if count == 0 {
+		return span{}
+	}
+	return span{first, first + count - 1}
 }
