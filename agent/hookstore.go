@@ -22,7 +22,9 @@ func newHookStore(records registry.Records) hookStore {
 	return hookStore{records, time.NewTimer(hookLateMax)}
 }
 
-func (s hookStore) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s hookStore) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	at, err := s.Records.Commit(ctx, preconditions, ops)
 	if err != nil && (registry.Unanswered(err) || ctx.Err() != nil) {
 		s.arrived.Reset(hookLateMax)

@@ -13,7 +13,9 @@ import (
 // unanswered is a store whose writes take effect, and whose answers to them are lost.
 type unanswered struct{ registry.Store }
 
-func (s unanswered) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s unanswered) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if _, err := s.Store.Commit(ctx, preconditions, ops); err != nil {
 		return 0, err
 	}

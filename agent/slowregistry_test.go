@@ -25,7 +25,9 @@ type stall struct {
 	until  time.Time
 }
 
-func (s slowStore) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s slowStore) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	stall := s.stall.Load()
 	stalled := stall != nil && len(ops) > 0 && strings.HasPrefix(ops[0].Key, stall.prefix)
 	if stalled && !backoff.Sleep(ctx, time.Until(stall.until)) {

@@ -24,7 +24,8 @@ var textReaders = map[string][]string{
 	},
 	"restic, btrfs, nft, ssh and sudo have one exit code for many causes": {
 		"agent/volume/restic/*.go", "agent/volume/pool/subvolume.go", "agent/network/bridge/saved.go",
-		"registry/api/ssh.go", "cmd/clusterctl/internal/ssh/sshhost/dialer.go", "cmd/clusterctl/internal/ssh/sshmux/tunnel.go",
+		"registry/api/ssh.go", "cmd/clusterctl/internal/ssh/sshhost/dialer.go",
+		"cmd/clusterctl/internal/ssh/sshmux/tunnel.go",
 	},
 	"etcd passes on only the text of a crash, of a log entry, and of the gate's refusal of a watch": {
 		"registry/store/etcd/*.go", "registry/store/membership/fault.go",

@@ -104,7 +104,8 @@ func TestWhileLeadingEndsBeforeTheLeadership(t *testing.T) {
 		mirror := registry.NewCache(w.store, []registry.Range{registry.Everything()}, w.log)
 		e, err := New(Config{Store: w.store, Cache: mirror, Machine: "m1", Log: w.log, WhileLeading: func(ctx context.Context, precondition registry.Precondition) {
 			<-ctx.Done()
-			_, err := w.store.Commit(context.WithoutCancel(ctx), []registry.Precondition{precondition}, []registry.Op{{Key: "events/1"}})
+			_, err := w.store.Commit(context.WithoutCancel(ctx), []registry.Precondition{precondition},
+				[]registry.Op{{Key: "events/1"}})
 			refused <- err
 		}})
 		must(t, err)
@@ -299,7 +300,8 @@ func TestManyUnitsAtOnce(t *testing.T) {
 func (w *world) committer() committer {
 	w.t.Helper()
 	w.put(registry.LeaderKey, &registry.Leader{Machine: "m1"})
-	leader := registry.Precondition{Key: registry.LeaderKey, Modified: w.records(registry.Single(registry.LeaderKey))[0].Modified}
+	leader := registry.Precondition{Key: registry.LeaderKey,
+		Modified: w.records(registry.Single(registry.LeaderKey))[0].Modified}
 	return committer{store: w.store, leader: leader, log: w.log}
 }
 
@@ -378,7 +380,9 @@ type belated struct {
 	late  chan error
 }
 
-func (s *belated) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s *belated) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if !strings.HasPrefix(ops[0].Key, registry.AssignmentsPrefix) {
 		return s.Store.Commit(ctx, preconditions, ops)
 	}

@@ -310,7 +310,9 @@ func backUp(t *testing.T) (w *addressWorld, m1, m2 *registry.HeldNetwork) {
 	w.remove(registry.AssignmentKey("m1", shopUnit))
 	w.say("dies m1\ndies m2\nrestored")
 	m1, m2 = heldOf(s, "m1"), heldOf(s, "m1")
-	m2.Blocks, m2.MachineSubnet, m2.Pools = append(m2.Blocks, "10.48.0.0/20"), "10.48.3.0/24", append(m2.Pools, "10.48.4.0/24")
+	m2.Blocks = append(m2.Blocks, "10.48.0.0/20")
+	m2.MachineSubnet = "10.48.3.0/24"
+	m2.Pools = append(m2.Pools, "10.48.4.0/24")
 	m2.Addresses = map[string]string{"web": "10.48.4.7", "db": "10.48.4.8"}
 	return w, m1, m2
 }
@@ -399,7 +401,8 @@ func TestUnknownMachineGetsNoSliceThatIsInUse(t *testing.T) {
 	w.say("machine m9")
 	w.expect("m9 returns with the slice of m1", "[m1] [web]")
 	w.say("assigned m9 shop-network.service loaded")
-	if s := w.expect("it has a member", "[m1 m9] [web]"); s.MachineSubnets["m1"].String() != m1.MachineSubnet || s.MachineSubnets["m9"] == s.MachineSubnets["m1"] {
+	if s := w.expect("it has a member", "[m1 m9] [web]"); s.MachineSubnets["m1"].String() != m1.MachineSubnet ||
+		s.MachineSubnets["m9"] == s.MachineSubnets["m1"] {
 		t.Errorf("the slices are %v", s.MachineSubnets)
 	}
 }
@@ -453,7 +456,8 @@ func TestMachinesWordGivesNoSlice(t *testing.T) {
 		epoch, free := before.rec.Epoch, heldOf(before, "m1")
 		free.MachineSubnet = strings.Replace(before.rec.Blocks[0], "/21", "/24", 1)
 		free.Pools, free.Addresses = nil, map[string]string{"../x": "1.2.3.4"}
-		invented := &registry.HeldNetwork{Name: "invented.network", Blocks: []string{"10.200.0.0/21"}, MachineSubnet: "10.200.1.0/24"}
+		invented := &registry.HeldNetwork{Name: "invented.network", Blocks: []string{"10.200.0.0/21"},
+			MachineSubnet: "10.200.1.0/24"}
 		w.holds("m2", epoch, free, invented, &registry.HeldNetwork{Name: "a/slices/b.network"}, &registry.HeldNetwork{Name: "bad.network", Blocks: []string{"::/0"}, MachineSubnet: "::/0"})
 		w.say("garbage tunnels/m1")
 		if w.settle() > 0 {
@@ -461,7 +465,8 @@ func TestMachinesWordGivesNoSlice(t *testing.T) {
 		}
 		w.holds("m3", epoch, heldOf(before, "m1"))
 		w.say("assigned m3 shop-network.service loaded")
-		if s := w.expect("m3 names the slice of m1", "[m1 m3] []"); s.MachineSubnets["m1"] != before.MachineSubnets["m1"] || s.MachineSubnets["m3"] == s.MachineSubnets["m1"] {
+		if s := w.expect("m3 names the slice of m1", "[m1 m3] []"); s.MachineSubnets["m1"] != before.MachineSubnets["m1"] ||
+			s.MachineSubnets["m3"] == s.MachineSubnets["m1"] {
 			t.Errorf("%q: the slices are %v", since, s.MachineSubnets)
 		}
 		if w.network("invented.network"); len(w.stored("invented.network").MachineSubnets) > 0 {

@@ -43,7 +43,8 @@ func TestLateUpdateSparesAnInstanceThatServesByThen(t *testing.T) {
 		w.feed(x, start)
 		update := x.decided(start)[0]
 		w.say(`observed m1 web@1.service active g1`)
-		if _, err := w.store.Commit(t.Context(), update.Preconditions, update.Ops); !errors.Is(err, registry.ErrPrecondition) {
+		if _, err := w.store.Commit(t.Context(), update.Preconditions, update.Ops); !errors.Is(err,
+			registry.ErrPrecondition) {
 			t.Errorf("%s: %s: got %v, want a guard that fails", starting, w.tell(update), err)
 		}
 	}

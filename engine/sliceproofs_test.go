@@ -72,9 +72,11 @@ func TestSliceThatTheBackupLacksNeedsAProof(t *testing.T) {
 func TestNetworkThatTheBackupLacksNeedsProofs(t *testing.T) {
 	w := newAddressWorld(t, "machine m1\nmachine m2")
 	w.needProofs(w.x)
-	w.holds("m1", 2, &registry.HeldNetwork{Name: "shop.network", Blocks: []string{"10.48.0.0/21"}, MachineSubnet: "10.48.3.0/24"})
-	w.holds("m2", 2, &registry.HeldNetwork{Name: "shop.network", Blocks: []string{"10.48.0.0/21"}, MachineSubnet: "10.48.3.0/24",
-		Proof: w.x.SubnetKey.Proof("shop.network", "m2", "10.48.3.0/24")})
+	w.holds("m1", 2, &registry.HeldNetwork{Name: "shop.network", Blocks: []string{"10.48.0.0/21"},
+		MachineSubnet: "10.48.3.0/24"})
+	w.holds("m2", 2, &registry.HeldNetwork{Name: "shop.network", Blocks: []string{"10.48.0.0/21"},
+		MachineSubnet: "10.48.3.0/24",
+		Proof:         w.x.SubnetKey.Proof("shop.network", "m2", "10.48.3.0/24")})
 	w.expect("both name one slice", "[m2] []")
 	w.network("shop.network")
 	w.expect("the network is adopted", "[m2] []")

@@ -205,7 +205,9 @@ type slow struct {
 	paused chan struct{} // closed: go on
 }
 
-func (s *slow) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s *slow) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if strings.HasPrefix(ops[0].Key, registry.AssignmentsPrefix) {
 		<-s.paused
 	}

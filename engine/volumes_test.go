@@ -37,7 +37,8 @@ func TestUnitStaysWithAVolumeMadeDuringItsMove(t *testing.T) {
 	w.feed(x, start)
 	move := x.decided(start)[0]
 	w.say(`volume m1 books db.service`)
-	if _, err := w.store.Commit(context.Background(), move.Preconditions, move.Ops); !errors.Is(err, registry.ErrPrecondition) {
+	if _, err := w.store.Commit(context.Background(), move.Preconditions, move.Ops); !errors.Is(err,
+		registry.ErrPrecondition) {
 		t.Errorf("%s: got %v, want a guard that fails", w.tell(move), err)
 	}
 }

@@ -94,7 +94,7 @@ func TestVolumeStandbyNeedsTheImage(t *testing.T) {
 }
 
 // The ingress asks the primary for confirmations. A stored record may lack the address.
-func TestOrderHasThePrimariesAddress(t *testing.T) {
+func TestOrderHasThePrimarysAddress(t *testing.T) {
 	r := newReplicated(t)
 	d := r.pass(time.Minute)
 	delete(d.Addresses, d.Primary)
@@ -137,7 +137,8 @@ func TestAnOutdatedMachineGetsNoNewCopy(t *testing.T) {
 		r.say("unit db.service launched file=" + string(unit.HashOf(text)))
 		r.x = r.index(nil)
 		d := r.pass(time.Minute)
-		r.put(registry.ReplicaReportsOf("m1")+"data", &registry.DatasetReplica{Volumes: d.Volumes, Term: d.Term, Live: d.Term})
+		r.put(registry.ReplicaReportsOf("m1")+"data",
+			&registry.DatasetReplica{Volumes: d.Volumes, Term: d.Term, Live: d.Term})
 		r.pass(time.Minute)
 		r.say("observed m1 db.service active\n" + tt.then)
 		if d := r.pass(time.Minute); strings.Join(d.Standbys, " ") != tt.want {

@@ -57,7 +57,9 @@ type unsure struct {
 	fates *rand.Rand
 }
 
-func (s *unsure) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s *unsure) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	s.mu.Lock()
 	fate := s.fates.IntN(10)
 	s.mu.Unlock()

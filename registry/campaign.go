@@ -83,7 +83,8 @@ func (l *Leadership) Resign(ctx context.Context) error {
 // ttl and is kept alive each keepAlive, which must be less than half of ttl. A
 // machine that was removed from the cluster never leads, and nor does one whose conditions fail.
 func Campaign(
-	ctx context.Context, store Store, me *Leader, ttl, keepAlive time.Duration, log *slog.Logger, conditions ...Precondition,
+	ctx context.Context, store Store, me *Leader, ttl, keepAlive time.Duration, log *slog.Logger,
+	conditions ...Precondition,
 ) (*Leadership, error) {
 	if keepAlive <= 0 || keepAlive*2 >= ttl {
 		return nil, fmt.Errorf("campaign: a keep-alive each %v is too rare for a lease of %v: %w", keepAlive, ttl, ErrInvalid)

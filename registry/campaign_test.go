@@ -195,7 +195,9 @@ type unhelpful struct {
 	err error
 }
 
-func (s *unhelpful) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s *unhelpful) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if errors.Is(s.err, registry.ErrFull) {
 		return 0, s.err
 	}
@@ -215,7 +217,8 @@ func TestFence(t *testing.T) {
 		l := campaign(t, t.Context(), store, "m1")
 		defer func() { _ = l.Resign(t.Context()) }()
 		write := func(under registry.Precondition) error {
-			_, err := store.Store.Commit(t.Context(), []registry.Precondition{under}, []registry.Op{{Key: "assignments/m1/a.service"}})
+			_, err := store.Store.Commit(t.Context(), []registry.Precondition{under},
+				[]registry.Op{{Key: "assignments/m1/a.service"}})
 			return err
 		}
 		first := registry.Precondition{Key: registry.LeaderKey, Modified: l.Precondition().Created}

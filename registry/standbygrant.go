@@ -12,8 +12,8 @@ const (
 	FreezeMargin = 2 * time.Second
 )
 
-// PrimariesGrant returns the grant of the present primary; nil: it has none.
-func (d *Dataset) PrimariesGrant() *StandbyGrant {
+// PrimaryGrant returns the grant of the present primary; nil: it has none.
+func (d *Dataset) PrimaryGrant() *StandbyGrant {
 	if g := d.GetGrant(); g.GetPrimary() == d.GetPrimary() {
 		return g
 	}
@@ -22,4 +22,4 @@ func (d *Dataset) PrimariesGrant() *StandbyGrant {
 
 // RunsOnGrant says that the primary is out of touch with the registry, and that its standbys keep its
 // units running.
-func (d *Dataset) RunsOnGrant() bool { return d.PrimariesGrant().GetRunsOn() && !d.InElection() }
+func (d *Dataset) RunsOnGrant() bool { return d.PrimaryGrant().GetRunsOn() && !d.InElection() }

@@ -161,7 +161,8 @@ func (m *simMachine) control(ctx context.Context, served *server.Server) {
 			return advice.Explain(ctx, e, name, src, systemd)
 		},
 		Foresee: func(ctx context.Context, f api.Foreseen) (api.Prospect, error) { return advice.Foresee(ctx, e, f) },
-		Survival: func(ctx context.Context, p *status.Snapshot, in machinecalls.SurvivalRequest) (machinecalls.SurvivalReport, error) {
+		Survival: func(ctx context.Context, p *status.Snapshot,
+			in machinecalls.SurvivalRequest) (machinecalls.SurvivalReport, error) {
 			return advice.Survival(ctx, e, p, in)
 		},
 		ForeseeMove: func(ctx context.Context, f api.ForeseenMove) (api.Prospect, error) {

@@ -116,7 +116,8 @@ func (load tcpLoad) answer(conn net.Conn) {
 // tcpRoute admits only loopback, since the proxy listens at all addresses of the host.
 func (b bench) tcpRoute(instance netip.AddrPort) *tcpProxy {
 	p := &tcpProxy{name: "clusterd", address: b.freeAddress()}
-	serving := ingress.Instance{InstanceID: ingress.InstanceID{Unit: "tcp.service", Machine: "m1"}, Address: instance, Ready: true}
+	serving := ingress.Instance{InstanceID: ingress.InstanceID{Unit: "tcp.service", Machine: "m1"}, Address: instance,
+		Ready: true}
 	loopback := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	routes := []ingress.Route{{Path: "/", Allow: loopback, Instances: []ingress.Instance{serving}}}
 	table := ingress.Table{Revision: 1, TCP: []ingress.Host{{Name: route.TCP(p.address.Port()).Host, Routes: routes}}}

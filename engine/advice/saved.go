@@ -72,7 +72,8 @@ func (p *savedCluster) calls() http.Handler {
 	})
 	handle(mux, rpc.Of(api.ExplainCall), p.explain)
 	handle(mux, rpc.Of(api.SimulateCall), p.simulate)
-	handle(mux, machinecalls.SurvivalCall, func(ctx context.Context, in machinecalls.SurvivalRequest) ([]machinecalls.SurvivalReport, error) {
+	handle(mux, machinecalls.SurvivalCall, func(ctx context.Context,
+		in machinecalls.SurvivalRequest) ([]machinecalls.SurvivalReport, error) {
 		report, err := Survival(ctx, p.engine, p.status(), in)
 		return []machinecalls.SurvivalReport{report}, err
 	})
@@ -96,10 +97,12 @@ func (p *savedCluster) calls() http.Handler {
 		}))
 	}
 	// Nothing is changed in a saved cluster, so there is no change to check.
-	for _, check := range []string{pattern(rpc.Of(api.DryRunApplyCall)), pattern(rpc.Of(api.DryRunApplySinceCall)), pattern(rpc.Of(api.DryRunRebootCall))} {
+	for _, check := range []string{pattern(rpc.Of(api.DryRunApplyCall)), pattern(rpc.Of(api.DryRunApplySinceCall)),
+		pattern(rpc.Of(api.DryRunRebootCall))} {
 		mux.Handle(check, answer(func(*http.Request) ([]any, error) { return []any{api.DryRun{}}, nil }))
 	}
-	for _, live := range []string{"GET /", pattern(rpc.Of(api.ReadJournalCall)), pattern(rpc.Of(api.VerifyCall)), pattern(rpc.Of(api.LookCall)), pattern(rpc.Of(api.ExecCall)), pattern(rpc.Of(api.ExecOnCall))} {
+	for _, live := range []string{"GET /", pattern(rpc.Of(api.ReadJournalCall)), pattern(rpc.Of(api.VerifyCall)),
+		pattern(rpc.Of(api.LookCall)), pattern(rpc.Of(api.ExecCall)), pattern(rpc.Of(api.ExecOnCall))} {
 		mux.Handle(live, answer(absent))
 	}
 	mux.Handle("/", answer(unchanging))

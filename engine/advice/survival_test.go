@@ -228,7 +228,8 @@ func TestWhatALossStops(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", row.name, got, row.want)
 		}
 	}
-	if _, err := sketched(t, two)(machinecalls.SurvivalRequest{Lose: []registry.MachineID{"m9"}}); api.IDOf(err) != api.NoSuchMachine {
+	unknown := machinecalls.SurvivalRequest{Lose: []registry.MachineID{"m9"}}
+	if _, err := sketched(t, two)(unknown); api.IDOf(err) != api.NoSuchMachine {
 		t.Errorf("an unknown machine: %v", err)
 	}
 }

@@ -61,7 +61,8 @@ func (c *Cluster) takenOver(name unit.Name) (volumes []string) {
 	}
 	for volume := range u.volumes() {
 		if v := c.heldCopy(volume); v != nil {
-			if primary := c.machines[c.volumes.held[volume][0].on]; primary == nil || primary.ID != v.on && primary.State == Lost {
+			if primary := c.machines[c.volumes.held[volume][0].on]; primary == nil || primary.ID != v.on &&
+				primary.State == Lost {
 				volumes = append(volumes, volume)
 			}
 		}

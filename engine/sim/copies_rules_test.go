@@ -177,7 +177,7 @@ func describe(d *registry.Dataset) string {
 }
 
 func describeGrant(d *registry.Dataset) string {
-	g := d.PrimariesGrant()
+	g := d.PrimaryGrant()
 	text := fmt.Sprint("grantors ", g.GetGrantors())
 	if g.GetOpen() {
 		text += fmt.Sprint(", closers ", g.Closers, " (short: ", g.Short, ", runs on: ", g.RunsOn, ")")

@@ -266,7 +266,8 @@ func datasetIn(rec registry.Record) *registry.Dataset {
 func (w *world) wish(text, volume string, agrees func(*registry.Dataset) bool) {
 	if name, d := w.datasetOf(volume); d != nil && agrees(d) {
 		key := registry.DatasetKey(name)
-		if _, err := w.commit([]registry.Precondition{{Key: key, Modified: w.latest[key].Modified}}, d.Puts(name)); err == nil {
+		if _, err := w.commit([]registry.Precondition{{Key: key, Modified: w.latest[key].Modified}},
+			d.Puts(name)); err == nil {
 			w.say("operator: %s", text)
 		}
 	}

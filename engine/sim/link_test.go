@@ -139,7 +139,9 @@ func (l *link) List(ctx context.Context, r registry.Range, how registry.Listing,
 	return nil
 }
 
-func (l *link) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (l *link) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	text := "write"
 	for _, op := range ops {
 		text += " " + op.Key + op.Delete.From

@@ -15,7 +15,8 @@ import (
 
 // The calls of the new machine, and of the control machine.
 var (
-	CarryCall = rpc.Call[CarryRequest, api.None]{Method: "POST", Path: "/carry", Allow: api.ForMachines, Scope: api.ControlOnly,
+	CarryCall = rpc.Call[CarryRequest, api.None]{Method: "POST", Path: "/carry", Allow: api.ForMachines,
+		Scope: api.ControlOnly,
 		Media: api.MediaBinary, Summary: "Fetch the StateDirectory= of a unit that has moved to the caller"}
 	LocalCarryCall = rpc.Call[CarryRequest, api.None]{Method: "POST", Path: "/local/carry", Allow: api.ForControl,
 		Scope: api.EachMachine, Media: api.MediaBinary, Summary: "Give up the StateDirectory= of a unit that has left"}

@@ -14,7 +14,8 @@ import (
 )
 
 // ReportFenceCall reports a fence of the calling machine that is over.
-var ReportFenceCall = rpc.Call[Fence, api.None]{Method: "POST", Path: "/fences", Allow: api.ForMachines, Scope: api.ControlOnly,
+var ReportFenceCall = rpc.Call[Fence, api.None]{Method: "POST", Path: "/fences", Allow: api.ForMachines,
+	Scope:   api.ControlOnly,
 	Summary: "Report that the caller had stopped its units with Fencing=lease"}
 
 // FencedUnitsMax is the most units in one report.

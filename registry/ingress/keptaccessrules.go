@@ -38,10 +38,12 @@ type RouteNames struct {
 var (
 	// ReportAccessRulesCall is due before a proxy takes a table of a later epoch, and when [FollowCall]
 	// answers with a conflict.
-	ReportAccessRulesCall = rpc.Call[AccessRuleReport, AccessRuleReceipt]{Method: "POST", Path: ProxyPrefix + "guards", Allow: api.ForMachines, Scope: api.ControlOnly,
+	ReportAccessRulesCall = rpc.Call[AccessRuleReport, AccessRuleReceipt]{Method: "POST", Path: ProxyPrefix + "guards",
+		Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Tell a restored registry which routes had guards; for ingress machines"}
 	// DropAccessRulesCall returns the routes that had such guards.
-	DropAccessRulesCall = rpc.Call[RouteNames, RouteNames]{Method: "POST", Path: "/ingress/drop-guards", Allow: api.ForOperators, Audit: "kept guards dropped",
+	DropAccessRulesCall = rpc.Call[RouteNames, RouteNames]{Method: "POST", Path: "/ingress/drop-guards",
+		Allow: api.ForOperators, Audit: "kept guards dropped",
 		Summary: "Give up the guards that routes have kept through a restore or a rollback"}
 )
 
@@ -70,10 +72,14 @@ func (t *Table) AccessRuleReport() AccessRuleReport {
 // Refuse closes a path that should have these access rules. It adds a missing route, so that no shorter
 // one gets its requests.
 func (h *Host) Refuse(g PathAccessRules, why string) {
-	i, found := slices.BinarySearchFunc(h.Routes, g.Path, func(r Route, path string) int { return cmp.Compare(r.Path, path) })
+	i, found := slices.BinarySearchFunc(h.Routes, g.Path, func(r Route, path string) int {
+		return cmp.Compare(r.Path, path)
+	})
 	if !found {
 		h.Routes = slices.Insert(h.Routes, i, Route{Path: g.Path, Instances: []Instance{}})
 	}
 	r := &h.Routes[i]
-	r.Refused, r.Guards, r.PasswordsUnixMs = why, g.Guards, g.PasswordsUnixMs
+	r.Refused = why
+	r.Guards = g.Guards
+	r.PasswordsUnixMs = g.PasswordsUnixMs
 }

@@ -43,7 +43,8 @@ type RouteState struct {
 	Redirect route.Host `json:"redirect,omitempty"`
 	Confirm  bool       `json:"confirm,omitempty"` // answers wait for the standbys
 	Guards   string     `json:"guards,omitempty"`  // those in force, as in Route=; empty: it is public
-	// Warnings say where the access rules in force are not those of its files, or lack their service; a fix follows a semicolon.
+	// Warnings say where the access rules in force are not those of its files, or lack their service; a fix follows a
+	// semicolon.
 	Warnings     []string `json:"warnings,omitempty"`
 	WarningKinds []string `json:"-"` // one for each warning
 

@@ -128,7 +128,9 @@ func (p *plan) commit(ctx context.Context, store registry.Records) (written int,
 }
 
 // nextBatch returns a transaction that every store takes, with the first write and those that fit.
-func nextBatch(writes []write, always []registry.Precondition) (preconditions []registry.Precondition, ops []registry.Op) {
+func nextBatch(
+	writes []write, always []registry.Precondition,
+) (preconditions []registry.Precondition, ops []registry.Op) {
 	preconditions = slices.Clone(always)
 	size := 0
 	for _, w := range writes {

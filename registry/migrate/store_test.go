@@ -43,7 +43,9 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-func (r *rig) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (r *rig) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if r.before != nil {
 		if err := r.before(); err != nil {
 			return 0, err

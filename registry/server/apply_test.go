@@ -206,7 +206,9 @@ type meddled struct {
 	once   sync.Once
 }
 
-func (m *meddled) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (m *meddled) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	at, err := m.Store.Commit(ctx, preconditions, ops)
 	m.once.Do(m.meddle)
 	return at, err

@@ -117,7 +117,8 @@ func TestRollbackKeepsASecretThatWasSetByHand(t *testing.T) {
 		r := newPolicyRig(t)
 		r.setSecret("db", "leaked")
 		r.mustApplyAll(shopRuns("db.service", text))
-		call := map[bool]rpc.Call[api.SecretValues, api.SecretsSet]{true: rpc.Of(api.SetSecretsCall), false: rpc.Of(api.StoreSecretsCall)}
+		call := map[bool]rpc.Call[api.SecretValues, api.SecretsSet]{true: rpc.Of(api.SetSecretsCall),
+			false: rpc.Of(api.StoreSecretsCall)}
 		values := api.SecretValues{Secrets: []api.SecretValue{{Name: "db", Text: []byte("new")}}}
 		must(t, rpc.Send(r.ctx, r.client, call[row.isByHand], values))
 		r.mustApplyAll(shopRuns("db.service", text+"Exec=second\n"))

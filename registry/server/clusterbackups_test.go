@@ -52,10 +52,12 @@ func TestClusterBackupRefusals(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	if state, err := rpc.Do(r.ctx, r.as(pki.Viewer, "vera"), backupcalls.ShowScheduleCall, api.None{}); err != nil || state.Settings.Keys != nil {
+	if state, err := rpc.Do(r.ctx, r.as(pki.Viewer, "vera"), backupcalls.ShowScheduleCall, api.None{}); err != nil ||
+		state.Settings.Keys != nil {
 		t.Errorf("a viewer sees %+v, %v", state.Settings, err)
 	}
-	if state, err := rpc.Do(r.ctx, deployer, backupcalls.ShowScheduleCall, api.None{}); err != nil || state.Settings != nil {
+	if state, err := rpc.Do(r.ctx, deployer, backupcalls.ShowScheduleCall, api.None{}); err != nil ||
+		state.Settings != nil {
 		t.Errorf("a deployer sees %+v, %v", state.Settings, err)
 	}
 }
@@ -84,14 +86,16 @@ func TestClusterBackupProblems(t *testing.T) {
 
 	r.put(registry.BackupScheduleKey, &registry.BackupSchedule{Calendar: "daily", Secret: "backup", Request: 2, Paused: true})
 	must(t, rpc.Send(r.ctx, admin, backupcalls.SetScheduleCall, dailyBackups()))
-	if err := rpc.Send(r.ctx, admin, backupcalls.RunScheduleCall, backupcalls.ScheduledRun{}); !strings.Contains(fmt.Sprint(err), "--take-over") {
+	if err := rpc.Send(r.ctx, admin, backupcalls.RunScheduleCall,
+		backupcalls.ScheduledRun{}); !strings.Contains(fmt.Sprint(err), "--take-over") {
 		t.Errorf("a restored cluster is asked for a backup: %v", err)
 	}
 	finds(backupcalls.SchedulePaused)
 	must(t, rpc.Send(r.ctx, admin, backupcalls.RunScheduleCall, backupcalls.ScheduledRun{TakeOver: true}))
 	finds("")
 
-	must(t, rpc.Send(api.WithConsent(r.ctx, api.Consent{Subjects: "cluster"}), admin, backupcalls.EndScheduleCall, api.None{}))
+	must(t, rpc.Send(api.WithConsent(r.ctx, api.Consent{Subjects: "cluster"}), admin, backupcalls.EndScheduleCall,
+		api.None{}))
 	finds("")
 }
 
@@ -101,7 +105,8 @@ func TestClusterBackupGivesImagesOnlyToTheLeader(t *testing.T) {
 	r.put(registry.ImageKey("app"), pushed)
 	r.put(registry.LeaderKey, &registry.Leader{Machine: string(machineA)})
 	gets := func(m registry.MachineID) bool {
-		return rpc.Send(r.ctx, r.as(pki.Control, string(machineA)), calls.ImageNeedCall, api.ImageNeed{Image: pushed.Order().Image, Machine: m}) == nil
+		return rpc.Send(r.ctx, r.as(pki.Control, string(machineA)), calls.ImageNeedCall,
+			api.ImageNeed{Image: pushed.Order().Image, Machine: m}) == nil
 	}
 	before := gets(machineA)
 	r.put(registry.BackupScheduleKey, &registry.BackupSchedule{})

@@ -31,7 +31,9 @@ const (
 // A write without an answer may have been done, as on a slow disk, or dropped, as in an election.
 // So each transaction also writes a random receipt, and the history of that key tells which it
 // was. The records themselves can't tell: another caller may have written the same, or newer ones.
-func (c *Control) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (c *Control) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if rec, ok := c.Cache.Get(registry.ClusterKey); ok {
 		if _, err := registry.Decode[registry.Cluster](rec); err != nil {
 			return 0, api.Conflict("nothing is changed in a cluster that this machine's clusterd can't read: %v", err)
@@ -101,7 +103,9 @@ func (c *Control) cancelReceipt(ctx context.Context, receipt []byte) error {
 	return err
 }
 
-func (c *Control) send(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (c *Control) send(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	ctx, cancel := context.WithTimeout(ctx, handler.WriteWait)
 	defer cancel()
 	return c.Store.Commit(ctx, preconditions, ops)

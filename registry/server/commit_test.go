@@ -124,7 +124,9 @@ func TestDelayedWriteIsAppliedOnce(t *testing.T) {
 // fullStore refuses each transaction with a put, as etcd does when its quota is used up.
 type fullStore struct{ registry.Store }
 
-func (s fullStore) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s fullStore) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if slices.ContainsFunc(ops, func(op registry.Op) bool { return op.Key != "" }) {
 		return 0, registry.ErrFull
 	}

@@ -158,7 +158,8 @@ func TestImagesAreGrantedByPattern(t *testing.T) {
 	r.expect("as advised", runs("busybox:1"), "0 !the image")
 	r.expect("a whole registry", runs("r.example/team/app:1"), "0 !the image")
 	r.expect("a longer name", runs("busybox2"), "5 neither pushed nor granted")
-	_, err := rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall, appcalls.GrantRemoval{Set: "shop", Policy: appcalls.Policy{RunImages: []string{"r.example"}}})
+	_, err := rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall,
+		appcalls.GrantRemoval{Set: "shop", Policy: appcalls.Policy{RunImages: []string{"r.example"}}})
 	must(t, err)
 	r.expect("a unit keeps its image", runs("r.example/team/app:1"), "0")
 	r.expect("and gets no other", runs("r.example/team/app:2"), "5 neither pushed nor granted")

@@ -17,7 +17,9 @@ type cutOff struct {
 	after int
 }
 
-func (c *cutOff) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (c *cutOff) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if c.after--; c.after < 0 {
 		return 0, fmt.Errorf("write: %w", registry.ErrNoAnswer)
 	}

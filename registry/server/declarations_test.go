@@ -19,7 +19,8 @@ var lanDeclaration = declare.Declaration{Kind: declare.EntryPoint, Name: "https"
 
 func (r *rig) hasDeclarations(client *api.Client, want ...declare.Declaration) {
 	r.t.Helper()
-	if list, err := rpc.Do(r.ctx, client, declare.ListCall, api.None{}); err != nil || !slices.Equal(list.Declarations, want) {
+	if list, err := rpc.Do(r.ctx, client, declare.ListCall, api.None{}); err != nil ||
+		!slices.Equal(list.Declarations, want) {
 		r.t.Fatalf("got %v, %v; want %v", list, err, want)
 	}
 }
@@ -28,7 +29,8 @@ func TestDeclarationsAreReadByDeployers(t *testing.T) {
 	r := newRig(t)
 	must(t, rpc.Send(r.ctx, r.client, declare.ChangeCall, lanDeclaration))
 	deployer := r.deployer("shop")
-	if err := rpc.Send(r.ctx, deployer, declare.ChangeCall, declare.Declaration{Kind: declare.EntryPoint, Name: "https"}); api.ExitCode(err) != api.ExitRefused {
+	if err := rpc.Send(r.ctx, deployer, declare.ChangeCall,
+		declare.Declaration{Kind: declare.EntryPoint, Name: "https"}); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("a deployer's removal: %v", err)
 	}
 	r.hasDeclarations(deployer, lanDeclaration)

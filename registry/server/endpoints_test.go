@@ -52,7 +52,8 @@ func TestEndpointsHaveTheRecordedLogins(t *testing.T) {
 	for want, err := range map[int]error{
 		api.ExitUsage:   rpc.Send(r.ctx, r.client, set, machinecalls.Login{Host: "-oProxyCommand=x"}),
 		api.ExitRefused: rpc.Send(r.ctx, r.as(pki.Machine, string(machineA)), set, machinecalls.Login{Host: "b.test"}),
-		api.ExitUnknown: rpc.Send(r.ctx, r.client, rpc.At(machinecalls.SetLoginCall, "nobody"), machinecalls.Login{Host: "b.test"}),
+		api.ExitUnknown: rpc.Send(r.ctx, r.client, rpc.At(machinecalls.SetLoginCall, "nobody"),
+			machinecalls.Login{Host: "b.test"}),
 	} {
 		if api.ExitCode(err) != want {
 			t.Errorf("%v, want exit %d", err, want)

@@ -59,7 +59,8 @@ func TestFloorRisesWithTheFirstNewDefinition(t *testing.T) {
 			t.Fatal("a dry run or a start has raised the floor")
 		}
 		notes := ask(r)
-		if at := r.writtenAt(registry.MinVersionKey); at != r.writtenAt(key) || !strings.Contains(fmt.Sprint(notes), "floor") {
+		if at := r.writtenAt(registry.MinVersionKey); at != r.writtenAt(key) ||
+			!strings.Contains(fmt.Sprint(notes), "floor") {
 			t.Errorf("%s has revision %d, and the floor %d; the notes are %q", key, r.writtenAt(key), at, notes)
 		}
 	}

@@ -176,7 +176,8 @@ func TestFrontends_DeployersNeedGrants(t *testing.T) {
 		return appcalls.GrantItems{Hosts: strings.Fields(hosts), Addresses: strings.Fields(addresses)}
 	}
 	give := func(set, hosts, addresses string) string {
-		return exitAndError(rpc.Do(r.ctx, r.client, appcalls.AddGrantCall, appcalls.Grant{Set: set, GrantItems: items(hosts, addresses)}))
+		return exitAndError(rpc.Do(r.ctx, r.client, appcalls.AddGrantCall,
+			appcalls.Grant{Set: set, GrantItems: items(hosts, addresses)}))
 	}
 	deploy := func(lines string) string {
 		return exitAndError(r.deployer("shop").Apply(r.ctx, intoSet("shop", "web.service", fronted("shop", lines))))
@@ -203,8 +204,10 @@ func TestFrontends_DeployersNeedGrants(t *testing.T) {
 		{deploy("Route=a.x.shop.example"), "5 web.service:6: a.x.shop.example would take requests from the wildcard of a unit of another set"},
 		{give("shop", "a.x.shop.example", ""), "0"},
 		{deploy("Route=a.x.shop.example *.shop.example\nRouteCertificate=shop-tls"), "0"},
-		{exitAndError(rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall, appcalls.GrantRemoval{Set: "shop", GrantItems: items("*.shop.example", "192.0.2.53")})), "0"},
-		{exitAndError(rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall, appcalls.GrantRemoval{Set: "shop", GrantItems: items("", "192.0.2.53")})), "4 set shop has no address 192.0.2.53"},
+		{exitAndError(rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall,
+			appcalls.GrantRemoval{Set: "shop", GrantItems: items("*.shop.example", "192.0.2.53")})), "0"},
+		{exitAndError(rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall, appcalls.GrantRemoval{Set: "shop",
+			GrantItems: items("", "192.0.2.53")})), "4 set shop has no address 192.0.2.53"},
 		{deploy("Route=c.shop.example"), "5 web.service:6: the host c.shop.example is not granted"},
 	} {
 		r.wantBeginning(fmt.Sprint("row ", i), row[0], row[1])

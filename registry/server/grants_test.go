@@ -33,7 +33,8 @@ func TestGrants_DeployerReadsOnlyItsOwn(t *testing.T) {
 	if want := `[{"set":"shop","ports":["8080/tcp"],"volumes":["shop-data"],"secrets":["shop-key"]}]`; err != nil || string(got) != want {
 		t.Errorf("got %s, %v; want %s", got, err, want)
 	}
-	if _, err := rpc.Do(r.ctx, deployer, appcalls.AddGrantCall, portGrant("shop", "80")); api.ExitCode(err) != api.ExitRefused {
+	if _, err := rpc.Do(r.ctx, deployer, appcalls.AddGrantCall,
+		portGrant("shop", "80")); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("a deployer grants itself a port: %v", err)
 	}
 }
@@ -46,7 +47,8 @@ func TestGrants_OneSetGetsAPort(t *testing.T) {
 		var asking sync.WaitGroup
 		for set := range 6 {
 			asking.Go(func() {
-				if _, err := rpc.Do(r.ctx, admin, appcalls.AddGrantCall, portGrant(fmt.Sprint("set", set), fmt.Sprint(port))); err == nil {
+				if _, err := rpc.Do(r.ctx, admin, appcalls.AddGrantCall,
+					portGrant(fmt.Sprint("set", set), fmt.Sprint(port))); err == nil {
 					granted.Add(1)
 				} else if api.ExitCode(err) != api.ExitRefused {
 					t.Error(err)
@@ -58,7 +60,8 @@ func TestGrants_OneSetGetsAPort(t *testing.T) {
 		}
 	}
 	r.machine(machineC, "c", "10.0.0.3:9443")
-	if _, err := rpc.Do(r.ctx, admin, appcalls.AddGrantCall, portGrant("shop", "9443")); api.ExitCode(err) != api.ExitRefused {
+	if _, err := rpc.Do(r.ctx, admin, appcalls.AddGrantCall,
+		portGrant("shop", "9443")); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("the port of a machine's API: %v", err)
 	}
 }
@@ -70,7 +73,8 @@ func TestGrants_ReleaseUnderWayCounts(t *testing.T) {
 	r.put(registry.VolumeKey(machineA, "data"), &registry.Volume{}) // so that the release does not claim it
 	r.answers("0", r.beginRelease(r.client, releaseOf("web.service", confinedBase+"PublishPort=8080:80\nVolume=data:/x\nSecret=key\n")))
 	for _, items := range []appcalls.GrantItems{{Ports: []string{"8080"}}, {Volumes: []string{"data"}}, {Secrets: []string{"key"}}} {
-		done, err := rpc.Do(r.ctx, r.as(pki.Admin, "ann"), appcalls.AddGrantCall, appcalls.Grant{Set: "blog", GrantItems: items})
+		done, err := rpc.Do(r.ctx, r.as(pki.Admin, "ann"), appcalls.AddGrantCall,
+			appcalls.Grant{Set: "blog", GrantItems: items})
 		if got := fmt.Sprint(done, err); !strings.Contains(got, "web.service") {
 			t.Errorf("%v for another set: got %s, want a word of web.service", items, got)
 		}

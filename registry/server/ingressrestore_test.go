@@ -18,7 +18,8 @@ func TestIngressSettingsOutliveARestore(t *testing.T) {
 	r := newRig(t)
 	r.put(registry.MachineKey(machineA), &registry.Machine{Hostname: "alpha", Api: r.tcp,
 		Addresses: []string{"192.0.2.1/24"}})
-	must(t, rpc.Send(r.ctx, r.client, ingress.EnableCall, ingress.Settings{Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.9/24")}}))
+	must(t, rpc.Send(r.ctx, r.client, ingress.EnableCall,
+		ingress.Settings{Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.9/24")}}))
 	must(t, r.cache.Fresh(r.ctx))
 	saved := ingress.LastChange(r.cache.View())
 	for _, key := range []string{registry.IngressKey, registry.IngressChangeKey, registry.UnitKey(unit.IngressAddress)} {
@@ -27,7 +28,8 @@ func TestIngressSettingsOutliveARestore(t *testing.T) {
 	r.put(registry.ClusterKey, &registry.Cluster{Id: testCluster, Epoch: 2})
 	handBack := func(change *registry.IngressChange, answer string, addresses int) {
 		t.Helper()
-		err := rpc.Send(r.ctx, r.as(pki.Machine, string(machineA)), ingress.RestoreCall, ingress.SavedChange{Record: registry.Encode(change)})
+		err := rpc.Send(r.ctx, r.as(pki.Machine, string(machineA)), ingress.RestoreCall,
+			ingress.SavedChange{Record: registry.Encode(change)})
 		must(t, r.cache.Fresh(r.ctx))
 		if got := registry.Lookup[registry.Ingress](r.cache.View(), registry.IngressKey); !strings.Contains(fmt.Sprint(err), answer) || len(got.GetAddresses()) != addresses {
 			t.Fatalf("want %q and %d addresses, got %v and %v", answer, addresses, err, got)

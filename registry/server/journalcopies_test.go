@@ -45,7 +45,8 @@ func (r *rig) copyOfC(keeper string, role pki.Role, stream monitorcalls.JournalS
 		lines = append(lines, fmt.Sprintf(`{"__CURSOR":"t=%s","__REALTIME_TIMESTAMP":"%s000000","_SYSTEMD_UNIT":%q,"MESSAGE":%q}`, hexMicros(second), second, stream, text))
 	}
 	client := r.dial("https://"+keeper, r.credentials(role, string(machineC)).ClientTLS(pki.Machine, pki.Control))
-	_, err := rpc.Do(r.ctx, client, monitorcalls.KeepJournalCall, monitorcalls.JournalBatch{Hostname: "gamma", Entries: map[monitorcalls.JournalStream][]string{stream: lines}})
+	_, err := rpc.Do(r.ctx, client, monitorcalls.KeepJournalCall,
+		monitorcalls.JournalBatch{Hostname: "gamma", Entries: map[monitorcalls.JournalStream][]string{stream: lines}})
 	must(r.t, err)
 }
 
@@ -178,7 +179,8 @@ func TestJournalReplicators(t *testing.T) {
 func TestAFenceIsLoggedForItsMachine(t *testing.T) {
 	r := newRig(t)
 	client := r.as(pki.Machine, string(machineB))
-	must(t, rpc.Send(r.ctx, client, calls.ReportFenceCall, calls.Fence{Units: []unit.Name{"db.service"}, Cause: calls.FenceStalled, Duration: 74 * time.Second}))
+	must(t, rpc.Send(r.ctx, client, calls.ReportFenceCall,
+		calls.Fence{Units: []unit.Name{"db.service"}, Cause: calls.FenceStalled, Duration: 74 * time.Second}))
 	err := rpc.Send(r.ctx, client, calls.ReportFenceCall, calls.Fence{Units: []unit.Name{"web.service", "no name"}})
 	for _, want := range []string{"unit=db.service machine=" + string(machineB), "stopped for 1m14s because clusterd", "event=fenced"} {
 		if log := r.log.String(); strings.Count(log, want) != 1 || api.ExitCode(err) != api.ExitUsage {

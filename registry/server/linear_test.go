@@ -25,7 +25,9 @@ import (
 // asked, and that reports changes late.
 type forgetful struct{ registry.Store }
 
-func (f forgetful) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (f forgetful) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	lost := rand.N(60)
 	if lost == 0 {
 		return 0, registry.ErrNoAnswer

@@ -96,7 +96,8 @@ func TestCheckAsksAnotherMachine(t *testing.T) {
 	if len(check.Pairs) != 2 || check.Pairs[0].Problem == "" || check.Pairs[1].From.Hostname != "beta" || check.Pairs[1].MTU != 1440 {
 		t.Errorf("got %+v, want a problem from alpha, which can't probe, and a path from beta", check.Pairs)
 	}
-	if _, err := rpc.Do(ctx, r.dial(socket, nil), rpc.At(overlay.LocalCheckCall, "../shop.network"), api.None{}); api.ExitCode(err) != api.ExitUsage {
+	if _, err := rpc.Do(ctx, r.dial(socket, nil), rpc.At(overlay.LocalCheckCall, "../shop.network"),
+		api.None{}); api.ExitCode(err) != api.ExitUsage {
 		t.Errorf("a path as a network's name: %v", err)
 	}
 }

@@ -25,7 +25,8 @@ func TestLeasesOfOneOffUnits(t *testing.T) {
 	must(t, call(unitcalls.RenewOneOffCall, r.client, "zebra", "a.service"))
 	first := leases()[0]
 	must(t, call(unitcalls.RenewOneOffCall, r.client, "zebra", "a.service"))
-	for _, c := range []rpc.Call[api.None, api.None]{unitcalls.RenewOneOffCall, unitcalls.EndOneOffCall, unitcalls.EndOneOffCall} {
+	for _, c := range []rpc.Call[api.None, api.None]{unitcalls.RenewOneOffCall, unitcalls.EndOneOffCall,
+		unitcalls.EndOneOffCall} {
 		if err := call(c, ci, "zebra", "a.service"); api.ExitCode(err) != api.ExitRefused {
 			t.Errorf("%s in another set: %v", c.Method, err)
 		}

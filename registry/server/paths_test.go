@@ -55,7 +55,8 @@ func TestDeployerComparesOnlyItsVolumes(t *testing.T) {
 	for asked, exit := range map[[2]string]int{
 		{"shop-data", "a"}: 0, {"shop-data", "../a"}: api.ExitUsage, {"zebra-data", "a"}: api.ExitUnknown, {"zebra-old", "a"}: api.ExitUnknown,
 	} {
-		answer, err := rpc.Do(r.ctx, r.deployer("shop"), rpc.At(volumecalls.CompareCall, asked[0]), edits.Query{Files: []edits.File{{Name: asked[1]}}})
+		answer, err := rpc.Do(r.ctx, r.deployer("shop"), rpc.At(volumecalls.CompareCall, asked[0]),
+			edits.Query{Files: []edits.File{{Name: asked[1]}}})
 		if api.ExitCode(err) != exit || (len(answer.Older) == 1) != (exit == 0) {
 			t.Errorf("%s: got %v, %v", asked, answer, err)
 		}

@@ -17,7 +17,8 @@ func TestPolicy_ReservedNames(t *testing.T) {
 	for _, name := range []string{"backup", "offsite", "staff", "admins", "declared", registry.LoginSecret("images.example")} {
 		r.expect("create "+name, r.sets(r.ci, "shop", name, "1"), "5")
 		r.put(registry.SecretKey(name), &registry.Secret{Revision: 1})
-		_, err := rpc.Do(r.ctx, r.client, appcalls.AddGrantCall, appcalls.Grant{Set: "shop", GrantItems: appcalls.GrantItems{Secrets: []string{name}}})
+		_, err := rpc.Do(r.ctx, r.client, appcalls.AddGrantCall,
+			appcalls.Grant{Set: "shop", GrantItems: appcalls.GrantItems{Secrets: []string{name}}})
 		r.expect("grant "+name, answered(nil, err), "5 no deployer may have it")
 	}
 	for _, name := range []string{"clusterd-web.service", "Clusterd-Web@.service", "clusterd-ingress.service", "ingress-address.service", "Ingress-Address.service"} {
@@ -39,7 +40,8 @@ func TestPolicy_AnAdminsValueGoesToNoDeployerUnasked(t *testing.T) {
 	r.expect("as a repository", r.tries(r.client, shopRuns("shop-db.service", keeping("shop-pg", "Backup=daily BackupSecret=db-password"))), "5 a deployer has created")
 
 	r.expect("a reader", r.applies(r.ci, shopRuns("shop-a.service", confinedBase+"Secret=db-password\n")), "0")
-	must(t, errOf(rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall, appcalls.GrantRemoval{Set: "shop", GrantItems: appcalls.GrantItems{Secrets: []string{"db-password"}}})))
+	must(t, errOf(rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall,
+		appcalls.GrantRemoval{Set: "shop", GrantItems: appcalls.GrantItems{Secrets: []string{"db-password"}}})))
 	r.expect("taken from the set", r.sets(r.client, "", "db-password", "3"), "5 shop-a.service would still get")
 	r.mustApplyAll(shopRuns("shop-a.service", ""))
 	r.expect("without the reader", r.sets(r.client, "", "db-password", "3"), "0")

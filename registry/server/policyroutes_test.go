@@ -16,7 +16,8 @@ func shopRoutes(lines string) string {
 
 func guardedRig(t *testing.T) policyRig {
 	r := newPolicyRig(t)
-	must(t, errOf(rpc.Do(r.ctx, r.client, appcalls.AddGrantCall, appcalls.Grant{Set: "shop", GrantItems: appcalls.GrantItems{Hosts: []string{"*.s.example"}}})))
+	must(t, errOf(rpc.Do(r.ctx, r.client, appcalls.AddGrantCall,
+		appcalls.Grant{Set: "shop", GrantItems: appcalls.GrantItems{Hosts: []string{"*.s.example"}}})))
 	r.setCertificate("shop", "shop-tls")
 	const users = "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\n"
 	for name, set := range map[string]string{"admins": "", "staff": "", "shop-users": "shop", "blog-users": "blog"} {

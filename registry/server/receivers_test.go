@@ -27,15 +27,18 @@ func echoURL(_ context.Context, r delivery.Request) (delivery.Result, error) {
 func TestReceivers(t *testing.T) {
 	r := newRig(t)
 	admin, addition := r.as(pki.Admin, "ann"), monitorcalls.NewReceiver{URL: "hunter2"}
-	if _, err := rpc.Do(r.ctx, r.as(pki.Operator, "otto"), rpc.At(monitorcalls.AddReceiverCall, "phone"), addition); api.ExitCode(err) != api.ExitRefused {
+	if _, err := rpc.Do(r.ctx, r.as(pki.Operator, "otto"), rpc.At(monitorcalls.AddReceiverCall, "phone"),
+		addition); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("an operator adds a receiver: %v", err)
 	}
 	for i := range monitorcalls.ReceiversMax + 1 {
-		if _, err := rpc.Do(r.ctx, admin, rpc.At(monitorcalls.AddReceiverCall, fmt.Sprint("r", i)), addition); (err == nil) != (i < monitorcalls.ReceiversMax) {
+		if _, err := rpc.Do(r.ctx, admin, rpc.At(monitorcalls.AddReceiverCall, fmt.Sprint("r", i)),
+			addition); (err == nil) != (i < monitorcalls.ReceiversMax) {
 			t.Fatalf("receiver %d: %v", i, err)
 		}
 	}
-	if err := rpc.Send(r.ctx, admin, rpc.At(monitorcalls.TestReceiverCall, "r1"), api.None{}); !strings.Contains(fmt.Sprint(err), "HUNTER2") {
+	if err := rpc.Send(r.ctx, admin, rpc.At(monitorcalls.TestReceiverCall, "r1"),
+		api.None{}); !strings.Contains(fmt.Sprint(err), "HUNTER2") {
 		t.Errorf("the sender did not get the URL: %v", err)
 	}
 	if rec, _ := r.cache.Get(registry.ReceiverKey("r1")); strings.Contains(string(rec.Value), "hunter2") {
@@ -45,7 +48,8 @@ func TestReceivers(t *testing.T) {
 		r.put(registry.NotifiedKey(name), &registry.Notified{Failure: "down; wait"})
 	}
 	must(t, rpc.Send(r.ctx, admin, rpc.At(monitorcalls.RemoveReceiverCall, "r2"), api.None{}))
-	if added, err := rpc.Do(r.ctx, admin, rpc.At(monitorcalls.AddReceiverCall, "r3"), addition); err != nil || !added.Replaced {
+	if added, err := rpc.Do(r.ctx, admin, rpc.At(monitorcalls.AddReceiverCall, "r3"), addition); err != nil ||
+		!added.Replaced {
 		t.Errorf("replace: %v, %v", added, err)
 	}
 	found := attention.OfReceivers(r.ctx, r.as(pki.Viewer, "vera"))
@@ -61,7 +65,8 @@ func TestReceiversAreMuted(t *testing.T) {
 	r := newRig(t)
 	admin := r.as(pki.Admin, "ann")
 	for _, name := range []string{"mail", "monitor", "phone"} {
-		must(t, rpc.Send(r.ctx, admin, rpc.At(monitorcalls.AddReceiverCall, name), monitorcalls.NewReceiver{URL: "hunter2", Heartbeat: name == "monitor"}))
+		must(t, rpc.Send(r.ctx, admin, rpc.At(monitorcalls.AddReceiverCall, name),
+			monitorcalls.NewReceiver{URL: "hunter2", Heartbeat: name == "monitor"}))
 	}
 	for _, step := range []struct {
 		name           string

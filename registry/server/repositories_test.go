@@ -40,7 +40,8 @@ func TestOneMachineCreatesARepository(t *testing.T) {
 	if first := report(); report() != first {
 		t.Error("each backup writes the record")
 	}
-	if _, err := rpc.Do(r.ctx, creator, repository.SightCall, repository.Sighting{Location: "/mnt"}); api.ExitCode(err) != 2 {
+	if _, err := rpc.Do(r.ctx, creator, repository.SightCall,
+		repository.Sighting{Location: "/mnt"}); api.ExitCode(err) != 2 {
 		t.Errorf("a location that is no hash: %v", err)
 	}
 }

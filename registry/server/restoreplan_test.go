@@ -174,7 +174,8 @@ func TestRestoreGivesUpOnlyADeadPrimary(t *testing.T) {
 
 	refused := func(words string, in volumecalls.OperationRequest) {
 		t.Helper()
-		if _, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, "op-1"), in); err == nil || !strings.Contains(err.Error(), words) {
+		if _, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, "op-1"), in); err == nil ||
+			!strings.Contains(err.Error(), words) {
 			t.Errorf("got %v, want %q", err, words)
 		}
 	}

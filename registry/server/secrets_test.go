@@ -181,7 +181,8 @@ func TestSecretOfAnotherAuthority(t *testing.T) {
 	r.put(registry.SecretKey("db"), &registry.Secret{Revision: 4, Kept: []uint64{4}})
 	r.put(registry.SealedKey("db", 4), &registry.Sealed{Text: []byte("sealed elsewhere")})
 	r.put(registry.AssignmentKey(machineB, "web.service"), &registry.Assignment{File: string(unit.HashOf([]byte(usesDB))), Target: registry.Target_LAUNCHED, Secrets: map[string]uint64{"db": 4}})
-	_, err := rpc.Do(r.ctx, r.as(pki.Machine, string(machineB)), calls.UnitSecretsCall, api.UnitSecretsRequest{Unit: "web.service"})
+	_, err := rpc.Do(r.ctx, r.as(pki.Machine, string(machineB)), calls.UnitSecretsCall,
+		api.UnitSecretsRequest{Unit: "web.service"})
 	var p *api.Problem
 	if !errors.As(err, &p) || !golden.Equal(t, p.Message, "pin:sealed-elsewhere set db") {
 		t.Errorf("a text that can't be opened: %v", err)

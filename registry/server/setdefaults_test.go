@@ -41,7 +41,8 @@ func TestSetDefaults_NewSetIsIsolatedAndLimited(t *testing.T) {
 	r.expect("a common secret", r.sets(ci, "wiki", "token", "1"), "5 call it wiki-token")
 	r.expect("on the only machine", r.applies(ci, startedIn("wiki", "wiki.service", text)), "0")
 
-	must(t, rpc.Send(r.ctx, r.client, appcalls.AddGrantCall, appcalls.Grant{Set: "docs", Policy: appcalls.Policy{RecordBytes: 1 << 30}}))
+	must(t, rpc.Send(r.ctx, r.client, appcalls.AddGrantCall,
+		appcalls.Grant{Set: "docs", Policy: appcalls.Policy{RecordBytes: 1 << 30}}))
 	r.expect("an earlier grant", r.policyOfNew("docs"), "0 isolated=true records=1024M images=20G")
 	removal := appcalls.GrantRemoval{Set: "docs", Policy: appcalls.Policy{Isolated: true}}
 	r.expect("grant remove", exitAndError(rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall, removal)), "0")

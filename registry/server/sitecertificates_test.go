@@ -60,7 +60,8 @@ func TestLimitOfTheIngressAuthority(t *testing.T) {
 		{strings.Repeat("example ", ingress.DomainsMax+1), "2", "internal shop.example"},
 		{"", "0", ""},
 	} {
-		r.wantBeginning(step.domains, exitAndError(rpc.Do(r.ctx, r.client, ingress.LimitAuthorityCall, ingress.Domains{Domains: strings.Fields(step.domains)})), step.answer)
+		r.wantBeginning(step.domains, exitAndError(rpc.Do(r.ctx, r.client, ingress.LimitAuthorityCall,
+			ingress.Domains{Domains: strings.Fields(step.domains)})), step.answer)
 		now, err := rpc.Do(r.ctx, r.client, ingress.AuthorityCall, api.None{})
 		must(t, err)
 		root, err := pki.ParseCertificate([]byte(now.PEM))

@@ -364,7 +364,9 @@ type muteStore struct {
 	rest func() error
 }
 
-func (s *muteStore) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s *muteStore) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if s.rest != nil {
 		return 0, registry.ErrNoAnswer
 	}

@@ -13,7 +13,8 @@ import (
 )
 
 func (r *rig) storeValue(call rpc.Call[api.SecretValues, api.SecretsSet], client *api.Client, text string) string {
-	result, err := rpc.Do(r.ctx, client, call, api.SecretValues{Set: "shop", Secrets: []api.SecretValue{{Name: "db", Text: []byte(text)}}})
+	result, err := rpc.Do(r.ctx, client, call,
+		api.SecretValues{Set: "shop", Secrets: []api.SecretValue{{Name: "db", Text: []byte(text)}}})
 	if err != nil {
 		return fmt.Sprint("exit ", api.ExitCode(err))
 	}

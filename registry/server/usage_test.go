@@ -50,14 +50,16 @@ func TestPastIsThatOfAllMachines(t *testing.T) {
 	r.withB()
 	r.machine(registry.MachineID(strings.Repeat("d", 32)), "delta", "127.0.0.1:1")
 
-	got := r.past(r.as(pki.Viewer, "vera"), rpc.With(rpc.With(monitorcalls.UsageHistoryCall, "since", "2h"), "name", "web.service"))
+	got := r.past(r.as(pki.Viewer, "vera"), rpc.With(rpc.With(monitorcalls.UsageHistoryCall, "since", "2h"), "name",
+		"web.service"))
 	for _, want := range []string{"web.service alpha 2h 33333; web.service beta 2h 33333; machine ", "machine delta: "} {
 		if !strings.Contains(got, want) || strings.Contains(got, "db.service") {
 			t.Errorf("got %s\nwant %s", got, want)
 		}
 	}
 	for _, bad := range [][2]string{{"since", "25h"}, {"since", "-1h"}, {"since", "soon"}, {"samples", "0"}, {"name", "[a"}} {
-		if _, err := rpc.Do(r.ctx, r.client, rpc.With(monitorcalls.UsageHistoryCall, bad[0], bad[1]), api.None{}); api.ExitCode(err) != api.ExitUsage {
+		if _, err := rpc.Do(r.ctx, r.client, rpc.With(monitorcalls.UsageHistoryCall, bad[0], bad[1]),
+			api.None{}); api.ExitCode(err) != api.ExitUsage {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}
@@ -67,7 +69,8 @@ func TestDeployerSeesThePastOfItsUnitsSinceTheirSubmission(t *testing.T) {
 	r := twoSets(t)
 	r.clock.move(2 * time.Hour)
 	ci := r.dial("https://"+r.tcp, r.deployerCredentials("shop").ClientTLS())
-	if got := r.past(ci, monitorcalls.UsageHistoryCall); !strings.HasPrefix(got, string(ownUnit)+" alpha 2h ") || strings.Contains(got, planted) {
+	if got := r.past(ci, monitorcalls.UsageHistoryCall); !strings.HasPrefix(got, string(ownUnit)+" alpha 2h ") ||
+		strings.Contains(got, planted) {
 		t.Errorf("all units: %s", got)
 	}
 	if got := r.past(ci, rpc.With(monitorcalls.UsageHistoryCall, "name", string(otherUnit))); got != "" {

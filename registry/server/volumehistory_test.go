@@ -116,7 +116,8 @@ func TestSnapshotsAreExportedAndDeletedWhereTheyAre(t *testing.T) {
 		if _, err := rpc.Copy(r.ctx, r.as(pki.Operator, "ann"), export, api.None{}, &archive); err == nil {
 			t.Errorf("an operator has exported %s", name)
 		}
-		if _, err := rpc.Copy(r.ctx, r.client, export, api.None{}, &archive); err != nil || archive.String() != want+" db "+name+" rows\n" {
+		if _, err := rpc.Copy(r.ctx, r.client, export, api.None{}, &archive); err != nil ||
+			archive.String() != want+" db "+name+" rows\n" {
 			t.Errorf("the export of %s is %q, %v", name, &archive, err)
 		}
 		_, err := api.DeleteVolumeSnapshotCall.At("rows").At(name).Do(r.ctx, r.client, api.None{})

@@ -121,7 +121,8 @@ func (r operationRig) until(holds func(volumecalls.Operation) bool) (o volumecal
 	ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
 	defer cancel()
 	for o.ID == "" || !holds(o) {
-		next, err := rpc.Do(ctx, r.client, rpc.With(rpc.At(volumecalls.GetOperationCall, "op-1"), "revision", fmt.Sprint(o.Revision)), api.None{})
+		next, err := rpc.Do(ctx, r.client, rpc.With(rpc.At(volumecalls.GetOperationCall, "op-1"), "revision",
+			fmt.Sprint(o.Revision)), api.None{})
 		if err != nil {
 			r.t.Fatalf("%v; last seen: %+v", err, o)
 		}
@@ -169,7 +170,8 @@ func TestNextControllerFindsTheCopyThatHasArrived(t *testing.T) {
 		request.Move.Keep = keep
 		r.begin(request)
 		<-r.gamma.busy
-		if again, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, "op-2"), request); again.ID != "op-1" {
+		if again, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, "op-2"),
+			request); again.ID != "op-1" {
 			t.Errorf("the repeated command gets %+v, %v", again, err)
 		}
 		r.stopOperations()
@@ -203,7 +205,8 @@ func TestImportWithoutItsClient(t *testing.T) {
 		_ = api.SendArchive(ctx, r.client, rpc.Public(rpc.At(volumecalls.FeedCall, "op-1")), api.None{}, archive)
 	})
 	<-r.beta.busy
-	if api.SendArchive(r.ctx, r.client, rpc.Public(rpc.At(volumecalls.FeedCall, "op-1")), api.None{}, strings.NewReader("x")) == nil {
+	if api.SendArchive(r.ctx, r.client, rpc.Public(rpc.At(volumecalls.FeedCall, "op-1")), api.None{},
+		strings.NewReader("x")) == nil {
 		t.Error("a second archive was taken")
 	}
 	kill()
@@ -217,7 +220,8 @@ func TestOneOfConcurrentOperationsBegins(t *testing.T) {
 	var asking sync.WaitGroup
 	for i := range 8 {
 		asking.Go(func() {
-			if _, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, fmt.Sprint("op-", i)), importRows()); err == nil {
+			if _, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, fmt.Sprint("op-", i)),
+				importRows()); err == nil {
 				begun.Add(1)
 			}
 		})
@@ -254,7 +258,8 @@ func TestRefusedOperations(t *testing.T) {
 		"a plain volume's snapshot": {r.client, "op-1", volumecalls.OperationRequest{Restores: []api.VolumeRestore{{Volumes: rows}}}, api.ExitFailed},
 		"a unit that may not stop":  {r.client, "op-1", volumecalls.OperationRequest{Volumes: rows, Move: move}, api.ExitFailed},
 	} {
-		if _, err := rpc.Do(r.ctx, c.client, rpc.At(volumecalls.BeginOperationCall, c.id), c.request); api.ExitCode(err) != c.exit {
+		if _, err := rpc.Do(r.ctx, c.client, rpc.At(volumecalls.BeginOperationCall, c.id),
+			c.request); api.ExitCode(err) != c.exit {
 			t.Errorf("%s: %v, want exit code %d", name, err, c.exit)
 		}
 	}

@@ -117,12 +117,14 @@ func TestWebLinkOnlyToThePage(t *testing.T) {
 	} {
 		r := withPage(t, newRig(t))
 		change(r)
-		if link, err := rpc.Do(r.ctx, r.client, accesscalls.LoginLinkCall, api.None{}); err != nil || link != (accesscalls.LoginLink{}) {
+		if link, err := rpc.Do(r.ctx, r.client, accesscalls.LoginLinkCall, api.None{}); err != nil ||
+			link != (accesscalls.LoginLink{}) {
 			t.Errorf("%s gets the link %+v, %v", name, link, err)
 		}
 	}
 	r := withPage(t, newRig(t))
-	if _, err := rpc.Do(r.ctx, r.as(pki.Machine, string(machineB)), accesscalls.LoginLinkCall, api.None{}); api.ExitCode(err) != api.ExitRefused {
+	if _, err := rpc.Do(r.ctx, r.as(pki.Machine, string(machineB)), accesscalls.LoginLinkCall,
+		api.None{}); api.ExitCode(err) != api.ExitRefused {
 		t.Errorf("a machine asks for a link: %v", err)
 	}
 }

@@ -73,7 +73,8 @@ func TestWorkerCertificateNeverGetsTheKeys(t *testing.T) {
 	id := pki.Identity{Cluster: testCluster, Role: pki.Machine, Name: string(machineB), Worker: true}
 	client := r.dial("https://"+r.tcp, credentialsOf(t, r.authority, id).ClientTLS())
 	own, csr := selfSigned(t)
-	r.wantBeginning("the keys", exitAndError(rpc.Do(r.ctx, client, calls.ControlCredentialsCall, api.ControlRequest{CSR: csr})), "5 control credentials")
+	r.wantBeginning("the keys", exitAndError(rpc.Do(r.ctx, client, calls.ControlCredentialsCall,
+		api.ControlRequest{CSR: csr})), "5 control credentials")
 	renewed, err := api.RenewCall.Do(r.ctx, client, api.RenewRequest{CSR: csr})
 	must(t, err)
 	r.wantWorker(renewed.Certificate)

@@ -306,7 +306,8 @@ func (p *Snapshot) PlanAcknowledgement(problem api.DataProblem) (preconditions [
 		}
 		if !maps.Equal(acknowledged, next.Acknowledged) && len(ops) < registry.OpsMin {
 			next.Acknowledged = acknowledged
-			preconditions, ops = append(preconditions, p.View.Unchanged(key)), append(ops, registry.Op{Key: key, Value: registry.Encode(next)})
+			preconditions = append(preconditions, p.View.Unchanged(key))
+			ops = append(ops, registry.Op{Key: key, Value: registry.Encode(next)})
 		}
 	}
 	return preconditions, ops, nil

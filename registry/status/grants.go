@@ -50,7 +50,7 @@ func (p *Snapshot) isGranted(d Dataset) bool {
 	if d.InElection() || p.isKnownOff(d.Primary) {
 		return false
 	}
-	grant := d.PrimariesGrant()
+	grant := d.PrimaryGrant()
 	isDeaf := func(id string) bool {
 		return !p.Machine(registry.MachineID(id)).Reachable() || !p.ReplicaReport(d, id).GetHearsPrimary()
 	}
@@ -106,7 +106,7 @@ func (p *Snapshot) OpenGrant(m registry.MachineID) (volume string) {
 	isAccountedFor := func(id string) bool { return p.Machine(registry.MachineID(id)).Reachable() || p.isKnownOff(id) }
 	for _, rec := range registry.Under[string](p.View, registry.ReplicaOrdersOf(m)) {
 		d, err := registry.Decode[registry.Dataset](rec)
-		if err != nil || !d.PrimariesGrant().GetOpen() || len(d.Volumes) == 0 {
+		if err != nil || !d.PrimaryGrant().GetOpen() || len(d.Volumes) == 0 {
 			continue
 		}
 		parties := append([]string{d.Primary}, d.Grant.Closers...)

@@ -68,7 +68,8 @@ func (p *Snapshot) NetworkProblems() []overlay.Problem {
 // isUngiven says whether a machine holds a slice that the leader has not accepted after a restore.
 func (p *Snapshot) isUngiven(m registry.MachineID, held *registry.HeldNetwork) bool {
 	n := unit.Network(held.GetName())
-	if held.GetMachineSubnet() == "" || p.record(registry.SubnetKey(n, m)).Key != "" || p.record(registry.RemovedKey(m)).Key != "" {
+	if held.GetMachineSubnet() == "" || p.record(registry.SubnetKey(n, m)).Key != "" ||
+		p.record(registry.RemovedKey(m)).Key != "" {
 		return false
 	}
 	cluster := registry.Lookup[registry.Cluster](p.View, registry.ClusterKey)

@@ -124,7 +124,8 @@ func (p *Snapshot) operationProblems() (found []api.CopyProblem) {
 			continue
 		}
 		now := p.DescribeOperation(o)
-		problem := api.CopyProblem{Volume: strings.Join(o.Volumes(), ", "), Units: []unit.Name{}, Kind: volumecalls.OperationProblemKind,
+		problem := api.CopyProblem{Volume: strings.Join(o.Volumes(), ", "), Units: []unit.Name{},
+			Kind: volumecalls.OperationProblemKind,
 			What: fmt.Sprintf("is busy: the %s by %s is in the phase %s", now.Title, o.Who, now.Phase), Next: "clusterctl volume operations"}
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(o.Stop, o.Users)))) {
 			problem.Units = append(problem.Units, unit.Name(name))

@@ -9,7 +9,9 @@ import (
 
 // Successors returns the standbys whose copies would be promoted without an operator, if the primary
 // died now. hasMaxLoss says whether a unit sets MaxLoss= itself.
-func Successors(d *registry.Dataset, reportOf func(id string) *registry.DatasetReplica, hasMaxLoss func() bool) []string {
+func Successors(
+	d *registry.Dataset, reportOf func(id string) *registry.DatasetReplica, hasMaxLoss func() bool,
+) []string {
 	if d.AwaitsSkippedBarrier() {
 		return nil
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
-// Rise is the part of a transaction that raises the minimum version. The zero value leaves the minimum version as it is.
+// Rise is the part of a transaction that raises the minimum version. The zero value leaves the minimum version as
+// it is.
 type Rise struct {
 	Preconditions []registry.Precondition
 	Ops           []registry.Op

@@ -110,7 +110,8 @@ func (h *Hook) answer(ctx context.Context, view registry.View) (asked bool) {
 	defer cancel()
 	// After a restore, the view's revisions would mean other probes.
 	preconditions := []registry.Precondition{view.Unchanged(registry.ClusterKey)}
-	_, err := h.env.Store.Commit(call, preconditions, []registry.Op{{Key: registry.FindingsKey(h.env.Machine), Value: value}})
+	_, err := h.env.Store.Commit(call, preconditions,
+		[]registry.Op{{Key: registry.FindingsKey(h.env.Machine), Value: value}})
 	if err != nil && !h.failing && ctx.Err() == nil {
 		h.env.Log.Warn("paths and devices not reported yet", "error", err)
 	}

@@ -55,7 +55,9 @@ type failing struct {
 	err error
 }
 
-func (f *failing) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (f *failing) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if f.err != nil {
 		return 0, f.err
 	}
@@ -248,7 +250,9 @@ type forgetful struct {
 	commits int
 }
 
-func (f *forgetful) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (f *forgetful) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if f.commits++; f.commits > 10 {
 		return 0, errors.New("that is enough")
 	}

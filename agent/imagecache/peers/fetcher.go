@@ -239,7 +239,10 @@ func (k *fetcher) beginPull(ctx context.Context, j *job, workers *sync.WaitGroup
 func (k *fetcher) hold(ctx context.Context, held map[string]string) error {
 	if k.held == nil && len(held) == 0 {
 		holders, _ := k.Store.Holders() // without a store there are none
-		if !slices.ContainsFunc(holders, func(holder string) bool { return strings.HasPrefix(holder, retention.HolderPrefix) }) {
+		if !slices.ContainsFunc(holders, func(holder string) bool {
+			return strings.HasPrefix(holder,
+				retention.HolderPrefix)
+		}) {
 			k.held = held
 		}
 	}

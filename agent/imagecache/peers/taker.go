@@ -225,7 +225,8 @@ func (x *Exchange) takeFrom(ctx context.Context, p *pull, source api.ImageSource
 		return err
 	}
 	watchdog.Reset(answerMax)
-	res, err := rpc.Open(ctx, client, calls.LocalImageParcelCall, api.ImageLayers{Image: ref.String(), Layers: x.lacking(contents.DiffIDs)})
+	res, err := rpc.Open(ctx, client, calls.LocalImageParcelCall,
+		api.ImageLayers{Image: ref.String(), Layers: x.lacking(contents.DiffIDs)})
 	if err != nil && api.IDOf(err) == api.IDOf(errBusy()) {
 		return waiting{err.Error(), 1}
 	} else if err != nil {

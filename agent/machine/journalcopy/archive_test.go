@@ -213,7 +213,8 @@ func TestEventsEndWithTheirRetention(t *testing.T) {
 	withArchive(t, t.TempDir(), func(a *archivist) {
 		a.restart()
 		copied := logged{time: time.Now()}.line(1)
-		if _, err := a.Copies.Keep(monitorcalls.StoredJournal{Machine: "b"}, entries{monitorcalls.AuditStream: {copied}}); err != nil {
+		if _, err := a.Copies.Keep(monitorcalls.StoredJournal{Machine: "b"},
+			entries{monitorcalls.AuditStream: {copied}}); err != nil {
 			t.Fatal(err)
 		}
 		a.log("change", "admin", "first")
@@ -290,7 +291,8 @@ func TestALogHostHasAnEventOnceFromJournalAndArchive(t *testing.T) {
 		a.restart()
 		a.log("change", "admin", "once")
 		fromJournal, _ := json.Marshal(a.journal[0])
-		found, err := Journal(a.Entries).last(a.Context(), []monitorcalls.JournalStream{monitorcalls.AuditStream}, time.Time{})
+		found, err := Journal(a.Entries).last(a.Context(), []monitorcalls.JournalStream{monitorcalls.AuditStream},
+			time.Time{})
 		if err != nil || len(found[monitorcalls.AuditStream]) != 1 {
 			t.Fatal(found, err)
 		}

@@ -60,7 +60,8 @@ const cutMark = " [cut]"
 // shortened returns an entry as a copy has it. An event gets its cursor in the [Archive], so that
 // a log host which gets it from there and from the journal has it once.
 func shortened(entry []byte) string {
-	if own := fieldIn(entry, cursorField); own != "" && fieldIn(entry, "_SYSTEMD_UNIT") == string(monitorcalls.DaemonStream) {
+	if own := fieldIn(entry, cursorField); own != "" &&
+		fieldIn(entry, "_SYSTEMD_UNIT") == string(monitorcalls.DaemonStream) {
 		entry = bytes.Replace(entry, []byte(`"__CURSOR":"`+cursorOf(entry)), []byte(`"__CURSOR":"`+own), 1)
 	}
 	return cutTo(entry, monitorcalls.EntryBytesMax)

@@ -19,7 +19,8 @@ func (s *Store) ExpireEvents(before time.Time) error {
 		return bad != nil || e.Time.Before(before)
 	}
 	for _, c := range s.copies {
-		for _, stream := range []monitorcalls.JournalStream{monitorcalls.AuditStream, monitorcalls.EventStream, monitorcalls.DaemonStream} {
+		for _, stream := range []monitorcalls.JournalStream{monitorcalls.AuditStream, monitorcalls.EventStream,
+			monitorcalls.DaemonStream} {
 			lines, failed := s.Lines(c.Machine, stream)
 			if len(lines) > 0 && isOld(lines[len(lines)-1]) {
 				failed = s.rewrite(c.file(stream), slices.DeleteFunc(lines, isOld))

@@ -185,7 +185,10 @@ func (s *Sender) sendNew(ctx context.Context) (position, error) {
 	streams := s.sent.filled
 	found, end, err := s.Journal.after(ctx, s.sent.end, scanMin+scanPerStream*len(streams))
 	if err == nil && found != nil {
-		maps.DeleteFunc(found, func(stream monitorcalls.JournalStream, _ []string) bool { _, ours := streams[stream]; return !ours })
+		maps.DeleteFunc(found, func(stream monitorcalls.JournalStream, _ []string) bool {
+			_, ours := streams[stream]
+			return !ours
+		})
 		return end, s.send(ctx, found)
 	}
 	// There are too many entries, or the cursor is no longer valid.

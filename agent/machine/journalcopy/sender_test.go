@@ -76,7 +76,9 @@ func (w *world) wait(d time.Duration) {
 	w.mu.Lock()
 }
 
-func (w *world) send(_ context.Context, k monitorcalls.LogHost, b monitorcalls.JournalBatch) (monitorcalls.JournalReceipt, error) {
+func (w *world) send(
+	_ context.Context, k monitorcalls.LogHost, b monitorcalls.JournalBatch,
+) (monitorcalls.JournalReceipt, error) {
 	defer w.lock()()
 	if err := w.refuses[k.Machine]; err != nil {
 		return monitorcalls.JournalReceipt{}, err

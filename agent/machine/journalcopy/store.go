@@ -67,7 +67,9 @@ func NewStore(dir string) *Store {
 }
 
 // Keep adds entries to a machine's copy. It fails if the disk is nearly full, also without entries.
-func (s *Store) Keep(from monitorcalls.StoredJournal, batch map[monitorcalls.JournalStream][]string) (monitorcalls.JournalReceipt, error) {
+func (s *Store) Keep(
+	from monitorcalls.StoredJournal, batch map[monitorcalls.JournalStream][]string,
+) (monitorcalls.JournalReceipt, error) {
 	if err := checkBatch(from, batch); err != nil {
 		return monitorcalls.JournalReceipt{}, err
 	}
@@ -159,7 +161,8 @@ func (s *Store) load() error {
 
 func (s *Store) copyOf(m registry.MachineID) *machineCopy {
 	if s.copies[m] == nil {
-		s.copies[m] = &machineCopy{StoredJournal: monitorcalls.StoredJournal{Machine: m}, files: map[monitorcalls.JournalStream]*streamFile{}}
+		s.copies[m] = &machineCopy{StoredJournal: monitorcalls.StoredJournal{Machine: m},
+			files: map[monitorcalls.JournalStream]*streamFile{}}
 	}
 	return s.copies[m]
 }

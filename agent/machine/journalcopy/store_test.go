@@ -76,14 +76,16 @@ func TestTheStoreIsBounded(t *testing.T) {
 	keep(t, s, monitorcalls.StoredJournal{Machine: "a", Control: true}, monitorcalls.AuditStream, 1, 3)
 	keep(t, s, monitorcalls.StoredJournal{Machine: "b"}, "db.service", 1, 3)
 	for i := range 20 {
-		keep(t, s, monitorcalls.StoredJournal{Machine: "c"}, monitorcalls.JournalStream(fmt.Sprintf("job@%d.service", i)), 1, 200)
+		keep(t, s, monitorcalls.StoredJournal{Machine: "c"}, monitorcalls.JournalStream(fmt.Sprintf("job@%d.service", i)), 1,
+			200)
 	}
 	if used, other := diskUse(t, s, "c"), summary(t, s, "b", "db.service"); used > s.copyMax || other != "1-3" {
 		t.Errorf("one machine takes %d bytes, and leaves another %q", used, other)
 	}
 	for i := range 20 {
 		s.copies, s.bytes = nil, 0 // as after a restart
-		keep(t, s, monitorcalls.StoredJournal{Machine: registry.MachineID(fmt.Sprint("m", i))}, monitorcalls.EventStream, 1, 200)
+		keep(t, s, monitorcalls.StoredJournal{Machine: registry.MachineID(fmt.Sprint("m", i))}, monitorcalls.EventStream, 1,
+			200)
 	}
 	got := fmt.Sprintf("%q %q %q", summary(t, s, "a", monitorcalls.AuditStream), summary(t, s, "b", "db.service"), summary(t, s, "m19", monitorcalls.EventStream))
 	if used := diskUse(t, s, "*"); used > s.storeMax || got != `"1-3" "" "1-200"` {

@@ -151,8 +151,9 @@ func boot(t *testing.T, number int) *machine {
 	startReady(t, first)
 	name := fmt.Sprint("m", number)
 	m := &machine{t: t, number: number, pid: first.Process.Pid, Peer: overlay.Peer{
-		Machine: registry.MachineID(name), Hostname: name, MachineSubnet: netip.MustParsePrefix(fmt.Sprintf("10.48.%d.0/24", number)),
-		Endpoint: netip.MustParseAddrPort(fmt.Sprintf("192.0.2.%d:%d", number, overlay.Port)),
+		Machine: registry.MachineID(name), Hostname: name,
+		MachineSubnet: netip.MustParsePrefix(fmt.Sprintf("10.48.%d.0/24", number)),
+		Endpoint:      netip.MustParseAddrPort(fmt.Sprintf("192.0.2.%d:%d", number, overlay.Port)),
 	}}
 	t.Cleanup(func() {
 		if log, _ := os.ReadFile(m.path("/run/log")); t.Failed() || testing.Verbose() {

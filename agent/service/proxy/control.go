@@ -48,7 +48,9 @@ func (p *Proxy) Control(retiring func() []*api.Client) *http.ServeMux {
 			}
 			ctx, cancel := context.WithTimeout(r.Context(), p.limits.drain)
 			defer cancel()
-			everywhere(w, func() bool { return wait(ctx, c) }, func(other *api.Client) error { return rpc.Send(ctx, other, call, c) })
+			everywhere(w, func() bool { return wait(ctx, c) }, func(other *api.Client) error {
+				return rpc.Send(ctx, other, call, c)
+			})
 		})
 	}
 	waitFor(ingress.WithdrawnCall, p.withdrawn)

@@ -102,7 +102,8 @@ func (c *connection) admit(r *routing) (*target, error) {
 	if !t.isGuarded() {
 		return t, nil
 	}
-	if denied := t.guard.CheckAddress(accessrule.Request{Client: c.caller.known(), Origin: c.caller.origin}); denied != nil {
+	if denied := t.guard.CheckAddress(accessrule.Request{Client: c.caller.known(),
+		Origin: c.caller.origin}); denied != nil {
 		return t, denied
 	}
 	return t, nil

@@ -32,7 +32,8 @@ func (r *rig) watchedWith404() ingress.Instance {
 
 func (r *rig) evidenceOf(i ingress.Instance) evidence.Route {
 	r.Helper()
-	found := r.p.Evidence(r.Context(), evidence.Query{InstanceID: i.InstanceID, Request: evidence.Request{Run: i.Trial, Probes: 4}})
+	found := r.p.Evidence(r.Context(), evidence.Query{InstanceID: i.InstanceID,
+		Request: evidence.Request{Run: i.Trial, Probes: 4}})
 	if len(found.Routes) != 1 || found.Routes[0].New.Rejected == 0 {
 		r.Fatalf("%+v", found)
 	}

@@ -52,7 +52,7 @@ func TestStandbyKnowsItsAgeAfterARestart(t *testing.T) {
 	}
 }
 
-func TestPrimariesReportExposesARevertedStandby(t *testing.T) {
+func TestPrimarysReportExposesARevertedStandby(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("old")
 		r.pass(time.Second)

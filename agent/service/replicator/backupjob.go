@@ -216,7 +216,7 @@ func (d *dataset) mayBeDeposed() bool {
 			return false
 		}
 	}
-	return len(d.standbys) > 0 && (exists(d.replicator.fenceEnded) || d.order.PrimariesGrant().GetOpen() && !d.hasLease())
+	return len(d.standbys) > 0 && (exists(d.replicator.fenceEnded) || d.order.PrimaryGrant().GetOpen() && !d.hasLease())
 }
 
 // planBackup keeps the due time current. A machine that has made no backup makes one at once,

@@ -75,7 +75,8 @@ func TestBackupsGoOnWithoutTheClustersAnswer(t *testing.T) {
 			if step.err == nil {
 				answer.Verdict = repository.Use
 			}
-			got, err := r.a.replicator.settleSighting(repository.Sighting{Location: step.location, ID: step.id}, answer, step.err)
+			got, err := r.a.replicator.settleSighting(repository.Sighting{Location: step.location, ID: step.id}, answer,
+				step.err)
 			if got.Verdict != step.want || (err != nil) != (step.want == "") {
 				r.Errorf("%s: got %v, %v", step.name, got, err)
 			}

@@ -87,7 +87,7 @@ func TestBarrierLeavesOutADeadStandby(t *testing.T) {
 	})
 }
 
-func TestBarrierNeedsThePrimariesDisk(t *testing.T) {
+func TestBarrierNeedsThePrimarysDisk(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("schema 1")
 		r.a.Inject(func(operation, _ string) error {

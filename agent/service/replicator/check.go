@@ -39,22 +39,23 @@ type check struct {
 }
 
 func (d *dataset) checkForCaller(ctx context.Context, in api.BackupCheck) (api.BackupChecked, error) {
-	out, done, err := d.checking.await(ctx, d.replicator, in.Attempt, func(ctx context.Context) (api.BackupChecked, error) {
-		ctx, job, err := d.awaitBackupJob(ctx, in.Volume)
-		if err != nil {
-			return api.BackupChecked{}, err
-		}
-		defer d.finishBackupJob(job)
-		var checked api.BackupChecked
-		err = d.withCurrentSecrets(ctx, job.order, func(ctx context.Context) (err error) {
-			checked, err = d.checkBackup(ctx, job.order, in)
-			return err
+	out, done, err := d.checking.await(ctx, d.replicator, in.Attempt,
+		func(ctx context.Context) (api.BackupChecked, error) {
+			ctx, job, err := d.awaitBackupJob(ctx, in.Volume)
+			if err != nil {
+				return api.BackupChecked{}, err
+			}
+			defer d.finishBackupJob(job)
+			var checked api.BackupChecked
+			err = d.withCurrentSecrets(ctx, job.order, func(ctx context.Context) (err error) {
+				checked, err = d.checkBackup(ctx, job.order, in)
+				return err
+			})
+			if err != nil {
+				return checked, api.Conflict("%s", oneLine(err))
+			}
+			return checked, nil
 		})
-		if err != nil {
-			return checked, api.Conflict("%s", oneLine(err))
-		}
-		return checked, nil
-	})
 	out.UnderWay = !done
 	return out, err
 }

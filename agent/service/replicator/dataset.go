@@ -336,7 +336,8 @@ func (d *dataset) drop(o order) error {
 		return err
 	}
 	newest := d.newest()
-	beganAnew := o.Origin == "" && d.state.Primary != "" && d.state.Primary != o.Primary // from backups, and not from a copy
+	// from backups, and not from a copy
+	beganAnew := o.Origin == "" && d.state.Primary != "" && d.state.Primary != o.Primary
 	isUnique := beganAnew || protocol.IsBeyondOrigin(newest, d.state.Live, o.Origin) || d.primaryLacksReplica(o)
 	if isUnique && !o.Removed {
 		if err := d.keep(newest); err != nil {

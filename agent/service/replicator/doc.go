@@ -13,7 +13,8 @@
 //	backup/       the snapshot that restic is reading, and the backups that it has unpacked
 //
 // The primary sends each standby the difference to the last snapshot that both have. A standby takes
-// streams only from the primary of the term that it knows. Who that is, package engine/controller/volume/replica decides.
+// streams only from the primary of the term that it knows. Who that is, package engine/controller/volume/replica
+// decides.
 //
 // The primary also sends heartbeats, which the standbys answer with promises; package fence keeps its
 // units running on them. And it confirms writes for the ingress, with rounds that begin at once.

@@ -17,7 +17,9 @@ import (
 )
 
 // resolveBackup completes a backup that no plan has chosen, and gives it the size that it takes here.
-func resolveBackup(ctx context.Context, repo *restic.Repository, b volumecalls.Backup) (_ volumecalls.Backup, err error) {
+func resolveBackup(
+	ctx context.Context, repo *restic.Repository, b volumecalls.Backup,
+) (_ volumecalls.Backup, err error) {
 	if b.Time.IsZero() {
 		all, err := repo.Snapshots(ctx, b.Of)
 		matches := slices.DeleteFunc(slices.Clone(all), func(s restic.Snapshot) bool { return !strings.HasPrefix(s.ID, b.ID) })

@@ -247,7 +247,7 @@ func (h *heartbeats) publish() {
 	}
 	h.published = grants
 	for _, d := range h.held {
-		if d.granted.setNumber(d.order.PrimariesGrant().GetNumber()) {
+		if d.granted.setNumber(d.order.PrimaryGrant().GetNumber()) {
 			hook.Signal(d.wake)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 // A former primary sets its last writes aside when the next primary's first snapshot arrives. After
 // a merge, none arrives.
-func TestMergeKeepsAFormerPrimariesWrites(t *testing.T) {
+func TestMergeKeepsAFormerPrimarysWrites(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.apart()
 		wal, origin := r.orders["wal"], r.b.replicator.find("wal").newest().String()

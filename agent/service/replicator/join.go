@@ -102,7 +102,8 @@ func (k *disk) hasCopyOf(volume string) bool {
 // stage copies a volume into the dataset, unless a container has it. Its link then leads nowhere, so
 // both copies stay equal until the next order chooses one.
 func (d *dataset) stage(volume string) error {
-	if d.linked(volume) || slices.Contains(d.next.Load().starting, volume) || d.replicator.checkNoContainer(volume) != nil {
+	if d.linked(volume) || slices.Contains(d.next.Load().starting, volume) ||
+		d.replicator.checkNoContainer(volume) != nil {
 		return nil
 	}
 	p, err := d.replicator.openPool()

@@ -223,7 +223,10 @@ func TestStreamNeedsAFreshComparison(t *testing.T) {
 		r.replicate("one")
 		d := r.a.replicator.find("data")
 		d.endStreams()
-		known, p := d.newest(), r.a.replicator.newPeer("b", "data", d.order.Term, func() string { return d.order.Addresses["b"] })
+		known := d.newest()
+		p := r.a.replicator.newPeer("b", "data", d.order.Term, func() string {
+			return d.order.Addresses["b"]
+		})
 		defer p.close()
 		send := func(text string) error {
 			r.a.write("data", text)

@@ -41,7 +41,7 @@ func isOwnFault(err error) bool {
 func (d *dataset) progressOf(id string) (p protocol.Progress) {
 	s := d.standbys[id]
 	// The leader takes a dead standby off the grantors. That ends its heartbeats, but not its silence.
-	if slices.Contains(d.order.PrimariesGrant().GetGrantors(), id) || s != nil && s.isSilent {
+	if slices.Contains(d.order.PrimaryGrant().GetGrantors(), id) || s != nil && s.isSilent {
 		p.SilentFor = d.granted.silence(id)
 	}
 	if s == nil {

@@ -98,7 +98,7 @@ func TestUnreadOrdersKeepTheLabelOfBackups(t *testing.T) {
 	})
 }
 
-func TestStandbyIsFreeOnlyAfterThePrimariesDeadline(t *testing.T) {
+func TestStandbyIsFreeOnlyAfterThePrimarysDeadline(t *testing.T) {
 	for name, then := range map[string]func(*rig){
 		"it closes the term": func(*rig) {},
 		"it restarts":        func(r *rig) { r.b.start() },
@@ -195,7 +195,7 @@ func TestFormerPrimaryKeepsItsPromiseAcrossARestart(t *testing.T) {
 }
 
 // A stored order may lack the primary's address until the leader's first pass.
-func TestPromisesBindWithoutThePrimariesAddress(t *testing.T) {
+func TestPromisesBindWithoutThePrimarysAddress(t *testing.T) {
 	withGrant(t, func(r *rig) {
 		r.tell(func(o *registry.Dataset) { delete(o.Addresses, o.Primary) })
 		r.pass(time.Minute)

@@ -137,7 +137,9 @@ func (r *rig) until(what string, holds func() bool) {
 }
 
 // await returns a machine's report of "data", once that is of the order's term and as wanted.
-func (r *rig) await(m *rigMachine, what string, holds func(*registry.DatasetReplica) bool) (report *registry.DatasetReplica) {
+func (r *rig) await(
+	m *rigMachine, what string, holds func(*registry.DatasetReplica) bool,
+) (report *registry.DatasetReplica) {
 	r.Helper()
 	r.until(what, func() bool {
 		report = m.report("data")
@@ -177,7 +179,8 @@ func (r *rig) elect(m *rigMachine) {
 // report is empty if there is none.
 func (m *rigMachine) report(dataset string) *registry.DatasetReplica {
 	reports, _ := m.replicator.allReports()
-	if report, err := registry.Decode[registry.DatasetReplica](registry.Record{Value: reports[dataset].Record}); err == nil {
+	record := registry.Record{Value: reports[dataset].Record}
+	if report, err := registry.Decode[registry.DatasetReplica](record); err == nil {
 		return report
 	}
 	return &registry.DatasetReplica{}

@@ -123,7 +123,8 @@ func (p *Plan) knownVolumes(ctx context.Context) (map[string]bool, error) {
 // and refuses that if the volume has content by then.
 func (p *Plan) fill(ctx context.Context, s placedSeed, w io.Writer) error {
 	// A release claims only volumes that don't exist yet, and the set's deployers can use no others.
-	if _, err := rpc.Do(ctx, p.client, appcalls.AddGrantCall, appcalls.Grant{Set: p.set, GrantItems: appcalls.GrantItems{Volumes: []string{s.Volume}}}); err != nil {
+	if _, err := rpc.Do(ctx, p.client, appcalls.AddGrantCall,
+		appcalls.Grant{Set: p.set, GrantItems: appcalls.GrantItems{Volumes: []string{s.Volume}}}); err != nil {
 		return err
 	}
 	archive, to := io.Pipe()

@@ -15,7 +15,8 @@ func sampleAt(minute int64, cores float64, memory uint64) monitorcalls.UsageSamp
 
 func TestChartLeavesAGapWhereTheUnitDidNotRun(t *testing.T) {
 	samples := []monitorcalls.UsageSample{sampleAt(1, 0, 0), sampleAt(2, 0.9, 0), sampleAt(6, 0.5, 0)}
-	charts := chartsOf([]monitorcalls.UsageSeries{{}, {Samples: samples}}, frame{end: time.Unix(360, 0), period: 6 * time.Minute})
+	charts := chartsOf([]monitorcalls.UsageSeries{{}, {Samples: samples}},
+		frame{end: time.Unix(360, 0), period: 6 * time.Minute})
 	cpu := charts[0]
 	want := []string{"M0 100 100 100 200 10M500 50 600 50", "50 %", "90 %", "100 %"}
 	if !slices.Equal([]string{cpu.Line, cpu.Now, cpu.Peak, cpu.Top}, want) {
@@ -45,7 +46,8 @@ func TestChartHasTimesValuesAndTheScaleOfItsFrame(t *testing.T) {
 	if got := f.firstSample([]monitorcalls.UsageSeries{small}); got != "01 Jan, 02:30:00" {
 		t.Errorf("the samples begin at %q", got)
 	}
-	if got := f.firstSample([]monitorcalls.UsageSeries{small, {Samples: []monitorcalls.UsageSample{sampleAt(0, 0, 0)}}}); got != "" {
+	if got := f.firstSample([]monitorcalls.UsageSeries{small,
+		{Samples: []monitorcalls.UsageSample{sampleAt(0, 0, 0)}}}); got != "" {
 		t.Errorf("a whole hour of samples begins at %q", got)
 	}
 }

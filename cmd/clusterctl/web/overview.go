@@ -76,7 +76,8 @@ func openOverview(v *visit) func() (page, error) {
 
 // watchSurvival returns a function for what the cluster survives.
 func watchSurvival(v *visit) func(machinecalls.SurvivalRequest) machinecalls.SurvivalReport {
-	return slowly(v, 5*time.Second, func(ctx context.Context, request machinecalls.SurvivalRequest) machinecalls.SurvivalReport {
+	return slowly(v, 5*time.Second, func(ctx context.Context,
+		request machinecalls.SurvivalRequest) machinecalls.SurvivalReport {
 		report, _ := rpc.Do(ctx, v.client, machinecalls.SurvivalCall, request) // the page then makes no claim
 		return report
 	})
@@ -125,11 +126,13 @@ type freeResources struct {
 // watchRooms returns a function for the room of machines. CPU takes two answers.
 func watchRooms(v *visit) func([]registry.MachineID) map[registry.MachineID]freeResources {
 	var before map[registry.MachineID]freeResources
-	return slowly(v, 3*time.Second, func(ctx context.Context, ids []registry.MachineID) map[registry.MachineID]freeResources {
+	return slowly(v, 3*time.Second, func(ctx context.Context,
+		ids []registry.MachineID) map[registry.MachineID]freeResources {
 		if len(ids) == 0 {
 			return nil
 		}
-		call := rpc.Of(api.UsageCall.With("units", "no").With("machine", output.Map(ids, func(id registry.MachineID) string { return string(id) })...))
+		call := rpc.Of(api.UsageCall.With("units", "no").With("machine",
+			output.Map(ids, func(id registry.MachineID) string { return string(id) })...))
 		all, _ := rpc.Do(ctx, v.client, call, api.None{}) // the machines then show no figures
 		now := map[registry.MachineID]freeResources{}
 		for _, u := range all {

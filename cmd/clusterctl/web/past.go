@@ -38,7 +38,8 @@ func watchPast(v *visit) func(unit.Name) past {
 			used.Missing = []string{err.Error()}
 		}
 		if !chosen.OwnScale && time.Since(reached) > reachEach {
-			all, _ := rpc.Do(ctx, v.client, rpc.With(call, "samples", "1"), api.None{}) // without it, the chart has its own scale
+			// without it, the chart has its own scale
+			all, _ := rpc.Do(ctx, v.client, rpc.With(call, "samples", "1"), api.None{})
 			f.reach = highestOf(all.Series)
 			reached = time.Now()
 		}

@@ -23,8 +23,8 @@ func readGrantors(p *status.Snapshot) map[user][]registry.MachineID {
 		if err != nil {
 			continue
 		}
-		grantors := d.PrimariesGrant().GetGrantors()
-		isOpen := d.PrimariesGrant().GetOpen() && len(grantors) > 0 && !d.InElection()
+		grantors := d.PrimaryGrant().GetGrantors()
+		isOpen := d.PrimaryGrant().GetOpen() && len(grantors) > 0 && !d.InElection()
 		for _, name := range d.Users {
 			u := user{unit.Name(name), registry.MachineID(d.Primary)}
 			if !isOpen || !registry.Lookup[registry.Observed](p.View, registry.ObservedKey(u.on, u.name)).GetGranted() {

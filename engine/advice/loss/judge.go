@@ -79,7 +79,8 @@ func (f *Facts) Judge(c *placement.Cluster, lost []registry.MachineID, tooMuch f
 	}
 	for _, why := range worstFirst {
 		if subjects := slices.Compact(slices.Sorted(slices.Values(j.subjects[why]))); len(subjects) > 0 {
-			j.Reasons = append(j.Reasons, machinecalls.LossReason{Kind: why.kind, Text: fmt.Sprintf(why.text, phrase.SomeOf(subjects))})
+			j.Reasons = append(j.Reasons, machinecalls.LossReason{Kind: why.kind,
+				Text: fmt.Sprintf(why.text, phrase.SomeOf(subjects))})
 		}
 	}
 	for _, id := range j.lost {

@@ -88,7 +88,9 @@ func (ps *Controller) Decide(now time.Time) (changes []state.Change) {
 			changes, ps.tried[key] = append(changes, c), now.Add(ps.Timing.Retry)
 		}
 	}
-	slices.SortFunc(changes, func(a, b state.Change) int { return cmp.Compare(a.Preconditions[0].Key, b.Preconditions[0].Key) })
+	slices.SortFunc(changes, func(a, b state.Change) int {
+		return cmp.Compare(a.Preconditions[0].Key, b.Preconditions[0].Key)
+	})
 	if ps.news {
 		ps.Queue.Mark(ps.Cluster.WaitingForSubjects()...)
 		ps.news = false

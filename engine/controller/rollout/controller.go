@@ -413,7 +413,8 @@ func (ro *Controller) concluded(u *state.Unit, verdict rolling.Step, now time.Ti
 // Waiting returns what a machine is told about a unit that waits for its turn: the
 // previous version. It is nil if the machine gets the new one.
 func (ro *Controller) Waiting(u *state.Unit, id registry.MachineID) *registry.Assignment {
-	if u.Record.GetRollout() == nil || rolling.PhaseOf(u.Record) == rolling.Settled || ro.mayTake(unitInstance{u.Name, id}) {
+	if u.Record.GetRollout() == nil || rolling.PhaseOf(u.Record) == rolling.Settled ||
+		ro.mayTake(unitInstance{u.Name, id}) {
 		return nil
 	}
 	has := u.Assigned.At(id)

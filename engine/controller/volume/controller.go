@@ -251,7 +251,8 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 	for _, id := range slices.Sorted(maps.Keys(d.reports)) {
 		if m := ds.Machines.ByID[registry.MachineID(id)]; m == nil || !m.Registered() && !m.Living {
 			c.Require(registry.MachineKey(registry.MachineID(id)), 0)
-			c.Ops = append(c.Ops, registry.Op{Delete: registry.Single(registry.ReplicaReportsOf(registry.MachineID(id)) + d.name)})
+			c.Ops = append(c.Ops, registry.Op{Delete: registry.Single(registry.ReplicaReportsOf(registry.MachineID(id)) +
+				d.name)})
 		}
 	}
 	rec := draft.Dataset
@@ -315,7 +316,8 @@ func (ds *Controller) write(d *datasetEntry, next *registry.Dataset, c *state.Ch
 	}
 	for _, id := range d.rec.Machines() {
 		if !slices.Contains(next.Machines(), id) {
-			c.Ops = append(c.Ops, registry.Op{Delete: registry.Single(registry.ReplicaOrdersOf(registry.MachineID(id)) + d.name)})
+			c.Ops = append(c.Ops, registry.Op{Delete: registry.Single(registry.ReplicaOrdersOf(registry.MachineID(id)) +
+				d.name)})
 		}
 	}
 	// A primary that has just returned may be writing again.

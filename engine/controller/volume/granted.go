@@ -48,7 +48,7 @@ func (ds *Controller) describeLost(m *state.Machine, to *placement.Machine) {
 		return
 	}
 	for _, d := range ds.byName {
-		if d.rec.GetPrimary() == string(m.ID) && d.rec.PrimariesGrant().GetOpen() {
+		if d.rec.GetPrimary() == string(m.ID) && d.rec.PrimaryGrant().GetOpen() {
 			to.RunsOn = appendUnits(to.RunsOn, d.rec.Users)
 		}
 		if d.rec.GetDeposed() == string(m.ID) {

@@ -207,7 +207,9 @@ type counting struct {
 	commits, ops, bytes, listings atomic.Int64
 }
 
-func (s *counting) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s *counting) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	s.commits.Add(1)
 	s.ops.Add(int64(len(ops)))
 	for _, op := range ops {

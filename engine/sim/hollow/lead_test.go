@@ -77,7 +77,9 @@ func (s *frozen) KeepAlive(ctx context.Context, id registry.LeaseID) (time.Durat
 	}
 }
 
-func (s *frozen) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s *frozen) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if !strings.HasPrefix(ops[0].Key, registry.AssignmentsPrefix) {
 		return s.Store.Commit(ctx, preconditions, ops)
 	}

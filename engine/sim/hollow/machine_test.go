@@ -173,7 +173,9 @@ func (e *ear) Watch(ctx context.Context, r registry.Range, after registry.Revisi
 	return out
 }
 
-func (e *ear) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (e *ear) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if e.fleet.config.Mute && len(ops) > 0 && strings.HasPrefix(ops[0].Key, registry.ObservedPrefix) {
 		return 0, nil
 	}

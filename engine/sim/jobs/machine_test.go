@@ -99,7 +99,9 @@ func (c *cord) dead() error {
 	return nil
 }
 
-func (c *cord) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (c *cord) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if err := c.dead(); err != nil {
 		return 0, err
 	}

@@ -998,7 +998,7 @@ var mutants = []mutant{
 	{
 		what: "the short wait is used for a holder with the long deadline",
 		file: "engine/controller/volume/replica/grant.go",
-		old:  "k.d.PrimariesGrant().GetShort() && len",
+		old:  "k.d.PrimaryGrant().GetShort() && len",
 		new:  "len",
 		test: "TestShortWaitOnlyForAPrimaryThatUsesTheShortDeadline",
 	},

@@ -17,7 +17,8 @@ func PlanGivenUp(p *status.Snapshot) (changes []Change) {
 			continue
 		}
 		precondition := registry.Precondition{Key: registry.GivenUpImagesPrefix + mark.ID, Modified: mark.Modified}
-		changes = append(changes, Change{Precondition: precondition, Ops: []registry.Op{{Delete: registry.Single(precondition.Key)}}})
+		changes = append(changes, Change{Precondition: precondition,
+			Ops: []registry.Op{{Delete: registry.Single(precondition.Key)}}})
 	}
 	return changes
 }

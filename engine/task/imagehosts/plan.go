@@ -46,7 +46,8 @@ func Plan(s State) (changes []Change) {
 		}
 	}
 	for _, r := range all {
-		c := Change{Precondition: registry.Precondition{Key: registry.ImageKey(r.ID), Modified: r.Modified}, Image: r.Ref.Familiar()}
+		c := Change{Precondition: registry.Precondition{Key: registry.ImageKey(r.ID), Modified: r.Modified},
+			Image: r.Ref.Familiar()}
 		if c.Ops, c.Note = s.age(r); c.Ops != nil {
 			changes = append(changes, c)
 			continue

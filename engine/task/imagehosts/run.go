@@ -23,7 +23,9 @@ const (
 )
 
 // Run carries out plans until ctx ends. Each write has the leader's guard.
-func Run(ctx context.Context, copied *registry.Cache, store registry.Records, leads registry.Precondition, log *slog.Logger) {
+func Run(
+	ctx context.Context, copied *registry.Cache, store registry.Records, leads registry.Precondition, log *slog.Logger,
+) {
 	files, missing := status.NewFiles(), map[registry.MachineID]time.Time{}
 	var searchAt time.Time
 	for pause := time.Duration(0); backoff.Sleep(ctx, pause); {
@@ -67,7 +69,9 @@ func Run(ctx context.Context, copied *registry.Cache, store registry.Records, le
 }
 
 // commit leaves what fails to the next pass.
-func commit(ctx context.Context, store registry.Records, leads registry.Precondition, changes []Change, log *slog.Logger) {
+func commit(
+	ctx context.Context, store registry.Records, leads registry.Precondition, changes []Change, log *slog.Logger,
+) {
 	for _, c := range changes {
 		limited, cancel := context.WithTimeout(ctx, commitMax)
 		_, err := store.Commit(limited, []registry.Precondition{leads, c.Precondition}, c.Ops)

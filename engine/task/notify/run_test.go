@@ -67,7 +67,8 @@ func (w *world) elect() {
 	var running sync.WaitGroup
 	running.Go(func() { _ = copied.Run(ctx) })
 	running.Go(func() {
-		Run(ctx, Config{Cache: copied, Store: w.store, Leader: registry.Precondition{Key: registry.LeaderKey}, Send: w.send, Log: log,
+		Run(ctx, Config{Cache: copied, Store: w.store, Leader: registry.Precondition{Key: registry.LeaderKey}, Send: w.send,
+			Log: log,
 			Find: func(context.Context) ([]attention.Problem, error) {
 				w.mu.Lock()
 				defer w.mu.Unlock()

@@ -123,7 +123,8 @@ func (j Judge) Divide() (doomed *registry.SetContents, kept []appcalls.PurgeItem
 	}
 	all := images.Records(j.View)
 	for _, r := range all {
-		if _, isOwn := j.Contents.GetImages()[r.ID]; isOwn && goes(appcalls.PurgeImage, imageName(r), j.whyImageStays(r, all, o)) {
+		if _, isOwn := j.Contents.GetImages()[r.ID]; isOwn &&
+			goes(appcalls.PurgeImage, imageName(r), j.whyImageStays(r, all, o)) {
 			doomed.Images[r.ID] = r.AddedUnixMs
 		}
 	}

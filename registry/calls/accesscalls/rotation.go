@@ -17,9 +17,11 @@ import (
 
 // The calls. None that depends on the caller's own key is forwarded.
 var (
-	RotationStateCall = rpc.Call[api.None, RotationState]{Method: "GET", Path: "/keys", Allow: api.ForAdmins, Scope: api.ControlOnly,
+	RotationStateCall = rpc.Call[api.None, RotationState]{Method: "GET", Path: "/keys", Allow: api.ForAdmins,
+		Scope:   api.ControlOnly,
 		Summary: "The rotation of the cluster's keys that is under way, and what the last one has left to do"}
-	BeginRotationCall = rpc.Call[RotationRequest, RotationBegun]{Method: "POST", Path: "/keys/rotation", Allow: api.ForAdmins,
+	BeginRotationCall = rpc.Call[RotationRequest, RotationBegun]{Method: "POST", Path: "/keys/rotation",
+		Allow: api.ForAdmins,
 		Scope: api.ControlOnly, Audit: "rotation of the keys begun",
 		Summary: "Begin to replace the cluster's keys, unless that is under way"}
 	UndoRotationCall = rpc.Call[api.None, RotationBegun]{Method: "DELETE", Path: "/keys/rotation", Allow: api.ForAdmins,
@@ -28,9 +30,11 @@ var (
 	RotationProblemsCall = rpc.Call[api.None, RotationProblems]{Method: "GET", Path: "/keys/problems",
 		Allow:   api.ForViewers | api.ForDeployers,
 		Summary: "Keys that have left the cluster, and who lacks the present ones; empty for a deployer"}
-	RotationReportCall = rpc.Call[RotationReport, RotationOrder]{Method: "POST", Path: "/keys/reports", Allow: api.ForMachines | api.ForAdmins,
+	RotationReportCall = rpc.Call[RotationReport, RotationOrder]{Method: "POST", Path: "/keys/reports",
+		Allow: api.ForMachines | api.ForAdmins,
 		Scope: api.ControlOnly, Summary: "Say which keys the caller holds, and learn which it is to hold"}
-	FetchKeysCall = rpc.Call[KeyRequest, pki.KeySet]{Method: "POST", Path: "/keys/sets", Allow: api.ForMachines | api.ForAdmins,
+	FetchKeysCall = rpc.Call[KeyRequest, pki.KeySet]{Method: "POST", Path: "/keys/sets",
+		Allow: api.ForMachines | api.ForAdmins,
 		Scope: api.ControlOnly, Summary: "The caller's part of one generation of keys, during a rotation"}
 )
 

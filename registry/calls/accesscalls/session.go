@@ -31,7 +31,8 @@ const (
 // LinkCall is a call of the API. The others exist only on [WebSocketName], and take the code or the
 // token from [api.Client.WithToken].
 var (
-	LoginLinkCall = rpc.Call[api.None, LoginLink]{Method: "POST", Path: "/web/links", Allow: api.ForViewers | api.ForDeployers,
+	LoginLinkCall = rpc.Call[api.None, LoginLink]{Method: "POST", Path: "/web/links",
+		Allow: api.ForViewers | api.ForDeployers,
 		Audit: "web link made", Summary: "A one-time code that logs the caller in to the published web page"}
 	BeginSessionCall = rpc.Call[api.None, Session]{Method: "POST", Path: "/web/session"}
 	EndSessionCall   = rpc.Call[api.None, api.None]{Method: "DELETE", Path: "/web/session"}

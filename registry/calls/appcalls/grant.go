@@ -16,7 +16,8 @@ import (
 
 // The calls about grants.
 var (
-	ListGrantsCall = rpc.Call[api.None, GrantList]{Method: "GET", Path: "/grants", Allow: api.ForViewers | api.ForDeployers,
+	ListGrantsCall = rpc.Call[api.None, GrantList]{Method: "GET", Path: "/grants",
+		Allow:   api.ForViewers | api.ForDeployers,
 		Summary: "The ports, volumes, secrets, hosts, addresses and limits of sets"}
 	AddGrantCall = rpc.Call[Grant, GrantResult]{Method: "POST", Path: "/grants", Allow: api.ForAdmins,
 		Audit: "grant added", Summary: "Give ports, volumes, secrets, hosts and addresses to a set, and set its limits"}

@@ -60,12 +60,16 @@ type ScheduledRun struct {
 
 // The calls. None waits for a backup.
 var (
-	ShowScheduleCall = rpc.Call[api.None, ScheduleState]{Method: "GET", Path: "/backup/schedule", Allow: api.ForViewers | api.ForDeployers,
+	ShowScheduleCall = rpc.Call[api.None, ScheduleState]{Method: "GET", Path: "/backup/schedule",
+		Allow:   api.ForViewers | api.ForDeployers,
 		Summary: "The schedule of the cluster's backups, and its last result"}
-	SetScheduleCall = rpc.Call[ScheduleSettings, api.None]{Method: "PUT", Path: "/backup/schedule", Allow: api.ForAdmins, Audit: "backups scheduled",
+	SetScheduleCall = rpc.Call[ScheduleSettings, api.None]{Method: "PUT", Path: "/backup/schedule", Allow: api.ForAdmins,
+		Audit:   "backups scheduled",
 		Summary: "Back the cluster up to a repository, now and on a schedule"}
-	EndScheduleCall = rpc.Call[api.None, api.None]{Method: "DELETE", Path: "/backup/schedule", Allow: api.ForAdmins, Audit: "schedule of backups ended",
+	EndScheduleCall = rpc.Call[api.None, api.None]{Method: "DELETE", Path: "/backup/schedule", Allow: api.ForAdmins,
+		Audit:   "schedule of backups ended",
 		Summary: "End the schedule of the cluster's backups"}
-	RunScheduleCall = rpc.Call[ScheduledRun, api.None]{Method: "POST", Path: "/backup/schedule/run", Allow: api.ForAdmins, Audit: "backup requested",
+	RunScheduleCall = rpc.Call[ScheduledRun, api.None]{Method: "POST", Path: "/backup/schedule/run", Allow: api.ForAdmins,
+		Audit:   "backup requested",
 		Summary: "Make the scheduled backup now"}
 )

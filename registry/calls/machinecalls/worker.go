@@ -9,5 +9,6 @@ import (
 )
 
 // WorkerTokenCall is [api.CreateTokenCall] for a worker.
-var WorkerTokenCall = rpc.Call[api.TokenRequest, api.TokenReply]{Method: "POST", Path: "/tokens/worker", Allow: api.ForAdmins,
+var WorkerTokenCall = rpc.Call[api.TokenRequest, api.TokenReply]{Method: "POST", Path: "/tokens/worker",
+	Allow:   api.ForAdmins,
 	Summary: "Make a token that lets a machine join as a worker", Audit: "worker token made"}

@@ -12,16 +12,20 @@ import (
 
 var (
 	// LogHostsCall names the machines that may keep the caller's copy, the preferred one first.
-	LogHostsCall = rpc.Call[api.None, LogHosts]{Method: "GET", Path: "/journal/keepers", Allow: api.ForMachines, Scope: api.ControlOnly,
+	LogHostsCall = rpc.Call[api.None, LogHosts]{Method: "GET", Path: "/journal/keepers", Allow: api.ForMachines,
+		Scope:   api.ControlOnly,
 		Summary: "Machines that may keep a copy of the caller's last lines"}
 	// KeepJournalCall adds to the caller's own copy. An empty batch only asks whether that is possible.
-	KeepJournalCall = rpc.Call[JournalBatch, JournalReceipt]{Method: "POST", Path: "/local/journal-copies", Allow: api.ForMachines, Scope: api.EachMachine,
+	KeepJournalCall = rpc.Call[JournalBatch, JournalReceipt]{Method: "POST", Path: "/local/journal-copies",
+		Allow: api.ForMachines, Scope: api.EachMachine,
 		Summary: "Add to this machine's copy of the caller's last lines"}
 	// ListJournalsCall lists a log host's copies.
-	ListJournalsCall = rpc.Call[api.None, StoredJournals]{Method: "GET", Path: "/local/journal-copies", Allow: api.ForControl, Scope: api.EachMachine,
+	ListJournalsCall = rpc.Call[api.None, StoredJournals]{Method: "GET", Path: "/local/journal-copies",
+		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Machines whose last lines this machine keeps"}
 	// ReadJournalCall reads a copy as if it was the machine's journal. It does not follow.
-	ReadJournalCall = rpc.Call[api.JournalRequest, api.None]{Method: "POST", Path: "/local/journal-copies/{machine}", Allow: api.ForControl, Scope: api.EachMachine,
+	ReadJournalCall = rpc.Call[api.JournalRequest, api.None]{Method: "POST", Path: "/local/journal-copies/{machine}",
+		Allow: api.ForControl, Scope: api.EachMachine,
 		Media: api.MediaText, Summary: "Entries of this machine's copy of another's last lines"}
 )
 

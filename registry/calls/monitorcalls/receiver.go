@@ -1,6 +1,7 @@
 // This file declares the calls about receivers of notifications, and keeps their URLs sealed.
 //
-// A [NotificationSender] opens a URL only to hand it to clusterd-notify. Package engine/task/notify decides what is sent.
+// A [NotificationSender] opens a URL only to hand it to clusterd-notify. Package engine/task/notify decides what is
+// sent.
 
 package monitorcalls
 
@@ -23,7 +24,8 @@ const (
 
 // The calls about receivers. No answer contains a URL.
 var (
-	ListReceiversCall = rpc.Call[api.None, ReceiverList]{Method: "GET", Path: "/receivers", Allow: api.ForViewers | api.ForDeployers,
+	ListReceiversCall = rpc.Call[api.None, ReceiverList]{Method: "GET", Path: "/receivers",
+		Allow:   api.ForViewers | api.ForDeployers,
 		Summary: "The receivers of notifications, without their URLs; a deployer sees none"}
 	AddReceiverCall = rpc.Call[NewReceiver, AddedReceiver]{Method: "PUT", Path: "/receivers/{receiver}", Allow: api.ForAdmins, Audit: "receiver added",
 		Summary: "Add a receiver of notifications, or replace its URL"}

@@ -26,8 +26,10 @@ func OneOffKey(set string, name unit.Name) string { return OneOffPrefix + set + 
 
 // The calls.
 var (
-	RenewOneOffCall = rpc.Call[api.None, api.None]{Method: "PUT", Path: "/sets/{set}/one-offs/{unit}", Allow: api.ForOperators | api.ForDeployers,
+	RenewOneOffCall = rpc.Call[api.None, api.None]{Method: "PUT", Path: "/sets/{set}/one-offs/{unit}",
+		Allow:   api.ForOperators | api.ForDeployers,
 		Summary: "Take or renew the lease of a one-off unit for 30 s; take it before the unit is submitted"}
-	EndOneOffCall = rpc.Call[api.None, api.None]{Method: "DELETE", Path: "/sets/{set}/one-offs/{unit}", Allow: api.ForOperators | api.ForDeployers,
+	EndOneOffCall = rpc.Call[api.None, api.None]{Method: "DELETE", Path: "/sets/{set}/one-offs/{unit}",
+		Allow:   api.ForOperators | api.ForDeployers,
 		Summary: "End the lease of a one-off unit, which destroys it", Audit: "one-off unit ended"}
 )

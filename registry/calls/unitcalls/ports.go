@@ -10,10 +10,12 @@ import (
 
 var (
 	// PortsCall asks the machine of a unit.
-	PortsCall = rpc.Call[api.None, PublishedPorts]{Method: "GET", Path: "/units/{unit}/ports", Query: "machine", Allow: api.ForViewers | api.ForDeployers,
+	PortsCall = rpc.Call[api.None, PublishedPorts]{Method: "GET", Path: "/units/{unit}/ports", Query: "machine",
+		Allow:   api.ForViewers | api.ForDeployers,
 		Summary: "The ports that a unit's container has published"}
 	// LocalPortsCall is answered by that machine.
-	LocalPortsCall = rpc.Call[api.None, PublishedPorts]{Method: "GET", Path: "/local/ports/{unit}", Allow: api.ForControl, Scope: api.EachMachine,
+	LocalPortsCall = rpc.Call[api.None, PublishedPorts]{Method: "GET", Path: "/local/ports/{unit}", Allow: api.ForControl,
+		Scope:   api.EachMachine,
 		Summary: "The ports that a container of this machine has published"}
 )
 

@@ -16,7 +16,8 @@ import (
 var (
 	BeginOperationCall = rpc.Call[OperationRequest, Operation]{Method: "PUT", Path: "/volume-operations/{operation}", Allow: api.ForOperators,
 		Summary: "Begin an operation on volumes, under a new ID that begins with op-; an import needs the role admin", Audit: "operation on volumes begun"}
-	ListOperationsCall = rpc.Call[api.None, OperationList]{Method: "GET", Path: "/volume-operations", Allow: api.ForViewers,
+	ListOperationsCall = rpc.Call[api.None, OperationList]{Method: "GET", Path: "/volume-operations",
+		Allow:   api.ForViewers,
 		Summary: "The operations on volumes that are under way, and the latest that have ended"}
 	GetOperationCall = rpc.Call[api.None, Operation]{Method: "GET", Path: "/volume-operations/{operation}", Query: "revision", Allow: api.ForViewers,
 		Summary: "An operation on volumes; with its present revision, the call waits a while for the next"}

@@ -182,7 +182,9 @@ func without(names, others []string) []string {
 }
 
 // storeDeclared returns the write that replaces a set's record, if it differs. An empty record is deleted.
-func storeDeclared(view registry.View, set string, next *registry.DeclaredData) ([]registry.Precondition, []registry.Op) {
+func storeDeclared(
+	view registry.View, set string, next *registry.DeclaredData,
+) ([]registry.Precondition, []registry.Op) {
 	key := registry.DeclaredDataKey(set)
 	_, exists := view.Get(key)
 	preconditions := []registry.Precondition{view.Unchanged(key)}

@@ -53,7 +53,8 @@ func (l *Ledger) unitsOf(set string) []*storedUnit {
 	return units
 }
 
-// addKept adds the access rules that the ingress has kept through an automatic rollback. The unit's next text ends them.
+// addKept adds the access rules that the ingress has kept through an automatic rollback. The unit's next text ends
+// them.
 func (u *storedUnit) addKept(kept []status.KeptRule) {
 	for _, k := range kept {
 		others := slices.DeleteFunc(u.front.Rules, func(r unit.AtLine[route.Rule]) bool { return r.Value.Route == k.Route })

@@ -46,7 +46,8 @@ func Left(p *status.Snapshot) accesscalls.RotationEffects {
 
 // readable names all that is sealed.
 func readable(view registry.View) accesscalls.RotationEffects {
-	effects := accesscalls.RotationEffects{Machines: []string{}, People: []string{}, Secrets: []string{}, Receivers: []string{}}
+	effects := accesscalls.RotationEffects{Machines: []string{}, People: []string{}, Secrets: []string{},
+		Receivers: []string{}}
 	for name := range registry.Under[string](view, registry.SecretsPrefix) {
 		if !strings.Contains(name, "/") {
 			effects.Secrets = append(effects.Secrets, name)

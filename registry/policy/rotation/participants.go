@@ -194,7 +194,9 @@ func Awaits(p *status.Snapshot, r *registry.Rotation) (all []Awaited) {
 
 // Note returns the step that records a report under a key from [ReportKeyOf]. If the report brings the
 // pin of the new keys, r has that afterwards.
-func Note(view registry.View, r *registry.Rotation, key string, m registry.MachineID, in accesscalls.RotationReport) Step {
+func Note(
+	view registry.View, r *registry.Rotation, key string, m registry.MachineID, in accesscalls.RotationReport,
+) Step {
 	step := Step{Preconditions: []registry.Precondition{view.Unchanged(registry.RotationKey), view.Unchanged(key)}}
 	isMade := string(m) == r.Source && int64(in.MadeFor) == r.BegunUnixMs
 	if r.To == "" && isMade {

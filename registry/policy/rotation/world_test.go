@@ -195,7 +195,8 @@ func (w *world) report(m registry.MachineID) accesscalls.RotationOrder {
 	if r == nil {
 		return accesscalls.RotationOrder{Wait: true}
 	}
-	in := accesscalls.RotationReport{InForce: w.holdings[m], Made: pki.Pin(w.next.Certificate), MadeFor: accesscalls.RotationID(r.BegunUnixMs)}
+	in := accesscalls.RotationReport{InForce: w.holdings[m], Made: pki.Pin(w.next.Certificate),
+		MadeFor: accesscalls.RotationID(r.BegunUnixMs)}
 	w.commit(Note(p.View, r, registry.KeyReportKey(m), m, in))
 	return OrderFor(p, r, m)
 }

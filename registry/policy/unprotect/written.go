@@ -134,8 +134,8 @@ func droppedGuards(t Text) (dropped []api.DroppedGuard) {
 }
 
 // Dropped returns the rules that serve a path without one of these access rules, although they replace a route
-// that had them for it. An access rule is NAME=VALUE, and another value counts as the same access rule. Any guard stands
-// in for one that is described in other words.
+// that had them for it. An access rule is NAME=VALUE, and another value counts as the same access rule. Any guard
+// stands in for one that is described in other words.
 func Dropped(rules []route.Rule, path string, guards ...string) (dropped []api.DroppedGuard) {
 	path = strings.TrimSuffix(path, "/")
 	for _, r := range rules {

@@ -45,7 +45,8 @@ func (h handlers) repairRelease(r *handler.Request, in monitorcalls.Repair) erro
 		}
 		latest.Repaired = true
 		repaired = latest
-		return []registry.Precondition{precondition}, []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}}, nil
+		return []registry.Precondition{precondition}, []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}},
+			nil
 	})
 	if err == nil && repaired != nil {
 		r.Audit.Add("set", in.Set, "release", repaired.Number)

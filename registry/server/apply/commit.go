@@ -186,7 +186,8 @@ func (h Applier) supersede(ctx context.Context, p *status.Snapshot, changes []ap
 			if latest := apps.Latest(record); apps.UnderWay(latest) {
 				apps.Supersede(latest, p.Now.UnixMilli())
 			}
-			return []registry.Precondition{precondition}, []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}}, nil
+			return []registry.Precondition{precondition},
+				[]registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}}, nil
 		}); err != nil {
 			return err
 		}

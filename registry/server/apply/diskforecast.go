@@ -119,7 +119,9 @@ func (h Applier) askForecasts(ctx context.Context, p *status.Snapshot, volumes [
 
 // askForecast returns nothing for a machine that is away. The plan then says that the space
 // is not known, or only that the volumes start empty.
-func (h Applier) askForecast(ctx context.Context, p *status.Snapshot, m registry.MachineID, of []string) volumecalls.DiskForecast {
+func (h Applier) askForecast(
+	ctx context.Context, p *status.Snapshot, m registry.MachineID, of []string,
+) volumecalls.DiskForecast {
 	client, err := h.Peer(p, m)
 	if err != nil || !p.Machine(m).Reachable() {
 		return volumecalls.DiskForecast{}

@@ -88,7 +88,8 @@ func (x *frontendCheck) check(fresh []*step) error {
 			continue
 		}
 		precondition, op := ownership.New(x.p.View, nil).Serialize(h.Set)
-		s.preconditions, s.touch = append(s.preconditions, precondition), append(s.touch, registry.Record{Key: op.Key, Value: op.Value})
+		s.preconditions = append(s.preconditions, precondition)
+		s.touch = append(s.touch, registry.Record{Key: op.Key, Value: op.Value})
 		if template, ok := s.name.Template(); ok && len(h.Addresses) == 0 {
 			if held, _ := x.reader.Stored(x.p.View, template); !h.Adds(held) {
 				continue

@@ -178,7 +178,8 @@ func (c *changeSet) refer(name unit.Name, n int) error {
 func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trace, who string, now time.Time) (step, error) {
 	view := p.View
 	rec, present := view.Get(registry.UnitKey(change.Name))
-	s := step{name: change.Name, preconditions: []registry.Precondition{{Key: registry.UnitKey(change.Name), Modified: rec.Modified}}}
+	s := step{name: change.Name, preconditions: []registry.Precondition{{Key: registry.UnitKey(change.Name),
+		Modified: rec.Modified}}}
 	old, err := c.before(rec, change)
 	if err != nil {
 		return s, err

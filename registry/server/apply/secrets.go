@@ -49,7 +49,8 @@ func (c *changeSet) resolveSecrets(p *status.Snapshot, change api.Change, old, n
 	next.Secrets = nil
 	for _, name := range status.SecretsIn(change.Name, c.text(p.View, unit.Hash(next.File))) {
 		rec, set := p.View.Get(registry.SecretKey(name))
-		s.preconditions = append(s.preconditions, registry.Precondition{Key: registry.SecretKey(name), Modified: rec.Modified})
+		s.preconditions = append(s.preconditions,
+			registry.Precondition{Key: registry.SecretKey(name), Modified: rec.Modified})
 		if !set { // the machine may have a secret of its own by that name
 			continue
 		}

@@ -63,7 +63,8 @@ func (h handlers) show(r *handler.Request, _ api.None) (*backupcalls.ScheduleSta
 
 func describe(p *status.Snapshot, s *registry.BackupSchedule) *backupcalls.ScheduleState {
 	result := registry.Lookup[registry.BackupResult](p.View, registry.BackupResultKey)
-	state := &backupcalls.ScheduleState{Settings: &backupcalls.ScheduleSettings{Calendar: s.Calendar, Secret: s.Secret, Keep: s.Keep},
+	state := &backupcalls.ScheduleState{Settings: &backupcalls.ScheduleSettings{Calendar: s.Calendar, Secret: s.Secret,
+		Keep: s.Keep},
 		Pending: result.GetRequest() != s.Request, Due: time.UnixMilli(result.GetDueUnixMs())}
 	if state.Pending {
 		state.Due = time.UnixMilli(s.RequestedUnixMs)
@@ -76,7 +77,8 @@ func describe(p *status.Snapshot, s *registry.BackupSchedule) *backupcalls.Sched
 	switch {
 	case s.Paused:
 		state.Pending, state.Due = false, time.Time{}
-		state.Problem = backupcalls.ScheduleProblem{Kind: backupcalls.SchedulePaused, What: "is paused since the cluster was restored", Next: "unless this is a drill: " + takeOver}
+		state.Problem = backupcalls.ScheduleProblem{Kind: backupcalls.SchedulePaused,
+			What: "is paused since the cluster was restored", Next: "unless this is a drill: " + takeOver}
 	case result.GetFailure() != "":
 		state.Problem = backupcalls.ScheduleProblem{Kind: backupcalls.ScheduleFailed, What: "has failed: " + result.Failure, Next: "correct that; then: " + again}
 	case p.Now.Sub(state.Due) > overdueAfter:

@@ -43,7 +43,9 @@ func (h Handlers) Routes() []handler.Route {
 	}
 }
 
-func (h Handlers) tryRepositoryHere(r *handler.Request, in backupcalls.Repository) (*backupcalls.CredentialResult, error) {
+func (h Handlers) tryRepositoryHere(
+	r *handler.Request, in backupcalls.Repository,
+) (*backupcalls.CredentialResult, error) {
 	if h.Replicator == nil {
 		return nil, handler.RunsNothing()
 	}
@@ -51,7 +53,9 @@ func (h Handlers) tryRepositoryHere(r *handler.Request, in backupcalls.Repositor
 	return &result, err
 }
 
-func (h Handlers) tryRepository(r *handler.Request, in backupcalls.CredentialName) (*backupcalls.CredentialFindings, error) {
+func (h Handlers) tryRepository(
+	r *handler.Request, in backupcalls.CredentialName,
+) (*backupcalls.CredentialFindings, error) {
 	if strings.HasPrefix(in.Name, registry.LoginSecretPrefix) { // only admins may use those
 		return nil, api.BadRequest("the secret %s is a login for images; name one that describes a repository", in.Name)
 	}

@@ -26,13 +26,16 @@ func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
 		handler.JSON(appcalls.AddGrantCall, func(r *handler.Request, asked appcalls.Grant) (*appcalls.GrantResult, error) {
 			return h.change(r, func(p *status.Snapshot) (*plan, error) { return planAddition(p, asked) })
 		}),
-		handler.JSON(appcalls.RemoveGrantCall, func(r *handler.Request, asked appcalls.GrantRemoval) (*appcalls.GrantResult, error) {
+		handler.JSON(appcalls.RemoveGrantCall, func(r *handler.Request, asked appcalls.GrantRemoval) (*appcalls.GrantResult,
+			error) {
 			return h.change(r, func(p *status.Snapshot) (*plan, error) { return planRemoval(p, asked) })
 		}),
 	}
 }
 
-func (h handlers) change(r *handler.Request, makePlan func(*status.Snapshot) (*plan, error)) (*appcalls.GrantResult, error) {
+func (h handlers) change(
+	r *handler.Request, makePlan func(*status.Snapshot) (*plan, error),
+) (*appcalls.GrantResult, error) {
 	var done *plan
 	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (_ []registry.Precondition, _ []registry.Op, err error) {
 		if done, err = makePlan(p); err != nil {
@@ -69,7 +72,8 @@ func (h handlers) list(r *handler.Request, _ api.None) (*appcalls.GrantList, err
 }
 
 func emptyGrant(set string) *appcalls.Grant {
-	return &appcalls.Grant{Set: set, GrantItems: appcalls.GrantItems{Ports: []string{}, Volumes: []string{}, Secrets: []string{}}}
+	return &appcalls.Grant{Set: set, GrantItems: appcalls.GrantItems{Ports: []string{}, Volumes: []string{},
+		Secrets: []string{}}}
 }
 
 // readGrants returns what the wanted sets have, by set.

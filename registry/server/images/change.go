@@ -101,7 +101,8 @@ func (h handlers) remove(r *handler.Request, in api.ImageRemoval) (*api.Images, 
 		return nil, err
 	}
 	removed := &api.Images{}
-	_, err = h.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, _ error) {
+	_, err = h.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op,
+		_ error) {
 		all, _ := images.WithMachines(p.View)
 		users, otherSet := images.Users(p, all), ""
 		removed.Images = nil

@@ -64,7 +64,8 @@ func (h handlers) lookUpElsewhere(ctx context.Context, p *status.Snapshot, ref r
 		if client, err := h.Peer(p, m); err == nil {
 			asked = append(asked, m)
 			go func() {
-				found, _ := rpc.Do(ctx, client, calls.LocalImageVolumesCall, calls.LocalImageQuery{Image: ref.String()}) // the caller has an error to report
+				// the caller has an error to report
+				found, _ := rpc.Do(ctx, client, calls.LocalImageVolumesCall, calls.LocalImageQuery{Image: ref.String()})
 				answers <- found.Digest
 			}()
 		}

@@ -18,7 +18,8 @@ import (
 
 // Copies has the last lines that this machine keeps for others.
 type Copies interface {
-	Keep(from monitorcalls.StoredJournal, batch map[monitorcalls.JournalStream][]string) (monitorcalls.JournalReceipt, error)
+	Keep(from monitorcalls.StoredJournal, batch map[monitorcalls.JournalStream][]string) (monitorcalls.JournalReceipt,
+		error)
 	List() ([]monitorcalls.StoredJournal, error)
 	// Lines returns a stream's entries, the newest first.
 	Lines(m registry.MachineID, stream monitorcalls.JournalStream) ([][]byte, error)

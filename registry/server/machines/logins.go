@@ -11,21 +11,22 @@ import (
 
 // EndpointRoutes is the call that clients make after each command. It does not wait for the registry.
 func EndpointRoutes(e *handler.Env) []handler.Route {
-	return []handler.Route{handler.JSON(machinecalls.ListLoginsCall, func(r *handler.Request, _ api.None) (*machinecalls.LoginList, error) {
-		view, isDeployer := e.Cached().View, r.Caller.IsDeployer()
-		var all []machinecalls.MachineLogin
-		for id := range registry.Under[registry.MachineID](view, registry.MachinesPrefix) {
-			m := endpointOf(view, id)
-			if isDeployer {
-				m.Login = ""
+	return []handler.Route{handler.JSON(machinecalls.ListLoginsCall,
+		func(r *handler.Request, _ api.None) (*machinecalls.LoginList, error) {
+			view, isDeployer := e.Cached().View, r.Caller.IsDeployer()
+			var all []machinecalls.MachineLogin
+			for id := range registry.Under[registry.MachineID](view, registry.MachinesPrefix) {
+				m := endpointOf(view, id)
+				if isDeployer {
+					m.Login = ""
+				}
+				all = append(all, m)
 			}
-			all = append(all, m)
-		}
-		if isDeployer || !r.URL.Query().Has("all") {
-			all = machinecalls.LoginCandidates(all)
-		}
-		return &machinecalls.LoginList{Machines: all}, nil
-	})}
+			if isDeployer || !r.URL.Query().Has("all") {
+				all = machinecalls.LoginCandidates(all)
+			}
+			return &machinecalls.LoginList{Machines: all}, nil
+		})}
 }
 
 // endpointOf takes the role from the member's record, which a machine can't write for itself.

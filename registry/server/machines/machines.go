@@ -149,7 +149,8 @@ func (h handlers) setMachine(r *handler.Request, change api.SettingsChange) erro
 // don't fit in one transaction, they are changed in parts.
 func ChangeSettings(w *handler.Writer, r *handler.Request, changes []fleetv1.MachineChange) error {
 	for some := range slices.Chunk(changes, registry.OpsMin) {
-		if _, err := w.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, err error) {
+		if _, err := w.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition,
+			ops []registry.Op, err error) {
 			for _, to := range some {
 				precondition, op, err := p.PlanSettings(string(to.Machine), to.Change)
 				if err != nil {

@@ -63,7 +63,8 @@ func planReboots(p *status.Snapshot, machines []registry.MachineID, order *regis
 		if alive == nil {
 			return nil, nil, api.Conflict("reboot %s: it has no lease at the moment; try again in a moment", called)
 		}
-		preconditions = append(preconditions, p.View.Unchanged(registry.RebootKey(m)), p.View.Unchanged(registry.MachineKey(m)))
+		preconditions = append(preconditions, p.View.Unchanged(registry.RebootKey(m)),
+			p.View.Unchanged(registry.MachineKey(m)))
 		ops = append(ops, registry.Op{Key: registry.RebootKey(m), Value: registry.Encode(&registry.Reboot{
 			Incarnation: alive.GetIncarnation(), Turn: order.Turn + uint32(i), OrderedUnixMs: order.OrderedUnixMs, Who: order.Who, Without: missing,
 		})})
@@ -87,7 +88,8 @@ func missingMachines(p *status.Snapshot) (ids, controls []string) {
 
 func (h handlers) cancelReboots(r *handler.Request, _ api.None) error {
 	for more := true; more; {
-		if _, err := h.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, err error) {
+		if _, err := h.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition,
+			ops []registry.Op, err error) {
 			preconditions, ops, more = planCancel(p.View)
 			return preconditions, ops, nil
 		}); err != nil {

@@ -122,7 +122,8 @@ func PlanRemoval(
 	info := p.Machine(m)
 	value := mark.encode(info.Record)
 	plan := &Removal{machine: m,
-		Preconditions: []registry.Precondition{p.View.Unchanged(registry.MachineKey(m)), p.View.Unchanged(registry.LeaderKey)},
+		Preconditions: []registry.Precondition{p.View.Unchanged(registry.MachineKey(m)),
+			p.View.Unchanged(registry.LeaderKey)},
 		Ops: []registry.Op{
 			{Key: registry.RemovedKey(m), Value: value, Lease: mark.Lease},
 			{Key: registry.FormerKey(m), Value: value, Lease: mark.Lease},

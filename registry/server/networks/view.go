@@ -30,7 +30,8 @@ func peerOf(p *status.Snapshot, s site, owner registry.MachineID) (peer overlay.
 		return overlay.Peer{}, "", false
 	}
 	info := p.Machine(s.machine)
-	peer = overlay.Peer{Machine: s.machine, Hostname: info.Record.GetHostname(), MachineSubnet: slice, Lost: p.IsLost(s.machine)}
+	peer = overlay.Peer{Machine: s.machine, Hostname: info.Record.GetHostname(), MachineSubnet: slice,
+		Lost: p.IsLost(s.machine)}
 	peer.Ingress, peer.Guest = ingressRole(p, s)
 	if alive, ok := p.View.Get(registry.AliveKey(s.machine)); ok {
 		peer.AliveSince = alive.Modified

@@ -20,7 +20,8 @@ type handlers struct{ *handler.Writer }
 // Routes are the calls about the leases.
 func Routes(w *handler.Writer) []handler.Route {
 	h := handlers{w}
-	return []handler.Route{handler.Action(unitcalls.RenewOneOffCall, h.renew), handler.Action(unitcalls.EndOneOffCall, h.end)}
+	return []handler.Route{handler.Action(unitcalls.RenewOneOffCall, h.renew),
+		handler.Action(unitcalls.EndOneOffCall, h.end)}
 }
 
 // find returns the record that a request is about. Its lease is 0 if it does not exist.

@@ -101,7 +101,8 @@ func planCertificate(
 	})
 	prune(record, now)
 	preconditions, ops, err := ownership.Defaults(view, pki.SetsOf(who.Cert))
-	return append(preconditions, precondition), append(ops, registry.Op{Key: precondition.Key, Value: registry.Encode(record)}), err
+	return append(preconditions, precondition),
+		append(ops, registry.Op{Key: precondition.Key, Value: registry.Encode(record)}), err
 }
 
 // Record is a person's record, to be changed, with the guard of that change.
@@ -122,7 +123,8 @@ func (h handlers) revokeOperator(r *handler.Request, _ api.None) (*api.Revocatio
 		return nil, api.BadRequest("revoke operator: %v", err)
 	}
 	var done Revocation
-	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, err error) {
+	if _, err := h.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op,
+		err error) {
 		done, preconditions, ops, err = PlanRevocation(p.View, name, who.ID.Name, calls.ReasonOf(r.Header), h.Now())
 		return preconditions, ops, err
 	}); err != nil {

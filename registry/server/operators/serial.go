@@ -123,7 +123,8 @@ func PlanLostRevocation(
 	}
 	cert.RevokedUnixMs = now.UnixMilli()
 	cert.RevokedWhy = RestoredWhy
-	return []registry.Precondition{precondition}, []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}}, nil
+	return []registry.Precondition{precondition}, []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}},
+		nil
 }
 
 // RestoredWhy is the reason of a revocation that a machine has written again.

@@ -269,7 +269,8 @@ func (a *attempt) deleteCopies(ctx context.Context, volume string, copies []purg
 		var refusal strings.Builder
 		client, err := a.Peer(a.judge.Snapshot, c.Machine)
 		if err == nil && unit.IsDirectory(volume) {
-			_, err = rpc.Copy(ctx, client, calls.LocalCarryCall, calls.CarryRequest{Step: calls.CarryDiscard, Directory: volume}, &refusal)
+			_, err = rpc.Copy(ctx, client, calls.LocalCarryCall,
+				calls.CarryRequest{Step: calls.CarryDiscard, Directory: volume}, &refusal)
 		} else if err == nil {
 			err = rpc.Send(ctx, client, rpc.At(calls.LocalRemoveVolumeCall, c.Name), api.None{})
 		}

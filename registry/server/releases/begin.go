@@ -102,7 +102,8 @@ func (h handlers) commit(ctx context.Context, p plan) error {
 	if len(p.Set) == 0 {
 		return nil
 	}
-	all, preconditions := slices.Concat(p.Texts, p.Files), map[string]registry.Precondition{p.Precondition.Key: p.Precondition}
+	all := slices.Concat(p.Texts, p.Files)
+	preconditions := map[string]registry.Precondition{p.Precondition.Key: p.Precondition}
 	for _, c := range p.Claims {
 		all, preconditions[c.Key] = append(all, c.Op), c.Precondition
 	}

@@ -98,7 +98,8 @@ func (q Queues) begin(ctx context.Context, set string, due *registry.Release, ma
 	r.Caller = handler.Caller{ID: author, Sets: due.Turn.GetSets()}
 	h := handlers(q)
 	_, err := h.carryOut(r, set, func() (plan, error) { return h.replan(r, set, due.Id) })
-	mayPass := api.ExitCode(err) == api.ExitNoAnswer || registry.Unanswered(err) || errors.Is(err, registry.ErrPrecondition)
+	mayPass := api.ExitCode(err) == api.ExitNoAnswer || registry.Unanswered(err) ||
+		errors.Is(err, registry.ErrPrecondition)
 	switch {
 	case err == nil:
 		q.Log.Info("waiting release begun", "set", set, "release", due.Number, "who", due.Who)
@@ -118,7 +119,8 @@ func (q Queues) refuse(ctx context.Context, set string, due *registry.Release, c
 			return nil, nil, errNotDue
 		}
 		apps.Refuse(apps.Due(record), cause[:min(len(cause), causeBytesMax)], p.Now.UnixMilli())
-		return []registry.Precondition{precondition}, []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}}, nil
+		return []registry.Precondition{precondition}, []registry.Op{{Key: precondition.Key, Value: registry.Encode(record)}},
+			nil
 	})
 	if errors.Is(err, errNotDue) {
 		return nil

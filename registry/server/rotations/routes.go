@@ -47,14 +47,16 @@ func (h Handlers) state(r *handler.Request, _ api.None) (*accesscalls.RotationSt
 		return nil, err
 	}
 	if current := rotation.Current(p.View); current != nil {
-		progress := &accesscalls.RotationProgress{Rotation: accesscalls.RotationID(current.BegunUnixMs), Phase: rotation.PhaseWords(current)}
+		progress := &accesscalls.RotationProgress{Rotation: accesscalls.RotationID(current.BegunUnixMs),
+			Phase: rotation.PhaseWords(current)}
 		if awaited := rotation.Awaits(p, current); len(awaited) > 0 {
 			progress.Awaited = rotation.Describe(awaited)
 		}
 		return &accesscalls.RotationState{Progress: progress}, nil
 	}
 	undone := registry.Lookup[registry.UndoneRotation](p.View, registry.UndoneRotationKey)
-	state := &accesscalls.RotationState{Undone: accesscalls.RotationID(undone.GetBegunUnixMs()), UndoneWhy: undone.GetWhy()}
+	state := &accesscalls.RotationState{Undone: accesscalls.RotationID(undone.GetBegunUnixMs()),
+		UndoneWhy: undone.GetWhy()}
 	if last := registry.Lookup[registry.Rotated](p.View, registry.RotatedKey); last != nil {
 		state.Rotated = time.UnixMilli(last.EndedUnixMs)
 		state.Effects = rotation.Left(p)

@@ -24,7 +24,8 @@ func published(p *status.Snapshot) page {
 	u, err := registry.Decode[registry.Unit](rec)
 	_, deployed := p.View.Get(registry.DeployedKey(accesscalls.WebSet))
 	_, enabled := p.View.Get(registry.IngressKey)
-	if err != nil || deployed || !enabled || u.GetSet() != accesscalls.WebSet || u.GetTarget() != registry.Target_LAUNCHED {
+	if err != nil || deployed || !enabled || u.GetSet() != accesscalls.WebSet ||
+		u.GetTarget() != registry.Target_LAUNCHED {
 		return page{}
 	}
 	routes := p.Files.About(p.View, unit.Hash(u.GetFile()), accesscalls.WebUnit).Routing.Routes

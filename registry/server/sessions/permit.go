@@ -26,7 +26,8 @@ func Permit(call api.Spec, r *handler.Request) error {
 		return permitBody(r, func(q api.ReleaseRequest) bool { return q.BackTo != 0 && len(q.Units)+len(q.Files) == 0 })
 	case api.SetMachineCall.Method + api.SetMachineCall.Path:
 		return permitBody(r, func(c api.SettingsChange) bool { return len(c.Metadata)+len(c.Unset)+len(c.Reset) == 0 })
-	case monitorcalls.RepairCall.Method + monitorcalls.RepairCall.Path, ingress.ConfirmCall.Method + ingress.ConfirmCall.Path:
+	case monitorcalls.RepairCall.Method + monitorcalls.RepairCall.Path, ingress.ConfirmCall.Method +
+		ingress.ConfirmCall.Path:
 		return nil // steps of a rollback
 	case api.SnapshotCall.Method + api.SnapshotCall.Path:
 		return refusal(r)

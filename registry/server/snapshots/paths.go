@@ -80,7 +80,8 @@ func (h Handlers) find(ctx context.Context, p *status.Snapshot, subjects []strin
 		if client, errs[i] = h.Remote.Peer(p, m.ID); errs[i] == nil {
 			turns <- struct{}{}
 			asking.Go(func() {
-				answers[i], errs[i] = rpc.Do(ctx, client, volumecalls.LocalFindPathsCall, volumecalls.PathSubjects{Subjects: subjects})
+				answers[i], errs[i] = rpc.Do(ctx, client, volumecalls.LocalFindPathsCall,
+					volumecalls.PathSubjects{Subjects: subjects})
 				<-turns
 			})
 		}

@@ -157,7 +157,8 @@ func planMove(p *status.Snapshot, name unit.Name, machine, who string) ([]regist
 	}
 	next := proto.CloneOf(old)
 	next.Wish = &registry.Wish{Machine: string(to), Who: who}
-	preconditions := []registry.Precondition{{Key: rec.Key, Modified: rec.Modified}, p.View.Unchanged(registry.MachineKey(to))}
+	preconditions := []registry.Precondition{{Key: rec.Key, Modified: rec.Modified},
+		p.View.Unchanged(registry.MachineKey(to))}
 	return preconditions, []registry.Op{{Key: rec.Key, Value: registry.Encode(next)}}, nil
 }
 

@@ -51,7 +51,8 @@ type handlers struct {
 // machine without units.
 func Routes(e *handler.Env, remote *handler.Remote, recorder Recorder) []handler.Route {
 	h := handlers{e, remote, recorder}
-	return []handler.Route{handler.JSON(monitorcalls.UsageHistoryCall, h.past), handler.JSON(monitorcalls.LocalUsageHistoryCall, h.localPast)}
+	return []handler.Route{handler.JSON(monitorcalls.UsageHistoryCall, h.past),
+		handler.JSON(monitorcalls.LocalUsageHistoryCall, h.localPast)}
 }
 
 func (h handlers) localPast(_ *handler.Request, q monitorcalls.UsageQuery) (*monitorcalls.UsageHistory, error) {
@@ -171,7 +172,9 @@ func plan(p *status.Snapshot, q monitorcalls.UsageQuery, deployer bool) (questio
 }
 
 // asker returns the function that asks a machine.
-func (h handlers) asker(p *status.Snapshot, m api.Machine) func(context.Context, monitorcalls.UsageQuery) (monitorcalls.UsageHistory, error) {
+func (h handlers) asker(
+	p *status.Snapshot, m api.Machine,
+) func(context.Context, monitorcalls.UsageQuery) (monitorcalls.UsageHistory, error) {
 	if m.ID == h.Machine && h.recorder != nil {
 		return func(_ context.Context, q monitorcalls.UsageQuery) (monitorcalls.UsageHistory, error) {
 			return h.recorder.Past(q), nil

@@ -34,7 +34,9 @@ func (h handlers) begin(r *handler.Request, in volumecalls.OperationRequest) (*v
 
 // beginAs checks an operation and stores it under an ID. A repeated call, or the same move once more,
 // gets the operation that has begun already.
-func (h handlers) beginAs(r *handler.Request, id string, in volumecalls.OperationRequest) (*volumecalls.Operation, error) {
+func (h handlers) beginAs(
+	r *handler.Request, id string, in volumecalls.OperationRequest,
+) (*volumecalls.Operation, error) {
 	if err := checkOperationID(id); err != nil {
 		return nil, err
 	}
@@ -99,7 +101,9 @@ func isSameMove(p *status.Snapshot, o *registry.Operation, in volumecalls.Operat
 }
 
 // draft fills in what a request asks for, unless it is refused.
-func (h handlers) draft(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest) error {
+func (h handlers) draft(
+	ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest,
+) error {
 	kinds := slices.DeleteFunc([]bool{in.Move != nil, in.Import != nil, in.Backup != nil, len(in.Restores) > 0}, func(is bool) bool { return !is })
 	switch {
 	case len(kinds) != 1:
@@ -193,7 +197,9 @@ func draftHandOver(p *status.Snapshot, o *registry.Operation, in volumecalls.Ope
 }
 
 // draftMove leaves the checks that read all files to the phase prepare.
-func (h handlers) draftMove(ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest) error {
+func (h handlers) draftMove(
+	ctx context.Context, p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest,
+) error {
 	to, err := p.Find(in.Move.Machine)
 	if err != nil {
 		return err

@@ -71,7 +71,8 @@ func (h handlers) planImport(r *handler.Request, in api.VolumeImport) (*api.Volu
 }
 
 func (h handlers) sendArchive(ctx context.Context, client *api.Client, v api.Volume, in api.VolumeImport, archive io.Reader, pooled bool) error {
-	if err := api.SendArchive(ctx, client, rpc.Public(rpc.At(calls.LocalImportVolumeCall, v.Name)), in, archive); err != nil {
+	if err := api.SendArchive(ctx, client, rpc.Public(rpc.At(calls.LocalImportVolumeCall, v.Name)), in,
+		archive); err != nil {
 		return primaryError(v, err)
 	}
 	// A unit that is started next would otherwise be placed without regard to a new volume.

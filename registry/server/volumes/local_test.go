@@ -86,11 +86,13 @@ func TestListOfArrivedFilesMayExceedARequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	have := slices.Repeat([]api.VolumeFile{{Path: strings.Repeat("d", bodyMax/1024)}}, 1100)
-	if err := rpc.Send(t.Context(), from, rpc.At(calls.LocalOfferVolumeCall, "mail"), api.VolumeOffer{To: machineA}); err != nil {
+	if err := rpc.Send(t.Context(), from, rpc.At(calls.LocalOfferVolumeCall, "mail"),
+		api.VolumeOffer{To: machineA}); err != nil {
 		t.Fatal(err)
 	}
 	// Of an earlier attempt.
-	if err := rpc.Send(t.Context(), from, rpc.At(calls.LocalHaveVolumeCall, "mail"), api.VolumeHave{Have: have[:1]}); err != nil {
+	if err := rpc.Send(t.Context(), from, rpc.At(calls.LocalHaveVolumeCall, "mail"),
+		api.VolumeHave{Have: have[:1]}); err != nil {
 		t.Fatal(err)
 	}
 	var got strings.Builder

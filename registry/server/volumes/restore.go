@@ -43,7 +43,8 @@ func (h handlers) planRestore(r *handler.Request, in volumecalls.RestoreQuery) (
 			err = foreseeRestore(p, &out, in)
 		}
 		if err != nil {
-			out = volumecalls.Application{Name: a.Name, Backups: []volumecalls.Backup{}, Failure: err.Error(), Exit: api.ExitCode(err)}
+			out = volumecalls.Application{Name: a.Name, Backups: []volumecalls.Backup{}, Failure: err.Error(),
+				Exit: api.ExitCode(err)}
 			out.NeverBackedUp = restoreplan.WasNeverBackedUp(a, list)
 		}
 		plan.Applications = append(plan.Applications, out)
@@ -127,7 +128,8 @@ func draftBackup(p *status.Snapshot, o *registry.Operation, in volumecalls.Opera
 // download has the part's backups unpacked. The lock under the operation's own name stops no
 // container; the machine keeps the download for as long as it lasts.
 func (j *job) download(ctx context.Context, progress func(operation.Result)) error {
-	err := rpc.Send(ctx, j.client, volumecalls.LocalLockCall, volumecalls.Lock{Operation: j.o.Id, Volumes: []string{j.o.Id}})
+	err := rpc.Send(ctx, j.client, volumecalls.LocalLockCall,
+		volumecalls.Lock{Operation: j.o.Id, Volumes: []string{j.o.Id}})
 	if err != nil {
 		return err
 	}

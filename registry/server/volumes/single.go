@@ -31,7 +31,9 @@ const (
 )
 
 // beginSingle begins an operation under a new ID, which has a prefix.
-func (h handlers) beginSingle(r *handler.Request, prefix string, in volumecalls.OperationRequest) (*volumecalls.Operation, error) {
+func (h handlers) beginSingle(
+	r *handler.Request, prefix string, in volumecalls.OperationRequest,
+) (*volumecalls.Operation, error) {
 	in.Timeout = singleTimeout
 	return h.beginAs(r, prefix+strings.ToLower(rand.Text()[:10]), in)
 }

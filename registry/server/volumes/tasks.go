@@ -82,7 +82,8 @@ func (j *job) named(err error) error {
 }
 
 func (j *job) lock(ctx context.Context, sync bool) error {
-	return rpc.Send(ctx, j.client, volumecalls.LocalLockCall, volumecalls.Lock{Operation: j.o.Id, Volumes: j.o.Volumes(), Sync: sync})
+	return rpc.Send(ctx, j.client, volumecalls.LocalLockCall,
+		volumecalls.Lock{Operation: j.o.Id, Volumes: j.o.Volumes(), Sync: sync})
 }
 
 // transfer is the copying of those parts that have not arrived.
@@ -158,7 +159,8 @@ func (j *job) restore(ctx context.Context) error {
 func (j *job) replace(ctx context.Context, call rpc.Call[api.VolumeRestore, api.VolumeRestored],
 	snapshot string) error {
 	for {
-		state, err := rpc.Do(ctx, j.client, rpc.At(call, j.task.Dataset), api.VolumeRestore{ID: j.attempt(), Volumes: j.part.Volumes, Snapshot: snapshot})
+		state, err := rpc.Do(ctx, j.client, rpc.At(call, j.task.Dataset),
+			api.VolumeRestore{ID: j.attempt(), Volumes: j.part.Volumes, Snapshot: snapshot})
 		if err != nil || state.Done {
 			j.result.Kept = state.Kept
 			return err

@@ -387,13 +387,14 @@ func (t *transfer) copy(ctx context.Context, v api.Volume, progress func(api.Vol
 	for _, u := range v.Units {
 		take.Units = append(take.Units, string(u))
 	}
-	err = api.FollowCopy(ctx, taker, rpc.Public(rpc.At(calls.LocalTakeVolumeCall, v.Name)), take, func(now api.VolumeProgress) {
-		if now.Bytes > 0 {
-			begun()
-		}
-		now.Of = int64(v.Bytes)
-		progress(now)
-	})
+	err = api.FollowCopy(ctx, taker, rpc.Public(rpc.At(calls.LocalTakeVolumeCall, v.Name)), take,
+		func(now api.VolumeProgress) {
+			if now.Bytes > 0 {
+				begun()
+			}
+			now.Of = int64(v.Bytes)
+			progress(now)
+		})
 	if err != nil {
 		return fmt.Errorf("%s: %w", t.target(), err)
 	}

@@ -65,7 +65,8 @@ func Mark(ctx context.Context, client *api.Client, all []Problem) []Problem {
 	if len(all) == 0 {
 		return all
 	}
-	acknowledged, _ := rpc.Do(ctx, client, monitorcalls.ListAcknowledgementsCall, api.None{}) // without an answer, every problem counts
+	// without an answer, every problem counts
+	acknowledged, _ := rpc.Do(ctx, client, monitorcalls.ListAcknowledgementsCall, api.None{})
 	for i, p := range all {
 		all[i] = p.Marked(acknowledged)
 	}

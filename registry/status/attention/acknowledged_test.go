@@ -58,8 +58,10 @@ func TestConsequenceOfAnAcknowledgedProblemCounts(t *testing.T) {
 
 func TestAcknowledgementOfARouteIsCarriedOver(t *testing.T) {
 	intended := monitorcalls.Acknowledgements{
-		ByID:        map[monitorcalls.AcknowledgementID]monitorcalls.Acknowledgement{"0123456789ab": {Who: "ann"}},
-		CarriedOver: map[monitorcalls.AcknowledgementID]monitorcalls.AcknowledgementID{monitorcalls.NewAcknowledgementID("route shop.test certificate"): "0123456789ab"},
+		ByID: map[monitorcalls.AcknowledgementID]monitorcalls.Acknowledgement{"0123456789ab": {Who: "ann"}},
+		CarriedOver: map[monitorcalls.AcknowledgementID]monitorcalls.AcknowledgementID{
+			monitorcalls.NewAcknowledgementID("route shop.test certificate"): "0123456789ab",
+		},
 	}
 	ofRoute := func(host string, isBad bool) Problem {
 		p := Problem{Code: CodeRouteCertificate, What: "certificate: 3 attempts have failed", Bad: isBad}

@@ -231,7 +231,8 @@ func FaultNote(m api.Machine) string {
 // OfCopies puts a problem with a replicated volume in words.
 func OfCopies(p api.CopyProblem) Problem {
 	t := Problem{About: "volume " + p.Volume, What: p.What, Next: p.Next, Bad: p.Bad, Subject: "copies " + p.Volume + " " + p.Kind,
-		Undecided: p.Kind == volumecalls.OperationProblemKind, Users: p.Units, Restores: p.Restores, DeadPrimary: p.DeadHolder}
+		Undecided: p.Kind == volumecalls.OperationProblemKind, Users: p.Units, Restores: p.Restores,
+		DeadPrimary: p.DeadHolder}
 	t.Code = codeOfCopies(p.Kind)
 	t.extent = extentOfCopies(p)
 	if strings.Contains(p.Volume, ", ") {

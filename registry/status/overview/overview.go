@@ -85,7 +85,9 @@ func (c Counts) Total() (n int) {
 }
 
 // Of sums up machines and units, which are sorted by name. It counts a unit on each machine that has it.
-func Of(machines []api.Machine, units iter.Seq[api.Unit], intended monitorcalls.Acknowledgements, now time.Time) Overview {
+func Of(
+	machines []api.Machine, units iter.Seq[api.Unit], intended monitorcalls.Acknowledgements, now time.Time,
+) Overview {
 	var o Overview
 	o.addProblems(attention.List(machines, nil, now), intended)
 	byID, sets := make(map[registry.MachineID]*Machine, len(machines)), map[string]*Set{}

@@ -111,7 +111,8 @@ func TestThreeMembersGrowAndRecover(t *testing.T) {
 	defer cancel()
 	leader, err := registry.Campaign(ctx, store, &registry.Leader{Machine: "m1"}, 5*time.Second, 1500*time.Millisecond, logger(t))
 	must(t, err)
-	membership := etcd.Membership{Store: store, Cluster: first.member.Client(), Precondition: leader.Precondition(), Log: logger(t)}
+	membership := etcd.Membership{Store: store, Cluster: first.member.Client(), Precondition: leader.Precondition(),
+		Log: logger(t)}
 	running.Go(func() { membership.Run(ctx) })
 
 	record(t, store, "m1", true)
@@ -160,7 +161,9 @@ type refusable struct {
 	refused func()
 }
 
-func (s refusable) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s refusable) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	at, err := s.Store.Commit(ctx, preconditions, ops)
 	if errors.Is(err, registry.ErrPrecondition) {
 		s.refused()

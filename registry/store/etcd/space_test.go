@@ -65,7 +65,8 @@ func TestFullRegistry(t *testing.T) {
 		t.Errorf("deletion: %v", err)
 	}
 
-	keeper := &etcd.SpaceMonitor{Connection: member.Connection(), Member: member, Every: 50 * time.Millisecond, Log: logger(t)}
+	keeper := &etcd.SpaceMonitor{Connection: member.Connection(), Member: member, Every: 50 * time.Millisecond,
+		Log: logger(t)}
 	ctx, cancel := context.WithCancel(t.Context())
 	var keeping sync.WaitGroup
 	keeping.Go(func() { keeper.Run(ctx) })

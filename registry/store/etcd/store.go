@@ -92,7 +92,9 @@ func (s *Store) record(kv *mvccpb.KeyValue) registry.Record {
 func (s *Store) OpsMax() int { return s.conn.opsMax }
 
 // Commit implements registry.Records.
-func (s *Store) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s *Store) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if err := registry.CheckTransaction(preconditions, ops, s.OpsMax()); err != nil {
 		return 0, fmt.Errorf("write: %w", err)
 	}
@@ -102,7 +104,8 @@ func (s *Store) Commit(ctx context.Context, preconditions []registry.Preconditio
 		return 0, c.failed("write "+subject(ops), ended)
 	}
 	request := &etcdserverpb.TxnRequest{Compare: s.compares(preconditions), Success: s.operations(ops)}
-	if len(ops) == 0 && len(preconditions) > 0 { // without a read, etcd compares with what one member knows, which may be behind
+	if len(ops) == 0 && len(preconditions) > 0 {
+		// Without a read, etcd compares with what one member knows, which may be behind.
 		first := &etcdserverpb.RangeRequest{Key: request.Compare[0].Key, KeysOnly: true}
 		request.Success = []*etcdserverpb.RequestOp{{Request: &etcdserverpb.RequestOp_RequestRange{RequestRange: first}}}
 	}

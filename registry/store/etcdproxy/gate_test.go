@@ -94,7 +94,9 @@ func identify(s tls.ConnectionState) (registry.MachineID, error) {
 }
 
 // open serves a gate and returns its address.
-func (c *cluster) open(t testing.TB, backend *etcd.Connection, rights func(registry.MachineID) etcdproxy.Rights) string {
+func (c *cluster) open(
+	t testing.TB, backend *etcd.Connection, rights func(registry.MachineID) etcdproxy.Rights,
+) string {
 	t.Helper()
 	g, address, ended := c.serve(t, backend, rights)
 	t.Cleanup(func() {

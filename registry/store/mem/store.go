@@ -121,7 +121,9 @@ func (s *Store) List(ctx context.Context, r registry.Range, how registry.Listing
 func (s *Store) OpsMax() int { return registry.OpsMin }
 
 // Commit implements registry.Records.
-func (s *Store) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (s *Store) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if err := registry.CheckTransaction(preconditions, ops, s.OpsMax()); err != nil {
 		return 0, fmt.Errorf("write: %w", err)
 	}

@@ -52,7 +52,10 @@ func (m *Map) Clone() *Map { return &Map{runs: treeOf(m).Clone(), size: m.size} 
 // Get returns one record; its value is the caller's.
 func (m *Map) Get(key string) (Entry, bool) {
 	at := run{first: key}
-	treeOf(m).DescendLessOrEqual(at, func(r run) bool { at = r; return false })
+	treeOf(m).DescendLessOrEqual(at, func(r run) bool {
+		at = r
+		return false
+	})
 	n, found := at.find(key)
 	if !found {
 		return Entry{}, false
@@ -65,7 +68,10 @@ func (m *Map) Get(key string) (Entry, bool) {
 func (m *Map) Range(from, to string) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
 		start := run{first: from}
-		treeOf(m).DescendLessOrEqual(start, func(r run) bool { start = r; return false })
+		treeOf(m).DescendLessOrEqual(start, func(r run) bool {
+			start = r
+			return false
+		})
 		treeOf(m).AscendGreaterOrEqual(start, func(r run) bool {
 			if r.first >= to {
 				return false
@@ -114,7 +120,11 @@ func byKey(a, b Change) int { return strings.Compare(a.Key, b.Key) }
 
 // runFor is the run that has key, or would have it.
 func (m *Map) runFor(key string) (r run, found bool) {
-	treeOf(m).DescendLessOrEqual(run{first: key}, func(at run) bool { r, found = at, true; return false })
+	treeOf(m).DescendLessOrEqual(run{first: key}, func(at run) bool {
+		r = at
+		found = true
+		return false
+	})
 	if !found {
 		r, found = treeOf(m).Min()
 	}
@@ -127,7 +137,11 @@ func (m *Map) runAfter(key string) (first string, found bool) {
 	if !ok {
 		return "", false
 	}
-	treeOf(m).AscendGreaterOrEqual(run{first: of.first + "\x00"}, func(r run) bool { first, found = r.first, true; return false })
+	treeOf(m).AscendGreaterOrEqual(run{first: of.first + "\x00"}, func(r run) bool {
+		first = r.first
+		found = true
+		return false
+	})
 	return first, found
 }
 

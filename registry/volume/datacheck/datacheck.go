@@ -173,6 +173,8 @@ func Lost(copies []Location, m registry.MachineID) []Location {
 			all = append(all, c)
 		}
 	}
-	slices.SortFunc(all, func(a, b Location) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name)) })
+	slices.SortFunc(all, func(a, b Location) int {
+		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name))
+	})
 	return all
 }

@@ -41,8 +41,9 @@ type Change struct {
 
 	// These ask machines, so they are called only for a change that needs them. Each may be nil.
 	FreeSpace func(volume string) (_ space.DiskForecast, known bool) // on the machine of a stored volume
-	Rooms     func() map[string]space.DiskForecast                   // of the machines with pools that answer, by host name
-	InDocker  func(volumes []string) DockerVolumes
+	// of the machines with pools that answer, by host name
+	Rooms    func() map[string]space.DiskForecast
+	InDocker func(volumes []string) DockerVolumes
 }
 
 // Stored is a volume that exists.

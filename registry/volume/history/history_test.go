@@ -55,7 +55,8 @@ func TestExpired(t *testing.T) {
 		{"manual ones stay", strings.Repeat(" 9999h manual", ManualMax+1), false, ""},
 		{"those from the future displace none", "1m hourly" + strings.Repeat(" -1h hourly", 24), true, ""},
 	} {
-		if got, want := fmt.Sprint(Expired(taken(t, row.has), now, row.primary)), fmt.Sprint(taken(t, row.want)); got != want {
+		got := fmt.Sprint(Expired(taken(t, row.has), now, row.primary))
+		if want := fmt.Sprint(taken(t, row.want)); got != want {
 			t.Errorf("%s: got %s, want %s", row.name, got, want)
 		}
 	}

@@ -127,7 +127,8 @@ func (k *planner) put(key string, m registry.Message) {
 
 // putDataset writes a dataset once, also if its volumes were of several when the operation began.
 func (k *planner) putDataset(d status.Dataset) {
-	if precondition := k.p.View.Unchanged(registry.DatasetKey(d.Name)); !slices.Contains(k.step.Preconditions, precondition) {
+	if precondition := k.p.View.Unchanged(registry.DatasetKey(d.Name)); !slices.Contains(k.step.Preconditions,
+		precondition) {
 		k.step.Preconditions, k.step.Ops = append(k.step.Preconditions, precondition), append(k.step.Ops, d.Puts(d.Name)...)
 	}
 }

@@ -73,7 +73,8 @@ func (h *Hook) Kept() string {
 func (h *Hook) noteLost(reason error, view registry.View) {
 	var lost *lostRules
 	if errors.As(reason, &lost) {
-		lost.preconditions = []registry.Precondition{view.Unchanged(registry.ClusterKey), view.Unchanged(registry.ImageTrustKey)}
+		lost.preconditions = []registry.Precondition{view.Unchanged(registry.ClusterKey),
+			view.Unchanged(registry.ImageTrustKey)}
 	}
 	before := h.Kept()
 	h.lost.Store(lost)
@@ -96,7 +97,8 @@ func (h *Hook) writeBack(ctx context.Context, store registry.Records) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, hook.AnswerMax)
 	defer cancel()
-	_, err := store.Commit(ctx, lost.preconditions, []registry.Op{{Key: registry.ImageTrustKey, Value: registry.Encode(record)}})
+	_, err := store.Commit(ctx, lost.preconditions,
+		[]registry.Op{{Key: registry.ImageTrustKey, Value: registry.Encode(record)}})
 	if err == nil {
 		h.log.Warn("rules for signatures written back after a restore", "patterns", lost.patterns)
 	}

@@ -426,7 +426,9 @@ type fullUntil struct {
 	end time.Time
 }
 
-func (f fullUntil) Commit(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+func (f fullUntil) Commit(
+	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
+) (registry.Revision, error) {
 	if time.Now().Before(f.end) {
 		return 0, registry.ErrFull
 	}

@@ -120,7 +120,8 @@ func (h *Hook) fetchAll(ctx context.Context, u hook.Unit) error {
 	}
 	dirs := slices.Sorted(maps.Keys(a.Carry.GetUsed())) // an outer one comes first
 	for _, dir := range dirs {
-		in := calls.CarryRequest{Unit: u.Name, Directory: dir, From: registry.MachineID(a.Carry.Machine), Used: a.Carry.Used[dir]}
+		in := calls.CarryRequest{Unit: u.Name, Directory: dir, From: registry.MachineID(a.Carry.Machine),
+			Used: a.Carry.Used[dir]}
 		if i := slices.IndexFunc(dirs, func(outer string) bool { return strings.HasPrefix(dir, outer+"/") }); i >= 0 {
 			in.Within = dirs[i]
 		}

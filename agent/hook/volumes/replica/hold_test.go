@@ -34,7 +34,8 @@ func TestWhichStartsAreHeld(t *testing.T) {
 		{"so does a unit with other volumes", demand{unit: db.unit, volumes: []string{"logs"}, starting: true}, held, "<nil>"},
 	} {
 		h := New(hook.Env{Machine: "m1"}, "", "", &store.Dir{}, nil)
-		h.orders["base"] = &registry.Dataset{Primary: "m1", Volumes: []string{"base", "logs"}, Backup: &registry.BackupOrder{}}
+		h.orders["base"] = &registry.Dataset{Primary: "m1", Volumes: []string{"base", "logs"},
+			Backup: &registry.BackupOrder{}}
 		h.reports = replica.Reports{"base": row.report}
 		if got := fmt.Sprint(h.checkHolds(row.demand, false)); !strings.HasPrefix(got, row.want) {
 			t.Errorf("%s: got %s, want %s", row.name, got, row.want)

@@ -66,7 +66,8 @@ func TestOrdersAreFollowedAfterARestoreThatTheAgentMissed(t *testing.T) {
 		h := New(hook.Env{Reader: reader, Machine: "m1", Log: slog.New(slog.DiscardHandler)}, "", "", nil, nil)
 		order := func(datasets ...string) {
 			for _, name := range datasets {
-				op := registry.Op{Key: registry.ReplicaOrdersOf("m1") + name, Value: registry.Encode(&registry.Dataset{Primary: "m1"})}
+				op := registry.Op{Key: registry.ReplicaOrdersOf("m1") + name,
+					Value: registry.Encode(&registry.Dataset{Primary: "m1"})}
 				if _, err := reader.current.Load().Commit(t.Context(), nil, []registry.Op{op}); err != nil {
 					t.Fatal(err)
 				}

@@ -46,7 +46,8 @@ func TestOwnAuthoritySignsEachRoutedHostOnce(t *testing.T) {
 		_, err := r.agreed(name, own, a, b).Verify(x509.VerifyOptions{Roots: roots, DNSName: string(name)})
 		r.must(err)
 	}
-	r.must(rpc.Send(t.Context(), r.operator, ingress.SignCall, ingress.HostNames{Hosts: []route.Host{shop, "bank.example.com"}}))
+	r.must(rpc.Send(t.Context(), r.operator, ingress.SignCall,
+		ingress.HostNames{Hosts: []route.Host{shop, "bank.example.com"}}))
 	p, err := r.Fresh(t.Context())
 	r.must(err)
 	for rec := range p.View.Range(registry.Prefix(registry.CertificatesPrefix)) {
@@ -193,7 +194,8 @@ func TestLockOfADeadHolderEnds(t *testing.T) {
 			t.Fatalf("lock of %s: %v, %v", name, l, err)
 		}
 	}
-	if renewed, err := call(t.Context(), p.Manager, rpc.At(ingress.LockCall, string(shop)), held); renewed.ID != 0 || err != nil {
+	if renewed, err := call(t.Context(), p.Manager, rpc.At(ingress.LockCall, string(shop)), held); renewed.ID != 0 ||
+		err != nil {
 		t.Errorf("another machine has renewed the lock: %v", err)
 	}
 	r.http01.Store(p)

@@ -59,6 +59,7 @@ func TestHostOutsideTheLimitIsSignedOnceItsDomainIsAdded(t *testing.T) {
 	if len(a.Expiries()) != 1 {
 		t.Errorf("there are certificates for %v", a.Expiries())
 	}
-	r.must(rpc.Send(t.Context(), r.operator, ingress.LimitAuthorityCall, ingress.Domains{Domains: []string{"internal", "example.org"}}))
+	r.must(rpc.Send(t.Context(), r.operator, ingress.LimitAuthorityCall,
+		ingress.Domains{Domains: []string{"internal", "example.org"}}))
 	r.agreed(shop, own, a)
 }

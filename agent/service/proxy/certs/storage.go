@@ -44,7 +44,8 @@ func (s *sharedStorage) Store(ctx context.Context, key string, value []byte) (er
 	}
 	var c acme.Challenge
 	if err = json.Unmarshal(value, &c); err == nil {
-		_, err = call(ctx, s.m, rpc.At(ingress.ChallengeCall, c.Identifier.Value), ingress.Challenge{Type: c.Type, Token: c.Token, KeyAuthorization: c.KeyAuthorization})
+		_, err = call(ctx, s.m, rpc.At(ingress.ChallengeCall, c.Identifier.Value),
+			ingress.Challenge{Type: c.Type, Token: c.Token, KeyAuthorization: c.KeyAuthorization})
 	}
 	return err
 }

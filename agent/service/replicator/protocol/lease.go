@@ -32,7 +32,7 @@ type Promise struct {
 // order can be older than the stored term, as after a restore of the registry.
 func (p *Promise) Renew(order *registry.Dataset, machine string, beat Heartbeat, now time.Time) bool {
 	isClosed := p.Stored == nil || order.GetTerm().Compare(p.Stored) < 0
-	if !beat.IsPrimaryIn(order) || isClosed || !slices.Contains(order.PrimariesGrant().GetGrantors(), machine) {
+	if !beat.IsPrimaryIn(order) || isClosed || !slices.Contains(order.PrimaryGrant().GetGrantors(), machine) {
 		return false
 	}
 	p.lastAt = now
@@ -76,7 +76,7 @@ func GrantorsToAsk(order *registry.Dataset) []string {
 		return nil
 	}
 	// While the primary is out of touch, the leader can drop a standby and leave it among the grantors.
-	return among(order.PrimariesGrant().GetGrantors(), order.Standbys)
+	return among(order.PrimaryGrant().GetGrantors(), order.Standbys)
 }
 
 // Lease is a primary's record of promises: the end of each grantor's last promise, as a time since
@@ -92,7 +92,7 @@ func (l Lease) Note(grantor string, sent time.Duration) { l[grantor] = sent + re
 // leader may rely on the short deadline before the primary hears from that leader.
 func (l Lease) Deadline(order *registry.Dataset) (time.Duration, bool) {
 	var ends []time.Duration
-	for _, id := range order.PrimariesGrant().GetGrantors() {
+	for _, id := range order.PrimaryGrant().GetGrantors() {
 		ends = append(ends, l[id])
 	}
 	if len(ends) == 0 {

@@ -20,7 +20,8 @@ func (w Wish) IsGuarded() bool { return !w.Guards.IsZero() }
 // differ says that both values are given, and are not the same.
 func differ[T comparable](a, b T) bool { return cmp.Or(a, b) != cmp.Or(b, a) }
 
-// and adds the access rules, the redirect and the certificate of another wish. A caller must pass the access rules of both.
+// and adds the access rules, the redirect and the certificate of another wish. A caller must pass the access rules
+// of both.
 func (w Wish) and(key string, other Wish) Wish {
 	switch {
 	case differ(w.Password, other.Password), differ(w.Users, other.Users):

@@ -32,7 +32,8 @@ func (p *Program) TryLogin(ctx context.Context, client *api.Client, host string)
 }
 
 func tryCredential(
-	ctx context.Context, client *api.Client, call rpc.Call[backupcalls.CredentialName, backupcalls.CredentialFindings], kind, name string,
+	ctx context.Context, client *api.Client, call rpc.Call[backupcalls.CredentialName, backupcalls.CredentialFindings],
+	kind, name string,
 ) (warnings []string) {
 	found, err := rpc.Do(ctx, client, call, backupcalls.CredentialName{Name: name})
 	if err != nil {

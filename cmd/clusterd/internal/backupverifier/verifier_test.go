@@ -73,7 +73,8 @@ func (w *world) elect() {
 	ctx, cancel := context.WithCancel(w.Context())
 	w.resign = cancel
 	go Verifier{
-		Cache: w.copied, Store: w.store, Leader: registry.Precondition{Key: registry.LeaderKey}, Log: slog.New(slog.DiscardHandler),
+		Cache: w.copied, Store: w.store, Leader: registry.Precondition{Key: registry.LeaderKey},
+		Log:    slog.New(slog.DiscardHandler),
 		Secret: func(*status.Snapshot, string) ([]byte, error) { return []byte(secretText), nil }, Ask: w.ask,
 	}.Run(ctx)
 }

@@ -101,7 +101,8 @@ func (f *Follower) follow(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	report := accesscalls.RotationReport{InForce: f.certain(ring), Made: ring.Other.Pin(), MadeFor: accesscalls.RotationID(ring.MadeFor)}
+	report := accesscalls.RotationReport{InForce: f.certain(ring), Made: ring.Other.Pin(),
+		MadeFor: accesscalls.RotationID(ring.MadeFor)}
 	order, err := ask(ctx, f, ring, accesscalls.RotationReportCall, report)
 	switch {
 	case err != nil:
@@ -161,7 +162,9 @@ func (f *Follower) make(ctx context.Context, ring pki.Ring, rotation accesscalls
 }
 
 // gather returns the ring that is ordered, with the sets that this machine has and those that it fetches.
-func (f *Follower) gather(ctx context.Context, ring pki.Ring, order accesscalls.RotationOrder) (next pki.Ring, err error) {
+func (f *Follower) gather(
+	ctx context.Context, ring pki.Ring, order accesscalls.RotationOrder,
+) (next pki.Ring, err error) {
 	next.Active, err = f.set(ctx, ring, order, order.Active)
 	if err != nil {
 		return next, err
@@ -172,7 +175,9 @@ func (f *Follower) gather(ctx context.Context, ring pki.Ring, order accesscalls.
 	return next, err
 }
 
-func (f *Follower) set(ctx context.Context, ring pki.Ring, order accesscalls.RotationOrder, pin string) (pki.KeySet, error) {
+func (f *Follower) set(
+	ctx context.Context, ring pki.Ring, order accesscalls.RotationOrder, pin string,
+) (pki.KeySet, error) {
 	held, isHeld := ring.Set(pin)
 	if isHeld && (fits(ring, held) || order.Rotation == 0) {
 		return held, nil

@@ -175,7 +175,8 @@ func (c *controller) serveState(copied *registry.Cache) error {
 		Foresee: func(ctx context.Context, f api.Foreseen) (api.Prospect, error) {
 			return advice.Foresee(ctx, c.engine.Load(), f)
 		},
-		Survival: func(ctx context.Context, p *status.Snapshot, in machinecalls.SurvivalRequest) (machinecalls.SurvivalReport, error) {
+		Survival: func(ctx context.Context, p *status.Snapshot,
+			in machinecalls.SurvivalRequest) (machinecalls.SurvivalReport, error) {
 			return advice.Survival(ctx, c.engine.Load(), p, in)
 		},
 		ForeseeMove: func(ctx context.Context, m api.ForeseenMove) (api.Prospect, error) {

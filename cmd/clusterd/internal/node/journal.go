@@ -33,7 +33,8 @@ func (d *daemon) copyJournal(ctx context.Context) {
 		LogHosts: func(ctx context.Context) (monitorcalls.LogHosts, error) {
 			return identity.CallControl(ctx, d.certificates, monitorcalls.LogHostsCall, api.None{})
 		},
-		Send: func(ctx context.Context, k monitorcalls.LogHost, batch monitorcalls.JournalBatch) (monitorcalls.JournalReceipt, error) {
+		Send: func(ctx context.Context, k monitorcalls.LogHost,
+			batch monitorcalls.JournalBatch) (monitorcalls.JournalReceipt, error) {
 			client, err := d.server.Peers.Client(k.Machine, k.API)
 			if err != nil {
 				return monitorcalls.JournalReceipt{}, err

@@ -58,7 +58,8 @@ func (c *controller) maintainMembership(ctx context.Context, precondition regist
 	if c.member == nil { // an outside etcd has its own operator
 		return nil
 	}
-	m := etcd.Membership{Store: c.store, Cluster: c.member.Client(), Machine: c.id.Machine, Precondition: precondition, Log: c.log,
+	m := etcd.Membership{Store: c.store, Cluster: c.member.Client(), Machine: c.id.Machine, Precondition: precondition,
+		Log:      c.log,
 		Identify: server.Identifier(c.id.Credentials)}
 	return m.Run(ctx)
 }

@@ -42,7 +42,8 @@ func (l *leader) elect() {
 	var ctx context.Context
 	ctx, l.resign = context.WithCancel(l.Context())
 	go Scheduler{
-		Cache: l.copied, Store: l.store, Leader: registry.Precondition{Key: registry.LeaderKey}, Log: slog.New(slog.DiscardHandler),
+		Cache: l.copied, Store: l.store, Leader: registry.Precondition{Key: registry.LeaderKey},
+		Log: slog.New(slog.DiscardHandler),
 		Secret: func(view registry.View, name string) ([]byte, error) {
 			rec, _ := view.Get(registry.SecretKey(name))
 			return rec.Value, nil

@@ -110,7 +110,8 @@ func TestAProgramBelowTheMinVersionNeitherRestoresNorRecovers(t *testing.T) {
 		}
 		saved := storedBackup(t, "0a82093c.backup")
 		at, _ := find(saved, registry.MinVersionKey)
-		record := registry.Record{Key: registry.MinVersionKey, Value: registry.Encode(&registry.MinVersion{Release: uint32(lowest)})}
+		record := registry.Record{Key: registry.MinVersionKey,
+			Value: registry.Encode(&registry.MinVersion{Release: uint32(lowest)})}
 		saved.Records = slices.Insert(saved.Records, at, record)
 		key, err := age.GenerateHybridIdentity()
 		must(t, err)

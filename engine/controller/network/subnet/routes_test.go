@@ -47,7 +47,8 @@ func TestBlocksAvoidRoutes(t *testing.T) {
 				t.Errorf("beside %q: %v became %v", routes, n, again)
 			}
 		}
-		claims := map[registry.MachineID]Claim{"m0": {Blocks: n.Blocks, MachineSubnet: n.MachineSubnets["m0"], Pools: n.Pools}}
+		claims := map[registry.MachineID]Claim{"m0": {Blocks: n.Blocks, MachineSubnet: n.MachineSubnets["m0"],
+			Pools: n.Pools}}
 		if restored, _ := c.Adopt(want.Name, Network{}, claims, nil); restored.Range != n.Range {
 			t.Errorf("beside %q: the range %s is %s after a restore", routes, n.Range, restored.Range)
 		}

@@ -226,7 +226,8 @@ func randomDemand(r *rand.Rand, name unit.Network, has Network) Demand {
 		want.Overlay.Subnet = "10.48.24.0/24"
 	}
 	for _, id := range sortedKeys(want.Machines) {
-		m := Machine{Wants: r.IntN(4) > 0, Keeps: r.IntN(2) == 0, Holds: Claim{Blocks: has.Blocks, MachineSubnet: has.MachineSubnets[id]}}
+		m := Machine{Wants: r.IntN(4) > 0, Keeps: r.IntN(2) == 0,
+			Holds: Claim{Blocks: has.Blocks, MachineSubnet: has.MachineSubnets[id]}}
 		if !m.Holds.MachineSubnet.IsValid() && r.IntN(4) == 0 {
 			slice := netip.MustParsePrefix(fmt.Sprintf("10.48.%d.0/24", r.IntN(40)))
 			m.Holds = Claim{Blocks: append(slices.Clone(has.Blocks), widen(slice, 22)), MachineSubnet: slice}
@@ -268,7 +269,8 @@ func unsound(before, now Network, want Demand, all map[unit.Network]Network) str
 	for id, m := range want.Machines {
 		p, had := before.MachineSubnets[id]
 		_, has := now.MachineSubnets[id]
-		if kept := had && (m.Wants || m.Keeps); kept && p != now.MachineSubnets[id] || !kept && has != m.Wants && (has || !excused) {
+		if kept := had && (m.Wants || m.Keeps); kept && p != now.MachineSubnets[id] || !kept && has != m.Wants &&
+			(has || !excused) {
 			return string(id) + " has the wrong slice"
 		}
 	}

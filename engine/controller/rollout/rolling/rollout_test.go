@@ -21,7 +21,8 @@ func group(t *testing.T, text string) Group {
 	g := Group{Settle: 10 * time.Second}
 	for i, one := range strings.Split(text, ", ") {
 		words := strings.Fields(one)
-		c := Instance{Name: fmt.Sprint(i + 1), New: words[0] == "new", State: -1, Since: start.Add(-time.Hour), Why: "it ended"}
+		c := Instance{Name: fmt.Sprint(i + 1), New: words[0] == "new", State: -1, Since: start.Add(-time.Hour),
+			Why: "it ended"}
 		for s := Away; s <= Failed; s++ {
 			if s.String() == words[1] {
 				c.State = s
@@ -71,7 +72,10 @@ func TestNext(t *testing.T) {
 		{name: "and is watched", instances: "new well 4s", want: "wait, again in 6s"},
 		{name: "until it has settled", instances: "new well 10s", want: "done"},
 		{name: "one that served until its last change is not taken as down", instances: "old changing, old changing, old changing", want: "take 1",
-			change: func(g *Group) { g.Instances[1].Unconfirmed, g.Instances[2].Unconfirmed = true, true }},
+			change: func(g *Group) {
+				g.Instances[1].Unconfirmed = true
+				g.Instances[2].Unconfirmed = true
+			}},
 		{name: "the first goes alone", instances: "old well, old well, old well", want: "take 1"},
 		{name: "the next waits for it", instances: "new well 4s, old well, old well", want: "wait, again in 6s"},
 		{name: "also while it starts", instances: "new changing, old well, old well", want: "wait"},
@@ -101,16 +105,24 @@ func TestNext(t *testing.T) {
 		{name: "one may always change", instances: "old well, old well", want: "take 1",
 			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 2} }},
 		{name: "others count", instances: "new well, old well, old well", want: "take 2 3",
-			change: func(g *Group) { g.MinAvailable, g.Others = unit.Available{Count: 2}, Others{Launched: 2, Well: 1} }},
+			change: func(g *Group) {
+				g.MinAvailable = unit.Available{Count: 2}
+				g.Others = Others{Launched: 2, Well: 1}
+			}},
 		{name: "a trusted first copy settles all the same", instances: "new well 9s, old well, old well", want: "wait, again in 1s", change: trusted},
 		{name: "the second need not", instances: "new well, new well 1s, old well", want: "take 3, again in 9s", change: trusted},
 		{name: "but its first report is not believed", instances: "new well, new well 0s, old well", want: "wait, again in 150ms", change: trusted},
 		{name: "and it is still watched", instances: "new well, new well 2s, new well 1s", want: "wait, again in 8s", change: trusted},
-		{name: "one that is not trusted settles", instances: "new well, new well 1s, old well", want: "wait, again in 9s", change: func(g *Group) { g.Instances[0].Trusted = true }},
+		{name: "one that is not trusted settles", instances: "new well, new well 1s, old well", want: "wait, again in 9s",
+			change: func(g *Group) { g.Instances[0].Trusted = true }},
 		{name: "so does one whose first copy has moved or restarted", instances: "new well 1s, new well 2s, old well", want: "wait, again in 8s", change: trusted},
 		{name: "or has fallen silent", instances: "new away, new well 2s, old well", want: "wait, again in 8s", change: trusted},
 		{name: "or has exited", instances: "new finished, new well 2s, old well", want: "wait, again in 8s", change: trusted},
-		{name: "or was never restarted", instances: "new well, new well 2s, old well", want: "wait, again in 8s", change: func(g *Group) { trusted(g); g.Instances[0].Untouched = true }},
+		{name: "or was never restarted", instances: "new well, new well 2s, old well", want: "wait, again in 8s",
+			change: func(g *Group) {
+				trusted(g)
+				g.Instances[0].Untouched = true
+			}},
 		{name: "a held version is tried", instances: "old well, old well", want: "take 1", change: held},
 		{name: "and goes no further", instances: "new well, old well", want: "wait", change: held},
 		{name: "nor to copies that are down", instances: "new well, old changing, old changing", want: "wait", change: held},
@@ -164,7 +176,8 @@ func TestRollout(t *testing.T) {
 		try := &trial{r: r, now: start, bad: r.IntN(3) == 0}
 		try.Settle = time.Duration(r.IntN(3)) * 5 * time.Second
 		for i := range 1 + r.IntN(6) {
-			try.Instances = append(try.Instances, Instance{Name: fmt.Sprint(i), State: []State{Away, Unplaced, Changing, Well, Failing, Failed}[r.IntN(6)], Since: start, Why: "it ended"})
+			try.Instances = append(try.Instances, Instance{Name: fmt.Sprint(i),
+				State: []State{Away, Unplaced, Changing, Well, Failing, Failed}[r.IntN(6)], Since: start, Why: "it ended"})
 		}
 		if seed%2 == 0 {
 			trusted(&try.Group)
@@ -222,7 +235,9 @@ func (try *trial) take(which []int) string {
 		if c.New {
 			return "a copy is told twice"
 		}
-		c.New, c.State, c.Since = true, Changing, try.now
+		c.New = true
+		c.State = Changing
+		c.Since = try.now
 	}
 	if now := try.well(); now < well && now < least {
 		return fmt.Sprintf("%d are well, and %d have to be", now, least)
@@ -260,7 +275,8 @@ func (try *trial) pass() {
 			to = Well
 		}
 		if to != c.State {
-			c.State, c.Since = to, try.now
+			c.State = to
+			c.Since = try.now
 		}
 	}
 }

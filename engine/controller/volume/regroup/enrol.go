@@ -141,7 +141,8 @@ func (p *planner) recreate(d *Dataset, g *group.Group, u Unit) {
 		Started: true, Term: &registry.Term{Count: uint64(u.Modified)}}
 	var volumes []string
 	for _, r := range d.withData() {
-		if rec.Primary == "" && p.Cluster.Machine(r.Primary).Lost { // the unit waits for that machine, and so would the record
+		if rec.Primary == "" && p.Cluster.Machine(r.Primary).Lost {
+			// The unit waits for that machine, and so would the record.
 			rec.Primary = r.Primary
 		}
 		rec.Term.Count = max(rec.Term.Count, r.Term.GetCount())

@@ -10,9 +10,10 @@ import (
 // noteGrant follows what the machines report of the primary's second lease.
 func (k *decider) noteGrant() {
 	if m := k.Cluster.Machine(k.d.Deposed); m.Ready || m.Removed {
-		k.d.Deposed, k.d.DeposedUnits = "", nil
+		k.d.Deposed = ""
+		k.d.DeposedUnits = nil
 	}
-	g := k.d.PrimariesGrant()
+	g := k.d.PrimaryGrant()
 	if g == nil {
 		return
 	}
@@ -48,7 +49,8 @@ func (k *decider) keepGrant() {
 	if g := k.d.Grant; g != nil {
 		primary := k.Cluster.Machine(k.d.Primary)
 		isMissed := primary.Lost || !primary.Ready && !primary.Unattended
-		g.Term, g.RunsOn = k.d.Term, isMissed && !k.d.InElection() && k.allHearPrimary()
+		g.Term = k.d.Term
+		g.RunsOn = isMissed && !k.d.InElection() && k.allHearPrimary()
 	}
 }
 
@@ -65,13 +67,15 @@ func (k *decider) chooseGrantors() {
 	}
 	g := k.d.Grant
 	if !slices.Equal(grantors, g.Grantors) {
-		g.Number, g.Grantors = g.Number+1, grantors
+		g.Number = g.Number + 1
+		g.Grantors = grantors
 	}
 	switch {
 	case len(grantors) == 0:
 		g.Short = false
 	case !g.Open:
-		g.Open, g.Closers = true, slices.Clone(grantors)
+		g.Open = true
+		g.Closers = slices.Clone(grantors)
 	default: // until the primary reports, it may follow any of the lists since its last report
 		g.Closers = slices.DeleteFunc(g.Closers, func(id string) bool { return !slices.Contains(grantors, id) })
 	}
@@ -89,7 +93,7 @@ func (k *decider) fitGrantors() []string {
 
 // allHearPrimary says that the primary's units run on its standbys' promises, if they need to.
 func (k *decider) allHearPrimary() bool {
-	grantors := k.d.PrimariesGrant().GetGrantors()
+	grantors := k.d.PrimaryGrant().GetGrantors()
 	isDeaf := func(id string) bool { return !k.machine(id).Ready || !k.current(id).GetHearsPrimary() }
 	return len(grantors) > 0 && !slices.ContainsFunc(grantors, isDeaf) && !k.Cluster.Machine(k.d.Primary).Confirmed
 }
@@ -105,7 +109,7 @@ func (k *decider) hasLapsed() bool {
 }
 
 func (k *decider) hasShortDeadline() bool {
-	return k.d.PrimariesGrant().GetShort() && len(k.Granted) > 0
+	return k.d.PrimaryGrant().GetShort() && len(k.Granted) > 0
 }
 
 // isToReplace says that a lost primary is to give way.
@@ -117,7 +121,8 @@ func (k *decider) isToReplace() bool {
 
 // grantObstacle says why the primary may still run on promises; empty: it can't.
 func (k *decider) grantObstacle() string {
-	g, primary := k.d.PrimariesGrant(), k.Cluster.Machine(k.d.Primary)
+	g := k.d.PrimaryGrant()
+	primary := k.Cluster.Machine(k.d.Primary)
 	if !g.GetOpen() || primary.Ready { // the units of one that is ready are stopped by their assignments
 		return ""
 	}
@@ -127,7 +132,10 @@ func (k *decider) grantObstacle() string {
 			return k.machine(id).Name + " waits until its last promise to " + primary.Name + " has ended"
 		}
 	}
-	isOff := func(id string) bool { m := k.Cluster.Machine(id); return m.Confirmed || m.Removed }
+	isOff := func(id string) bool {
+		m := k.Cluster.Machine(id)
+		return m.Confirmed || m.Removed
+	}
 	if isOff(k.d.Primary) || slices.ContainsFunc(g.Closers, isOff) {
 		return ""
 	}
@@ -138,7 +146,8 @@ func (k *decider) grantObstacle() string {
 // member may be the primary, and any other its grantor.
 func (k *decider) recoveryObstacle() string {
 	var unreached []string
-	promiser, absent := "", ""
+	promiser := ""
+	absent := ""
 	for _, id := range k.d.Members() {
 		switch m := k.Cluster.Machine(id); {
 		case m.Ready && k.current(id).GetPromised():
@@ -147,12 +156,14 @@ func (k *decider) recoveryObstacle() string {
 		case m.Removed, m.Confirmed:
 			absent = cmp.Or(absent, m.Name)
 		default:
-			unreached, absent = append(unreached, m.Name), m.Name
+			unreached = append(unreached, m.Name)
+			absent = m.Name
 		}
 	}
 	switch {
 	case len(unreached) > 1:
-		return "the registry was restored, and " + unreached[0] + " may be writing together with " + unreached[1] + "; once it is off, confirm it: clusterctl machine confirm-dead " + unreached[0]
+		return "the registry was restored, and " + unreached[0] + " may be writing together with " + unreached[1] +
+			"; once it is off, confirm it: clusterctl machine confirm-dead " + unreached[0]
 	case absent != "" && promiser != "":
 		return promiser + " waits until its last promise to " + absent + " has ended"
 	}
@@ -162,6 +173,7 @@ func (k *decider) recoveryObstacle() string {
 // depose lets the units of a lost primary start elsewhere before the machine's own fence has acted.
 func (k *decider) depose() {
 	if k.Cluster.Machine(k.d.Primary).Lost && k.hasShortDeadline() && k.hasLapsed() {
-		k.d.Deposed, k.d.DeposedUnits = k.d.Primary, k.Granted
+		k.d.Deposed = k.d.Primary
+		k.d.DeposedUnits = k.Granted
 	}
 }

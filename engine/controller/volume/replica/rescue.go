@@ -21,7 +21,7 @@ func (k *decider) offersData(id string) bool { return k.machine(id).Ready && k.R
 // all, so a restore that fails leaves the dataset to its former primary.
 func (k *decider) rescue() {
 	r := k.d.Rescue
-	if k.d.PrimariesGrant().GetOpen() && !k.d.InElection() { // a grantor without a whole copy must close the term, too
+	if k.d.PrimaryGrant().GetOpen() && !k.d.InElection() { // a grantor without a whole copy must close the term, too
 		k.begin(registry.DatasetPhase_DATASET_ELECTING)
 	}
 	k.d.Waits = "it is being restored from its backups"

@@ -59,7 +59,8 @@ func TestRescueAfterARestoreOfTheRegistry(t *testing.T) {
 	s.after(0, "a [] electing")
 	s.says(s.Dataset.Rescue.Obstacle, "a has not reported")
 
-	s.Reports["a"], s.Reports["c"] = &registry.DatasetReplica{Term: s.Dataset.Term}, &registry.DatasetReplica{Complete: true}
+	s.Reports["a"] = &registry.DatasetReplica{Term: s.Dataset.Term}
+	s.Reports["c"] = &registry.DatasetReplica{Complete: true}
 	s.after(0, "a [] electing")
 	s.says(s.Dataset.Rescue.Obstacle, "c has a copy")
 

@@ -26,7 +26,7 @@ func (k *decider) mayRetire(id string) bool {
 // isLastCloser says that no other standby could end the primary's lease yet, so that a failover
 // without this one would need an operator.
 func (k *decider) isLastCloser(id string) bool {
-	g := k.d.PrimariesGrant()
+	g := k.d.PrimaryGrant()
 	remains := func(closer string) bool { return closer != id && slices.Contains(k.d.Standbys, closer) }
 	isNeeded := k.d.Copies > 1 && slices.Contains(k.fitGrantors(), id)
 	return isNeeded && slices.Contains(g.GetClosers(), id) && !slices.ContainsFunc(g.Closers, remains)

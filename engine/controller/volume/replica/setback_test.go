@@ -174,7 +174,7 @@ func TestLossIsAnUpperBound(t *testing.T) {
 	}
 }
 
-func TestLossIsNamedIfAFormerPrimariesWritableCopyTakesOver(t *testing.T) {
+func TestLossIsNamedIfAFormerPrimarysWritableCopyTakesOver(t *testing.T) {
 	c := newTrio()
 	c.d.Term, c.lost["a"] = &registry.Term{Epoch: 1, Count: 3}, Machine{}
 	c.has("b", 5, "1.1.5/a/0").Live = firstTerm

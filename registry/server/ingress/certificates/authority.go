@@ -96,7 +96,8 @@ func (h Handlers) sign(r *handler.Request, names ingress.HostNames) error {
 			at := hostKey(host, "")
 			c, _ := recordAt(reader.view, at) // an unreadable one is not due
 			noteIssued(c, b, reader.box.Seal(at, 0, b.pem), reader.now)
-			preconditions, ops = append(preconditions, reader.view.Unchanged(at)), append(ops, registry.Op{Key: at, Value: registry.Encode(c)})
+			preconditions = append(preconditions, reader.view.Unchanged(at))
+			ops = append(ops, registry.Op{Key: at, Value: registry.Encode(c)})
 		}
 		return preconditions, ops, nil
 	})

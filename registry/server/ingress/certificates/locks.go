@@ -34,7 +34,8 @@ func (h Handlers) lock(r *handler.Request, held ingress.Lock) (*ingress.Lock, er
 		return nil, err
 	}
 	value := registry.Encode(&registry.CertificateLock{MachineId: string(callerOf(r))})
-	if _, err = h.Commit(ctx, preconditions, []registry.Op{{Key: locksPrefix + name, Value: value, Lease: lease}}); err == nil {
+	_, err = h.Commit(ctx, preconditions, []registry.Op{{Key: locksPrefix + name, Value: value, Lease: lease}})
+	if err == nil {
 		return &ingress.Lock{ID: int64(lease)}, nil
 	}
 	if h.DropLease(ctx, lease); errors.Is(err, registry.ErrPrecondition) {

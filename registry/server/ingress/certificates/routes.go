@@ -86,7 +86,8 @@ func (h Handlers) update(ctx context.Context, p plan) error {
 		if err != nil || len(ops) == 0 {
 			return err
 		}
-		if _, err = h.Commit(ctx, preconditions, ops); !errors.Is(err, registry.ErrPrecondition) || !handler.MayRetry(ctx, try) {
+		_, err = h.Commit(ctx, preconditions, ops)
+		if !errors.Is(err, registry.ErrPrecondition) || !handler.MayRetry(ctx, try) {
 			return err
 		}
 	}

@@ -39,7 +39,8 @@ func planSweep(r *Reader) (preconditions []registry.Precondition, ops []registry
 		if len(ops) == registry.OpsMin || u.endUnixMs > r.now.UnixMilli() && len(unused)-i <= UnusedMax {
 			break
 		}
-		preconditions, ops = append(preconditions, r.view.Unchanged(u.key)), append(ops, registry.Op{Delete: registry.Single(u.key)})
+		preconditions = append(preconditions, r.view.Unchanged(u.key))
+		ops = append(ops, registry.Op{Delete: registry.Single(u.key)})
 	}
 	return preconditions, ops, nil
 }

@@ -62,7 +62,8 @@ func (h handlers) sources(p *status.Snapshot, c ingress.InstanceID) (all []sourc
 			case err != nil:
 				return func(yield func(ingress.Draining, error) bool) { yield(ingress.Draining{}, err) }
 			}
-			return rpc.Lines(ctx, client, rpc.At(ingress.LocalDrainCall, string(c.Machine), string(c.Unit)), api.None{}, "drain "+string(c.Unit))
+			return rpc.Lines(ctx, client, rpc.At(ingress.LocalDrainCall, string(c.Machine), string(c.Unit)), api.None{},
+				"drain "+string(c.Unit))
 		}})
 	}
 	return all

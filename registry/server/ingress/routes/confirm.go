@@ -38,13 +38,15 @@ func (d *Directory) awaitGuards(ctx context.Context, ask Unconfirmed, sees func(
 		if err != nil || table == nil {
 			return nil, err
 		}
-		if missing, mayFollow := ask(ctx, known, table.AccessRuleSum()); !mayFollow || time.Since(begun) >= ingress.ConfirmMax {
+		if missing, mayFollow := ask(ctx, known, table.AccessRuleSum()); !mayFollow ||
+			time.Since(begun) >= ingress.ConfirmMax {
 			return missing, nil
 		}
 	}
 }
 
-// hasGuard reports whether a caller sees an access rule or confirm=; given secrets, an access rule that uses any of them.
+// hasGuard reports whether a caller sees an access rule or confirm=; given secrets, an access rule that uses any of
+// them.
 func (x *index) hasGuard(sees func(set string) bool, secrets []string) bool {
 	isProtected := func(r ingress.Route) bool { return r.IsGuarded() || r.Confirm }
 	for _, h := range x.hosts {

@@ -196,7 +196,9 @@ func (d *Directory) forgetRegained(ctx context.Context, commit committer) error 
 	return d.editKept(ctx, commit, func(_ *status.Snapshot, x *index, k *registry.KeptAccessRules) { forget(k, x.regained()...) })
 }
 
-func (h handlers) reportGuards(r *handler.Request, report ingress.AccessRuleReport) (*ingress.AccessRuleReceipt, error) {
+func (h handlers) reportGuards(
+	r *handler.Request, report ingress.AccessRuleReport,
+) (*ingress.AccessRuleReceipt, error) {
 	receipt := &ingress.AccessRuleReceipt{}
 	return receipt, h.directory.editKept(r.Context(), h.writer.Commit, func(_ *status.Snapshot, x *index, k *registry.KeptAccessRules) {
 		x.takeReport(k, registry.MachineID(r.Caller.ID.Name), report)
@@ -213,9 +215,10 @@ func (h handlers) dropGuards(r *handler.Request, names ingress.RouteNames) (*ing
 		names.Routes[i] = parsed.String()
 	}
 	dropped := &ingress.RouteNames{}
-	err := h.directory.editKept(r.Context(), h.writer.Commit, func(p *status.Snapshot, x *index, k *registry.KeptAccessRules) {
-		dropped.Routes = x.drop(p, k, names.Routes)
-	})
+	err := h.directory.editKept(r.Context(), h.writer.Commit,
+		func(p *status.Snapshot, x *index, k *registry.KeptAccessRules) {
+			dropped.Routes = x.drop(p, k, names.Routes)
+		})
 	if err == nil {
 		r.Audit.Add("routes", strings.Join(dropped.Routes, " "))
 	}

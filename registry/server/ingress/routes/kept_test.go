@@ -17,7 +17,8 @@ func (c *cluster) proxyReport() ingress.AccessRuleReport {
 }
 
 func (c *cluster) restoreTo(epoch uint64, backup ops) {
-	c.write(append(backup, drop(registry.KeptAccessRulesKey), put(registry.ClusterKey, &registry.Cluster{Epoch: epoch}))...)
+	c.write(append(backup, drop(registry.KeptAccessRulesKey),
+		put(registry.ClusterKey, &registry.Cluster{Epoch: epoch}))...)
 }
 
 func (c *cluster) hears(m registry.MachineID, report ingress.AccessRuleReport) {

@@ -46,7 +46,8 @@ func (h handlers) restore(r *handler.Request, saved ingress.SavedChange) error {
 	if err := h.setAddressUnit(r, p, settings); err != nil {
 		return err
 	}
-	preconditions := []registry.Precondition{p.View.Unchanged(registry.IngressKey), p.View.Unchanged(registry.IngressChangeKey)}
+	preconditions := []registry.Precondition{p.View.Unchanged(registry.IngressKey),
+		p.View.Unchanged(registry.IngressChangeKey)}
 	_, err = h.writer.Commit(r.Context(), preconditions,
 		[]registry.Op{{Key: registry.IngressKey, Value: registry.Encode(settings)}, {Key: registry.IngressChangeKey, Value: registry.Encode(change)}})
 	if err == nil {

@@ -61,13 +61,14 @@ func (l Lister) Routes(e *handler.Env, replicator *api.Client) []handler.Route {
 			}
 			return l.answer(r, p)
 		}),
-		handler.JSON(backupcalls.LocalListCall, func(r *handler.Request, in backupcalls.Repository) (*backupcalls.List, error) {
-			if replicator == nil {
-				return nil, handler.RunsNothing()
-			}
-			list, err := rpc.Do(r.Context(), replicator, backupcalls.LocalListCall, in)
-			return &list, err
-		}),
+		handler.JSON(backupcalls.LocalListCall,
+			func(r *handler.Request, in backupcalls.Repository) (*backupcalls.List, error) {
+				if replicator == nil {
+					return nil, handler.RunsNothing()
+				}
+				list, err := rpc.Do(r.Context(), replicator, backupcalls.LocalListCall, in)
+				return &list, err
+			}),
 	}
 }
 

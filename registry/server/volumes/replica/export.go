@@ -36,7 +36,8 @@ func (h handlers) exportSnapshot(r *handler.Request, _ api.None) error {
 	}
 	r.Audit.AddNow("volume", volume, "snapshot", s.Name, "machine", m)
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
-		_, err := rpc.Copy(ctx, client, rpc.At(calls.LocalExportSnapshotCall, d.Name, volume), calls.SnapshotName{Name: s.Name}, out)
+		_, err := rpc.Copy(ctx, client, rpc.At(calls.LocalExportSnapshotCall, d.Name, volume),
+			calls.SnapshotName{Name: s.Name}, out)
 		return 0, handler.MachineError(p, m, err)
 	})
 }

@@ -37,7 +37,8 @@ func (l LastBackups) Routes(e *handler.Env, replicator *api.Client) []handler.Ro
 		}
 		return &made, err
 	}
-	return []handler.Route{handler.JSON(volumecalls.LastBackupCall, take), Relay(replicator, volumecalls.LocalLastBackupCall)}
+	return []handler.Route{handler.JSON(volumecalls.LastBackupCall, take),
+		Relay(replicator, volumecalls.LocalLastBackupCall)}
 }
 
 // WaivesLastBackup reports whether a request allows a deletion without a last backup.
@@ -68,7 +69,9 @@ func backupSecretOf(d status.Dataset, volume string) string {
 }
 
 // Take makes one backup of the volumes that need one, or waits a while for its end.
-func (l LastBackups) Take(ctx context.Context, p *status.Snapshot, in volumecalls.LastBackupRequest) (api.VolumeBackups, error) {
+func (l LastBackups) Take(
+	ctx context.Context, p *status.Snapshot, in volumecalls.LastBackupRequest,
+) (api.VolumeBackups, error) {
 	return l.ask(ctx, p, in.Volumes, volumecalls.LastBackupOrder{Attempt: in.Attempt})
 }
 

@@ -148,7 +148,8 @@ func TestOddTextOfAServerMakesNoEndpoint(t *testing.T) {
 	c := contextOf(t, "Machine=m1 root@m1; Endpoint=https://10.0.0.1:7421")
 	for _, text := range []string{"", "-oProxyCommand=x", "-J", "a b", "$(id)", "`id`", "a,unix:///s", "a\nb", "a?x", "%h", "a'b"} {
 		m := Memory{Last: "ssh://" + text, Machines: append(machinesOf("m1 control"),
-			machinecalls.MachineLogin{ID: "m2", Role: machinecalls.RoleControl, Hostname: text, API: text + ":7421", Login: "ssh://" + text})}
+			machinecalls.MachineLogin{ID: "m2", Role: machinecalls.RoleControl, Hostname: text, API: text + ":7421",
+				Login: "ssh://" + text})}
 		if got := strings.Join(c.Order(m), " "); got != "https://10.0.0.1:7421 ssh://root@m1" {
 			t.Errorf("%q: %s", text, got)
 		}

@@ -115,7 +115,8 @@ func (s *scheduleFlags) send(ctx context.Context, p *cli.Program) error {
 		}
 		return err
 	case s.now, s.takeOver:
-		err = rpc.Send(ctx, client, backupcalls.RunScheduleCall, backupcalls.ScheduledRun{TakeOver: s.takeOver, NewRepository: s.newRepository})
+		err = rpc.Send(ctx, client, backupcalls.RunScheduleCall,
+			backupcalls.ScheduledRun{TakeOver: s.takeOver, NewRepository: s.newRepository})
 		if err == nil && s.takeOver {
 			p.Note("clusterctl: note: restored volumes need their own take-over: clusterctl volume backup --all --take-over")
 		}

@@ -118,7 +118,8 @@ func keepLease(ctx context.Context, client *api.Client, set string, name unit.Na
 	try := func(ctx context.Context, call rpc.Call[api.None, api.None]) {
 		ctx, cancel := context.WithTimeout(ctx, interval)
 		defer cancel()
-		_ = rpc.Send(ctx, client, rpc.At(call, set, string(name)), api.None{}) // another renewal follows, or the lease expires
+		// another renewal follows, or the lease expires
+		_ = rpc.Send(ctx, client, rpc.At(call, set, string(name)), api.None{})
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var renewer sync.WaitGroup

@@ -100,7 +100,8 @@ func (d *deployed) publishers(ctx context.Context, r replica, file *unit.File) (
 	if fixed {
 		return all, nil
 	}
-	answer, err := rpc.Do(ctx, d.client, rpc.With(rpc.At(unitcalls.PortsCall, string(r.Name)), "machine", string(r.on.Machine)), api.None{})
+	answer, err := rpc.Do(ctx, d.client, rpc.With(rpc.At(unitcalls.PortsCall, string(r.Name)), "machine",
+		string(r.on.Machine)), api.None{})
 	if err != nil {
 		return all, fmt.Errorf("%sthe ports that were chosen for %s are not known: %w", d.prefix, r.service, err)
 	}

@@ -96,7 +96,10 @@ func policyColumns() []output.Column[appcalls.Grant] {
 		{Name: "backup", Cell: func(g appcalls.Grant) string { return strings.Join(g.BackupSecrets, ",") }},
 		{Name: "may-unprotect", Cell: func(g appcalls.Grant) string { return yes[g.MayUnprotect] }},
 		{Name: "units", Cell: func(g appcalls.Grant) string { return share(used(g).Units, g.Units, count) }},
-		{Name: "records", Cell: func(g appcalls.Grant) string { return share(used(g).RecordBytes, g.RecordBytes, phrase.Size) }},
+		{Name: "records", Cell: func(g appcalls.Grant) string {
+			return share(used(g).RecordBytes, g.RecordBytes,
+				phrase.Size)
+		}},
 		{Name: "images", Cell: func(g appcalls.Grant) string { return share(used(g).ImageBytes, g.ImageBytes, phrase.Size) }},
 		{Name: "run-images", Cell: func(g appcalls.Grant) string { return strings.Join(g.RunImages, " ") }},
 		{Name: "route-options", Cell: func(g appcalls.Grant) string { return strings.Join(g.RouteOptions, " ") }},

@@ -58,7 +58,8 @@ func printPast(cmd *cobra.Command, p *cli.Program, flags *output.TableFlags, glo
 	if err != nil {
 		return err
 	}
-	past, err := rpc.Do(cmd.Context(), client, rpc.With(rpc.With(rpc.With(monitorcalls.UsageHistoryCall, "since", period.String()), "samples", "1"), "name", globs...), api.None{})
+	past, err := rpc.Do(cmd.Context(), client, rpc.With(rpc.With(rpc.With(monitorcalls.UsageHistoryCall, "since",
+		period.String()), "samples", "1"), "name", globs...), api.None{})
 	if err != nil {
 		return fmt.Errorf("top: %w", err)
 	}

@@ -33,7 +33,8 @@ func (c *addedCluster) Starting(ctx context.Context, on registry.MachineID) erro
 	}
 	for _, u := range slices.DeleteFunc(units.Units, func(u api.Unit) bool { return !u.Overlay }) {
 		network, _ := u.Name.Network()
-		check, err := rpc.Do(ctx, c.client, rpc.With(rpc.At(overlay.CheckCall, string(network)), "machine", string(on)), api.None{})
+		check, err := rpc.Do(ctx, c.client, rpc.With(rpc.At(overlay.CheckCall, string(network)), "machine", string(on)),
+			api.None{})
 		if err != nil {
 			return err
 		}

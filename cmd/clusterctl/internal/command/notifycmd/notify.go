@@ -77,7 +77,8 @@ minute, so that an outside monitor can tell you when the requests stop.`,
 		if err != nil {
 			return fmt.Errorf("notify add %s: %w", name, err)
 		}
-		added, err := rpc.Do(cmd.Context(), client, rpc.At(monitorcalls.AddReceiverCall, name), monitorcalls.NewReceiver{URL: strings.TrimSpace(url), Heartbeat: *heartbeat})
+		added, err := rpc.Do(cmd.Context(), client, rpc.At(monitorcalls.AddReceiverCall, name),
+			monitorcalls.NewReceiver{URL: strings.TrimSpace(url), Heartbeat: *heartbeat})
 		if err != nil {
 			return fmt.Errorf("notify add %s: %w", name, err)
 		}
@@ -102,7 +103,8 @@ func readURL(ctx context.Context, p *cli.Program, arg string) (string, error) {
 		typed, err := p.ReadPassword(ctx, "URL: ")
 		return string(typed), err
 	}
-	text, err := io.ReadAll(io.LimitReader(os.Stdin, 2*monitorcalls.URLBytesMax)) // the server refuses one that is too long
+	// the server refuses one that is too long
+	text, err := io.ReadAll(io.LimitReader(os.Stdin, 2*monitorcalls.URLBytesMax))
 	return string(text), err
 }
 

@@ -193,7 +193,8 @@ func TestLostImageIsBuiltAgain(t *testing.T) {
 	if err := a.planBuilds(t.Context(), builds, set, deploy.Cluster{}); err != nil || len(a.due) != 0 {
 		t.Fatalf("with its keepers, %d builds are due: %v", len(a.due), err)
 	}
-	if _, err := rpc.Do(t.Context(), a.client, rpc.Call[api.None, api.None]{Method: "POST", Path: "/lose"}, api.None{}); err != nil {
+	if _, err := rpc.Do(t.Context(), a.client, rpc.Call[api.None, api.None]{Method: "POST", Path: "/lose"},
+		api.None{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.planBuilds(t.Context(), builds, set, deploy.Cluster{}); err != nil || len(a.due) != 1 {

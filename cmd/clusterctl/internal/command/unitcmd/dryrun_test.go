@@ -45,7 +45,8 @@ func oneChange() api.Apply {
 
 func TestDryRunOfRunGivesUpOnASilentEndpoint(t *testing.T) {
 	p, stderr := programUnanswered(t)
-	if err := dryRunContainer(t.Context(), p, oneChange(), 10*time.Millisecond); err != nil || !strings.Contains(stderr.String(), "no cluster has checked") {
+	if err := dryRunContainer(t.Context(), p, oneChange(), 10*time.Millisecond); err != nil ||
+		!strings.Contains(stderr.String(), "no cluster has checked") {
 		t.Errorf("%v, and %q", err, stderr)
 	}
 	interrupted, cancel := context.WithCancel(t.Context())

@@ -93,7 +93,8 @@ func reportMove(p *cli.Program, name unit.Name, to string) {
 
 // planMove is the dry run of move. It also names the units that would follow.
 func planMove(ctx context.Context, p *cli.Program, client *api.Client, name unit.Name, to api.Machine) error {
-	prospect, err := rpc.Do(ctx, client, rpc.At(unitcalls.DryRunMoveCall, string(name)), api.MoveRequest{Machine: string(to.ID)})
+	prospect, err := rpc.Do(ctx, client, rpc.At(unitcalls.DryRunMoveCall, string(name)),
+		api.MoveRequest{Machine: string(to.ID)})
 	if err != nil {
 		return err
 	}

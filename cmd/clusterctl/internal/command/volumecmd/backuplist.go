@@ -56,7 +56,8 @@ if a repository can't be read.`,
 	flags := output.AddTableFlags(cmd, backupColumns, "id", "volume", "time", "age", "size")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		volume := cmp.Or(args...)
-		list, err := rpc.Do(cmd.Context(), client, rpc.With(rpc.With(rpc.With(backupcalls.ListCall, "volume", volume), "secret", *secret), "machine", *machine), api.None{})
+		list, err := rpc.Do(cmd.Context(), client, rpc.With(rpc.With(rpc.With(backupcalls.ListCall, "volume", volume),
+			"secret", *secret), "machine", *machine), api.None{})
 		if err != nil {
 			return fmt.Errorf("volume backups: %w", err)
 		}

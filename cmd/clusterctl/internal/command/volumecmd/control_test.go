@@ -42,5 +42,7 @@ func answer[In, Out any](c *control, call rpc.Call[In, Out], f func(volume strin
 // has lists the volumes as they are at each call.
 func (c *control) has(volumes []api.Volume) {
 	answer(c, rpc.Of(api.VolumesCall), func(string, api.None) api.Volumes { return api.Volumes{Volumes: volumes} })
-	answer(c, rpc.Of(api.PlanVolumeRestoreCall), func(string, api.VolumeRestore) api.VolumePlan { return api.VolumePlan{} })
+	answer(c, rpc.Of(api.PlanVolumeRestoreCall), func(string, api.VolumeRestore) api.VolumePlan {
+		return api.VolumePlan{}
+	})
 }

@@ -263,7 +263,8 @@ func (m *volumeMove) handOver(ctx context.Context, all []api.Volume) error {
 		return m.watchHandOver(ctx, moving)
 	}
 	for _, v := range moving {
-		reportPart(m.p, "move", volumecalls.Part{Volumes: v.Replication.Volumes, Machine: v.Called()}, output.MachineName(m.to))
+		reportPart(m.p, "move", volumecalls.Part{Volumes: v.Replication.Volumes, Machine: v.Called()},
+			output.MachineName(m.to))
 		fmt.Fprintf(m.p.Stdout, "Would move volume %s from %s to %s\n", strings.Join(v.Replication.Volumes, ", "), v.Called(), m.to.Called())
 	}
 	return nil

@@ -27,7 +27,8 @@ type unitPause struct {
 
 // begin returns once the units have stopped. end must follow, also after an error.
 func (u *unitPause) begin(ctx context.Context, v api.Volume) error {
-	plan, err := rpc.Do(ctx, u.client, rpc.With(rpc.At(volumecalls.PlanExportCall, v.Name), "machine", string(v.Machine)), api.None{})
+	plan, err := rpc.Do(ctx, u.client, rpc.With(rpc.At(volumecalls.PlanExportCall, v.Name), "machine", string(v.Machine)),
+		api.None{})
 	if err != nil || len(plan.Stop) == 0 {
 		return err
 	}

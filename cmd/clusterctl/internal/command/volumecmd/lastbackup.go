@@ -16,7 +16,9 @@ import (
 // BackUpLast makes one backup of volumes that are about to be deleted, and waits for it.
 func BackUpLast(ctx context.Context, p *cli.Program, client *api.Client, volumes []string) error {
 	request := volumecalls.LastBackupRequest{Attempt: rand.Text(), Volumes: volumes}
-	_, err := awaitBackups(p, func() (api.VolumeBackups, error) { return rpc.Do(ctx, client, volumecalls.LastBackupCall, request) })
+	_, err := awaitBackups(p, func() (api.VolumeBackups, error) {
+		return rpc.Do(ctx, client, volumecalls.LastBackupCall, request)
+	})
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("%w; no volume was deleted; correct that, or add --%s", err, volumecalls.AllowNoBackup)
 	}
@@ -76,5 +78,6 @@ func (r *removal) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return rpc.Send(ctx, r.client, volumecalls.WaivingBackup(r.call(rpc.Of(api.RemoveVolumeCall)), r.allowNoBackup), api.None{})
+	return rpc.Send(ctx, r.client, volumecalls.WaivingBackup(r.call(rpc.Of(api.RemoveVolumeCall)), r.allowNoBackup),
+		api.None{})
 }

@@ -13,7 +13,9 @@ import (
 // planning returns a control machine that has this plan for restore --all.
 func planning(t *testing.T, a volumecalls.Application) *control {
 	c := newControl(t)
-	answer(c, volumecalls.ListOperationsCall, func(string, api.None) volumecalls.OperationList { return volumecalls.OperationList{} })
+	answer(c, volumecalls.ListOperationsCall, func(string, api.None) volumecalls.OperationList {
+		return volumecalls.OperationList{}
+	})
 	answer(c, rpc.Of(api.DataProblemsCall), func(string, api.None) api.DataProblems {
 		return api.DataProblems{Backups: []api.BackupStatus{{Volume: "rows"}}}
 	})

@@ -93,7 +93,8 @@ func (m *volumeMove) run(ctx context.Context, names []string, machine string) er
 
 func (m *volumeMove) printPlan(ctx context.Context) error {
 	// The cluster makes no plan for a busy volume.
-	list, _ := rpc.Do(ctx, m.client, volumecalls.ListOperationsCall, api.None{}) // without the list, the plan's error is the answer
+	// without the list, the plan's error is the answer
+	list, _ := rpc.Do(ctx, m.client, volumecalls.ListOperationsCall, api.None{})
 	for _, o := range list.Operations {
 		if o.Fulfils(m.names, m.request.VolumeMove) {
 			m.p.Report.Set(operationResult{Operation: o.ID})

@@ -62,7 +62,8 @@ clusterctl restore.`,
 		if m.request.Snapshot, err = m.snapshotAt(cmd.Context(), *at); err != nil {
 			return err
 		}
-		return w.run(cmd.Context(), volumecalls.OperationRequest{Stop: m.request.Stop, Restores: []api.VolumeRestore{m.request}})
+		return w.run(cmd.Context(), volumecalls.OperationRequest{Stop: m.request.Stop,
+			Restores: []api.VolumeRestore{m.request}})
 	})
 	return cmd
 }

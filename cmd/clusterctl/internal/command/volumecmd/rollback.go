@@ -55,7 +55,8 @@ func rollBackData(ctx context.Context, m dataRollback) error {
 			return err
 		}
 	}
-	request := volumecalls.OperationRequest{Stop: true, Timeout: defaultTimeout, Restores: m.restores, Set: m.Set, Why: m.Why}
+	request := volumecalls.OperationRequest{Stop: true, Timeout: defaultTimeout, Restores: m.restores, Set: m.Set,
+		Why: m.Why}
 	if m.Release != nil {
 		request.BackTo = m.To
 	}

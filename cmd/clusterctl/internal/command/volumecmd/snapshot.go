@@ -28,13 +28,15 @@ that are replicated together with it, is sent to the standbys, and stays until y
 	unwanted := cmd.Flags().String("delete", "", "delete the snapshot of this name instead, with all its volumes")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		const verb = "volume snapshot"
-		call, done := rpc.Of(api.SnapshotVolumeCall.At(args[0])), "taken on"
+		call := rpc.Of(api.SnapshotVolumeCall.At(args[0]))
+		done := "taken on"
 		action := "create"
 		if cmd.Flags().Changed("delete") {
 			if err := checkSnapshotName(verb, args[0], *unwanted); err != nil {
 				return err
 			}
-			call, done = rpc.Of(api.DeleteVolumeSnapshotCall.At(args[0]).At(*unwanted)), "deleted from"
+			call = rpc.Of(api.DeleteVolumeSnapshotCall.At(args[0]).At(*unwanted))
+			done = "deleted from"
 			action = "remove"
 		}
 		all, err := currentVolumes(cmd.Context(), client, verb, args)

@@ -57,7 +57,8 @@ func (w *watcher) run(ctx context.Context, request volumecalls.OperationRequest)
 
 func (w *watcher) begin(ctx context.Context, request volumecalls.OperationRequest) (err error) {
 	request.Timeout = cmp.Or(w.wait.Timeout, request.Timeout)
-	w.now, err = rpc.Do(ctx, w.client, rpc.At(volumecalls.BeginOperationCall, registry.OperationIDPrefix+strings.ToLower(rand.Text()[:10])), request)
+	w.now, err = rpc.Do(ctx, w.client, rpc.At(volumecalls.BeginOperationCall,
+		registry.OperationIDPrefix+strings.ToLower(rand.Text()[:10])), request)
 	switch {
 	case err == nil:
 		w.p.Report.Set(operationResult{Operation: w.now.ID})
@@ -156,7 +157,8 @@ func (w *watcher) until(ctx context.Context, reached func(volumecalls.Operation)
 				return heard, nil
 			}
 			w.showProgress(line)
-			next, err := rpc.Do(ctx, w.client, rpc.With(rpc.At(volumecalls.GetOperationCall, w.now.ID), "revision", strconv.FormatInt(w.now.Revision, 10)), api.None{})
+			next, err := rpc.Do(ctx, w.client, rpc.With(rpc.At(volumecalls.GetOperationCall, w.now.ID), "revision",
+				strconv.FormatInt(w.now.Revision, 10)), api.None{})
 			if err != nil {
 				return heard, err
 			}

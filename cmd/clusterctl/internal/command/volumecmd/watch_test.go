@@ -14,15 +14,17 @@ import (
 )
 
 func (c *control) watcher() *watcher {
-	return &watcher{p: c.program, client: c.client, verb: "verb", wait: &await.Flags{}, report: func(part volumecalls.Part) {
-		fmt.Fprintln(&c.printed, "result", part.Volumes, part.Kept)
-	}}
+	return &watcher{p: c.program, client: c.client, verb: "verb", wait: &await.Flags{},
+		report: func(part volumecalls.Part) {
+			fmt.Fprintln(&c.printed, "result", part.Volumes, part.Kept)
+		}}
 }
 
 func TestWatcherReportsAnOperation(t *testing.T) {
 	type states = []volumecalls.Operation
 	done := volumecalls.Operation{Phase: volumecalls.PhaseDone, Launched: true}
-	failed := volumecalls.Operation{Phase: volumecalls.PhaseFailed, Launched: true, Failure: "no room", Exit: api.ExitUnplaced}
+	failed := volumecalls.Operation{Phase: volumecalls.PhaseFailed, Launched: true, Failure: "no room",
+		Exit: api.ExitUnplaced}
 	noted := volumecalls.Operation{Phase: volumecalls.PhaseAct, Notes: []string{"m2 is slow"}}
 	waiting := volumecalls.Operation{Phase: volumecalls.PhaseAct, Waits: "no holder", Revision: 1}
 	undoing := volumecalls.Operation{Phase: volumecalls.PhaseUndo, Waits: "no holder", Failure: "no room", Revision: 1}
@@ -45,18 +47,22 @@ func TestWatcherReportsAnOperation(t *testing.T) {
 		{"the release goes back", states{releasing, failed}, cli.Failure(api.ExitWentBack, "back"), api.ExitWentBack, "result", 1},
 		{"the wait for it times out", states{releasing, noted, done}, cli.Failure(api.ExitTimeout, "late"), api.ExitTimeout, "m2 is slow", 0},
 	} {
-		c, parts := newControl(t), []volumecalls.Part{{Volumes: []string{"rows"}}}
+		c := newControl(t)
+		parts := []volumecalls.Part{{Volumes: []string{"rows"}}}
 		answer(c, volumecalls.BeginOperationCall, func(string, volumecalls.OperationRequest) volumecalls.Operation {
 			return volumecalls.Operation{ID: "op-1", Phase: volumecalls.PhasePrepare, Parts: parts}
 		})
 		answer(c, volumecalls.GetOperationCall, func(string, api.None) volumecalls.Operation {
 			next := tt.states[0]
-			next.ID, next.Parts, tt.states = "op-1", parts, tt.states[1:]
+			next.ID = "op-1"
+			next.Parts = parts
+			tt.states = tt.states[1:]
 			return next
 		})
 		w := c.watcher()
 		w.release = func(context.Context, api.Released) error { return tt.release }
-		if err := w.run(t.Context(), volumecalls.OperationRequest{}); api.ExitCode(err) != tt.exit || strings.Count(c.printed.String(), tt.text) != tt.times {
+		if err := w.run(t.Context(), volumecalls.OperationRequest{}); api.ExitCode(err) != tt.exit ||
+			strings.Count(c.printed.String(), tt.text) != tt.times {
 			t.Errorf("%s: %v; it prints:\n%s", tt.name, err, &c.printed)
 		}
 	}

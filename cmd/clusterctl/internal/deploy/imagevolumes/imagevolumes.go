@@ -38,7 +38,8 @@ type answer struct {
 
 // ask returns an answer for each image.
 func (c Cluster) ask(ctx context.Context, usages []imagemount.Usage) map[string]*answer {
-	answers, turns := map[string]*answer{"": {}}, make(chan struct{}, askedAtOnce)
+	answers := map[string]*answer{"": {}}
+	turns := make(chan struct{}, askedAtOnce)
 	var asking sync.WaitGroup
 	for _, u := range usages {
 		if answers[u.Image] != nil {

@@ -47,7 +47,9 @@ func AskSites(ctx context.Context, client *api.Client, loss machinecalls.Loss, p
 }
 
 // Sites judges the routes that are served now.
-func Sites(routes []ingress.RouteState, entry ingress.State, loss machinecalls.Loss, prospect api.Prospect) (sites []Site) {
+func Sites(
+	routes []ingress.RouteState, entry ingress.State, loss machinecalls.Loss, prospect api.Prospect,
+) (sites []Site) {
 	lost := output.Map(loss.Machines, func(m api.MachineName) registry.MachineID { return m.Machine })
 	stops := map[unit.Name]bool{}
 	for _, s := range loss.Stops {
