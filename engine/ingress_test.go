@@ -160,7 +160,7 @@ func TestGuestsHoldUpNoUpdate(t *testing.T) {
 	o.now = o.now.Add(11 * time.Second)
 	o.after("")
 	u := o.x.Records.Unit("shop-network.service")
-	if got := controllerOf[*release.Controller](o.x).ConditionOf(u); u.Record.Rollout != nil || got.State != steps.Well || !got.Told || u.Assigned.At("m2").Generation != 2 {
+	if got := controllerOf[*release.Controller](o.x).ConditionOf(u); u.Record.Rollout != nil || got.State != steps.Healthy || !got.Told || u.Assigned.At("m2").Generation != 2 {
 		t.Errorf("its rollout is %v, its condition %+v, and a guest has %v", u.Record.Rollout, got, u.Assigned.At("m2"))
 	}
 }

@@ -10,7 +10,7 @@ var (
 	RankImagesCall = rpc.Call[EvictionQuery, ImageRanking]{Method: "POST", Path: "/images/rank",
 		Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Which of the caller's images must stay, and in which order the cluster would give up others"}
-	GiveUpImagesCall = rpc.Call[EvictionQuery, api.None]{Method: "POST", Path: "/images/give-up",
+	EvictImagesCall = rpc.Call[EvictionQuery, api.None]{Method: "POST", Path: "/images/give-up",
 		Allow: api.ForMachines, Scope: api.ControlOnly,
 		Summary: "Give up old images that the caller keeps for the cluster, because it lacks room"}
 )
@@ -33,15 +33,15 @@ type EvictionQuery struct {
 	Sets   []string `json:"sets,omitempty"` // as in ImageDelivery
 }
 
-// ImageRanking answers a EvictionQuery. The cluster has no use for the images that it leaves out.
+// ImageRanking is the response to an EvictionQuery. The cluster has no use for the images that it leaves out.
 type ImageRanking struct {
-	Stay   []string     `json:"stay,omitempty"`
-	Spares []SpareImage `json:"spares,omitempty"` // the first is to go first
+	Keep       []string            `json:"stay,omitempty"`
+	Candidates []EvictionCandidate `json:"spares,omitempty"` // the first is to go first
 }
 
-// SpareImage is an image that a machine keeps for the cluster, and that the cluster would give up.
-type SpareImage struct {
-	Image    string   `json:"image"`
-	Records  []string `json:"records"`            // the IDs of the machine's orders for it
-	IsTarget bool     `json:"isTarget,omitempty"` // a rollback can reach it; otherwise it is unused
+// EvictionCandidate is an image that a machine keeps for the cluster, and that the cluster would give up.
+type EvictionCandidate struct {
+	Image            string   `json:"image"`
+	Records          []string `json:"records"`            // the IDs of the machine's orders for it
+	IsRollbackTarget bool     `json:"isTarget,omitempty"` // a rollback can reach it; otherwise it is unused
 }

@@ -15,8 +15,8 @@ import (
 // awaitsApply is how long an image is safe after its push, unless a version has taken it before.
 const awaitsApply = time.Hour
 
-// Mention is one place where a version of a unit names an image.
-type Mention struct {
+// Reference is one place where a version of a unit names an image.
+type Reference struct {
 	Unit    unit.Name
 	Set     string
 	Release uint64 // that has this version; 0: it is from the unit's record
@@ -27,10 +27,10 @@ type Mention struct {
 	stays bool
 }
 
-// mentionsOf lists the images of all kept versions and releases, by repository.
-func mentionsOf(p *status.Snapshot) map[run.Image][]Mention {
-	all := map[run.Image][]Mention{}
-	note := func(m Mention, v version) {
+// referencesOf lists the images of all kept versions and releases, by repository.
+func referencesOf(p *status.Snapshot) map[run.Image][]Reference {
+	all := map[run.Image][]Reference{}
+	note := func(m Reference, v version) {
 		for written, ref := range Of(p, m.Unit, v) {
 			if ref.Digest == "" { // it gets the pushed one at its next start
 				ref.Digest = p.Pushed(p.ImageSet(m.Unit, m.Set, v.GetFile()), written).GetDigest()
@@ -44,10 +44,10 @@ func mentionsOf(p *status.Snapshot) map[run.Image][]Mention {
 		before := versionBefore(versions)
 		for i, v := range versions {
 			isLast := i == 1 && v.Failed == "" // after a rollback, it is the way forward again
-			note(Mention{Unit: name, Set: u.Set, atUnixMs: v.SubmittedUnixMs, stays: i == 0 || isLast || i == before}, v)
+			note(Reference{Unit: name, Set: u.Set, atUnixMs: v.SubmittedUnixMs, stays: i == 0 || isLast || i == before}, v)
 		}
 		if registry.UnderWay(u) {
-			note(Mention{Unit: name, Set: u.Set, stays: true}, u.Rollout.Before)
+			note(Reference{Unit: name, Set: u.Set, stays: true}, u.Rollout.Before)
 		}
 	}
 	for set := range registry.Under[string](p.View, registry.SetsPrefix) {
@@ -56,8 +56,8 @@ func mentionsOf(p *status.Snapshot) map[run.Image][]Mention {
 		for _, release := range apps.All(record) {
 			content, _ := apps.Content(p.View, release)
 			for name, units := range apps.Units(content) {
-				note(Mention{Unit: name, Set: set, stays: apps.UnderWay(release)}, units.Before.GetVersion())
-				m := Mention{Unit: name, Set: set, Release: release.Number, atUnixMs: release.SubmittedUnixMs}
+				note(Reference{Unit: name, Set: set, stays: apps.UnderWay(release)}, units.Before.GetVersion())
+				m := Reference{Unit: name, Set: set, Release: release.Number, atUnixMs: release.SubmittedUnixMs}
 				m.stays = slices.Contains(staying, release)
 				note(m, units.Want.GetVersion())
 			}
@@ -67,7 +67,7 @@ func mentionsOf(p *status.Snapshot) map[run.Image][]Mention {
 		for name, a := range assignments(p, machine) {
 			owner, _ := name.StandsInFor()
 			set := registry.Lookup[registry.Unit](p.View, registry.UnitKey(owner)).GetSet()
-			note(Mention{Unit: name, Set: set, stays: true}, a)
+			note(Reference{Unit: name, Set: set, stays: true}, a)
 		}
 	}
 	return all
@@ -103,9 +103,9 @@ func stayingReleases(record *registry.Set) (staying []*registry.Release) {
 
 // Eviction judges which images may give way on a machine that lacks space. It reads all units and releases.
 type Eviction struct {
-	p        *status.Snapshot
-	records  []*Record
-	mentions map[run.Image][]Mention
+	p          *status.Snapshot
+	records    []*Record
+	references map[run.Image][]Reference
 
 	machine registry.MachineID
 	units   map[unit.Name]bool // that the machine has, or is a standby for
@@ -115,7 +115,7 @@ type Eviction struct {
 
 // EvictionOf returns the judge for a machine.
 func EvictionOf(p *status.Snapshot, m registry.MachineID) *Eviction {
-	r := &Eviction{p: p, machine: m, mentions: mentionsOf(p)}
+	r := &Eviction{p: p, machine: m, references: referencesOf(p)}
 	r.records, _ = WithMachines(p.View)
 	r.units = map[unit.Name]bool{}
 	r.sets = map[string]bool{}
@@ -132,19 +132,19 @@ func EvictionOf(p *status.Snapshot, m registry.MachineID) *Eviction {
 	return r
 }
 
-// Verdict is what may become of one image on the machine.
-type Verdict struct {
-	Stays bool
+// Decision is what may become of one image on the machine.
+type Decision struct {
+	MustKeep bool
 	// Records are those for which the machine keeps it, and which the cluster must give up first. Without
 	// any, the image is only a cached copy.
 	Records []*Record
-	// Mentions are the old versions that have it. With any, it is a rollback target.
-	Mentions []Mention
+	// References are the old versions that have it. With any, it is a rollback target.
+	References []Reference
 }
 
 // lastUse orders the images that the cluster keeps.
-func (v Verdict) lastUse() (unixMs int64) {
-	for _, m := range v.Mentions {
+func (v Decision) lastUse() (unixMs int64) {
+	for _, m := range v.References {
 		unixMs = max(unixMs, m.atUnixMs)
 	}
 	for _, record := range v.Records {
@@ -154,62 +154,62 @@ func (v Verdict) lastUse() (unixMs int64) {
 }
 
 // Compare is negative if v is to go before other: unused images go first, and then the oldest.
-func (v Verdict) Compare(other Verdict) int {
-	byKind := cmp.Compare(min(len(v.Mentions), 1), min(len(other.Mentions), 1))
+func (v Decision) Compare(other Decision) int {
+	byKind := cmp.Compare(min(len(v.References), 1), min(len(other.References), 1))
 	return cmp.Or(byKind, cmp.Compare(v.lastUse(), other.lastUse()))
 }
 
-// Asker is who needs the space.
-type Asker struct {
+// Requester is who needs the space.
+type Requester struct {
 	Image run.Image // zero: it is no image
 	Sets  []string  // of a deployer who is pushing it
 }
 
-// Judge returns the verdict on an image, which is named with its digest.
-func (r *Eviction) Judge(ref run.Image, asker Asker) Verdict {
-	v := r.judge(ref)
-	if v.Stays || len(v.Records) == 0 {
+// Decide returns the verdict on an image, which is named with its digest.
+func (r *Eviction) Decide(ref run.Image, requester Requester) Decision {
+	v := r.decide(ref)
+	if v.MustKeep || len(v.Records) == 0 {
 		return v
 	}
-	if own, isLimited := r.setsOf(asker); isLimited && !v.belongsTo(own) {
-		return Verdict{Stays: true}
+	if own, isLimited := r.setsOf(requester); isLimited && !v.belongsTo(own) {
+		return Decision{MustKeep: true}
 	}
 	// A further copy of an old image is worth less than a newer image.
-	if copied := r.judge(asker.Image); len(copied.Records) > 0 && len(asker.Sets) == 0 && v.Compare(copied) >= 0 {
-		return Verdict{Stays: true}
+	if copied := r.decide(requester.Image); len(copied.Records) > 0 && len(requester.Sets) == 0 && v.Compare(copied) >= 0 {
+		return Decision{MustKeep: true}
 	}
 	return v
 }
 
-func (r *Eviction) judge(ref run.Image) (v Verdict) {
-	v.Mentions = r.mentionsOf(ref)
-	isWanted := slices.ContainsFunc(v.Mentions, func(m Mention) bool { return m.stays })
+func (r *Eviction) decide(ref run.Image) (v Decision) {
+	v.References = r.referencesOf(ref)
+	isWanted := slices.ContainsFunc(v.References, func(m Reference) bool { return m.stays })
 	for _, record := range r.records {
 		_, isOrdered := record.Orders[r.machine]
 		if !IsSame(record.Ref, ref) {
 			continue
 		}
-		isNeeded := isWanted || record.awaitsUse(v.Mentions, r.p.Now)
+		isNeeded := isWanted || record.awaitsUse(v.References, r.p.Now)
 		if isNeeded && (isOrdered || r.lacksCopies(record)) {
-			return Verdict{Stays: true}
+			return Decision{MustKeep: true}
 		}
 		if isOrdered {
 			v.Records = append(v.Records, record)
 		}
 	}
-	if slices.ContainsFunc(v.Mentions, r.isNeededHere) || r.isForStandby(ref) {
-		return Verdict{Stays: true}
+	if slices.ContainsFunc(v.References, r.isNeededHere) || r.isForStandby(ref) {
+		return Decision{MustKeep: true}
 	}
 	return v
 }
 
-func (r *Eviction) mentionsOf(ref run.Image) []Mention {
-	others := func(m Mention) bool { return !IsSame(m.Ref, ref) }
-	return slices.DeleteFunc(slices.Clone(r.mentions[repositoryOf(ref)]), others)
+func (r *Eviction) referencesOf(ref run.Image) []Reference {
+	others := func(m Reference) bool { return !IsSame(m.Ref, ref) }
+	return slices.DeleteFunc(slices.Clone(r.references[repositoryOf(ref)]), others)
 }
 
 // isNeededHere says that the machine has the unit, or may get it back with a rollback of its set.
-func (r *Eviction) isNeededHere(m Mention) bool {
+func (r *Eviction) isNeededHere(m Reference) bool {
 	mayReturn := m.Set != "" && r.sets[m.Set] && !r.placed[m.Unit]
 	return m.stays && (r.units[m.Unit] || mayReturn)
 }
@@ -230,41 +230,41 @@ func (r *Eviction) lacksCopies(record *Record) bool {
 }
 
 // awaitsUse says that an image was just pushed or pulled ahead, and no version has taken it since.
-func (r *Record) awaitsUse(mentions []Mention, now time.Time) bool {
+func (r *Record) awaitsUse(references []Reference, now time.Time) bool {
 	isReplaced := r.IsPushed() && !r.Current
-	isTaken := slices.ContainsFunc(mentions, func(m Mention) bool { return m.atUnixMs >= r.AddedUnixMs })
+	isTaken := slices.ContainsFunc(references, func(m Reference) bool { return m.atUnixMs >= r.AddedUnixMs })
 	wasUsed := r.UnusedUnixMs == 0 || r.UnusedUnixMs-r.AddedUnixMs > time.Second.Milliseconds()
 	isNew := now.Sub(time.UnixMilli(r.AddedUnixMs)) < awaitsApply
-	isLeft := len(mentions) == 0 && wasUsed
+	isLeft := len(references) == 0 && wasUsed
 	return isNew && !isReplaced && !isTaken && !isLeft
 }
 
 // setsOf returns the only sets whose images give way to an asker. That holds for a deployer's push,
 // and for each further copy of its image, unless another set needs the same image.
-func (r *Eviction) setsOf(asker Asker) (own []string, isLimited bool) {
-	if len(asker.Sets) > 0 {
-		return asker.Sets, true
+func (r *Eviction) setsOf(requester Requester) (own []string, isLimited bool) {
+	if len(requester.Sets) > 0 {
+		return requester.Sets, true
 	}
 	for _, record := range r.records {
-		if IsSame(record.Ref, asker.Image) && !status.IsPulledTag(record.Image) {
+		if IsSame(record.Ref, requester.Image) && !status.IsPulledTag(record.Image) {
 			if len(record.DeployerSets) == 0 {
 				return nil, false
 			}
 			own = append(own, record.DeployerSets...)
 		}
 	}
-	isOthers := func(m Mention) bool { return m.stays && !slices.Contains(own, m.Set) }
-	return own, len(own) > 0 && !slices.ContainsFunc(r.mentionsOf(asker.Image), isOthers)
+	isOthers := func(m Reference) bool { return m.stays && !slices.Contains(own, m.Set) }
+	return own, len(own) > 0 && !slices.ContainsFunc(r.referencesOf(requester.Image), isOthers)
 }
 
-func (v Verdict) belongsTo(own []string) bool {
+func (v Decision) belongsTo(own []string) bool {
 	isOthers := func(set string) bool { return !slices.Contains(own, set) }
 	return !slices.ContainsFunc(v.Records, func(r *Record) bool { return isOthers(r.Set) }) &&
-		!slices.ContainsFunc(v.Mentions, func(m Mention) bool { return isOthers(m.Set) })
+		!slices.ContainsFunc(v.References, func(m Reference) bool { return isOthers(m.Set) })
 }
 
 // IsOldTarget says that only versions which could give way have a record's image.
 func IsOldTarget(p *status.Snapshot, record *Record) bool {
-	mentions := (&Eviction{mentions: mentionsOf(p)}).mentionsOf(record.Ref)
-	return len(mentions) > 0 && !slices.ContainsFunc(mentions, func(m Mention) bool { return m.stays })
+	references := (&Eviction{references: referencesOf(p)}).referencesOf(record.Ref)
+	return len(references) > 0 && !slices.ContainsFunc(references, func(m Reference) bool { return m.stays })
 }

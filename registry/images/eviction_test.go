@@ -96,13 +96,13 @@ func (s *shop) snapshot() *status.Snapshot {
 }
 
 // spares lists the numbers of the images that the cluster would give up, in their order.
-func (s *shop) spares(asker Asker) string {
+func (s *shop) spares(asker Requester) string {
 	room := EvictionOf(s.snapshot(), "m1")
 	numbers := slices.DeleteFunc([]int{7, 6, 5, 4, 3, 2, 1}, func(n int) bool {
-		return len(room.Judge(refOf(n), asker).Records) == 0
+		return len(room.Decide(refOf(n), asker).Records) == 0
 	})
 	slices.SortFunc(numbers, func(a, b int) int {
-		return room.Judge(refOf(a), asker).Compare(room.Judge(refOf(b), asker))
+		return room.Decide(refOf(a), asker).Compare(room.Decide(refOf(b), asker))
 	})
 	return strings.Trim(fmt.Sprint(numbers), "[]")
 }
@@ -113,33 +113,33 @@ func TestWhichImagesTheClusterGivesUp(t *testing.T) {
 	for _, row := range []struct {
 		name  string
 		given func(*shop)
-		asker Asker
+		asker Requester
 		want  string
 	}{
-		{"all but the present version and the one before", func(*shop) {}, Asker{}, "1 2 3"},
-		{"a failed version is no way back", func(s *shop) { s.unit.History[1].Failed = "crashed" }, Asker{}, "1 2 4"},
+		{"all but the present version and the one before", func(*shop) {}, Requester{}, "1 2 3"},
+		{"a failed version is no way back", func(s *shop) { s.unit.History[1].Failed = "crashed" }, Requester{}, "1 2 4"},
 		{"the last two good releases stay", func(s *shop) {
 			s.release(map[int]registry.ReleasePhase{5: good, 4: failed, 3: failed, 2: good, 1: good})
-		}, Asker{}, "1 3"},
+		}, Requester{}, "1 3"},
 		{"a version that a machine still has stays", func(s *shop) {
 			old := &registry.Assignment{File: s.unit.File, Images: s.unit.History[4].Images}
 			s.put(registry.AssignmentsOf("m2")+"web.service", old)
-		}, Asker{}, "2 3"},
+		}, Requester{}, "2 3"},
 		{"a standby's image stays", func(s *shop) {
 			s.put(registry.StandbyImagesOf("m1")+"standby-1", &registry.ImageOrder{Image: refOf(2).String()})
-		}, Asker{}, "1 3"},
-		{"a push waits for its apply", func(s *shop) { s.push(6, 100*hourMs-1, nil) }, Asker{}, "1 2 3"},
-		{"so does a push of an old image", func(s *shop) { s.push(1, 100*hourMs-1, nil) }, Asker{}, "2 3"},
-		{"but not for ever", func(s *shop) { s.push(6, 98*hourMs, nil) }, Asker{}, "6 1 2 3"},
+		}, Requester{}, "1 3"},
+		{"a push waits for its apply", func(s *shop) { s.push(6, 100*hourMs-1, nil) }, Requester{}, "1 2 3"},
+		{"so does a push of an old image", func(s *shop) { s.push(1, 100*hourMs-1, nil) }, Requester{}, "2 3"},
+		{"but not for ever", func(s *shop) { s.push(6, 98*hourMs, nil) }, Requester{}, "6 1 2 3"},
 		{"nor once it is replaced", func(s *shop) {
 			s.push(6, 100*hourMs-2, nil)
 			s.push(7, 100*hourMs-1, nil)
-		}, Asker{}, "6 1 2 3"},
-		{"a deployer displaces its own", func(*shop) {}, Asker{Sets: []string{"blog", "shop"}}, "1 2 3"},
-		{"and no other's", func(*shop) {}, Asker{Sets: []string{"blog"}}, ""},
-		{"nor does a copy of its image", func(s *shop) { s.push(6, 100*hourMs-1, []string{"blog"}) }, Asker{Image: refOf(6)}, ""},
-		{"unless another set needs that, too", func(s *shop) { s.push(5, 5, []string{"blog"}) }, Asker{Image: refOf(5)}, "1 2 3"},
-		{"a copy of an old image displaces only older ones", func(*shop) {}, Asker{Image: refOf(2)}, "1"},
+		}, Requester{}, "6 1 2 3"},
+		{"a deployer displaces its own", func(*shop) {}, Requester{Sets: []string{"blog", "shop"}}, "1 2 3"},
+		{"and no other's", func(*shop) {}, Requester{Sets: []string{"blog"}}, ""},
+		{"nor does a copy of its image", func(s *shop) { s.push(6, 100*hourMs-1, []string{"blog"}) }, Requester{Image: refOf(6)}, ""},
+		{"unless another set needs that, too", func(s *shop) { s.push(5, 5, []string{"blog"}) }, Requester{Image: refOf(5)}, "1 2 3"},
+		{"a copy of an old image displaces only older ones", func(*shop) {}, Requester{Image: refOf(2)}, "1"},
 	} {
 		s := newShop(t)
 		row.given(s)
@@ -155,7 +155,7 @@ func TestOnlyTheUnitsMachineKeepsAPulledImage(t *testing.T) {
 	s.commit(nil, registry.Op{Delete: registry.Prefix(registry.ImagesPrefix)})
 	s.put(registry.AssignmentsOf("m1")+"web.service", &registry.Assignment{File: s.unit.File, Images: s.unit.Images})
 	stays := func(m registry.MachineID, n int) bool {
-		return EvictionOf(s.snapshot(), m).Judge(refOf(n), Asker{}).Stays
+		return EvictionOf(s.snapshot(), m).Decide(refOf(n), Requester{}).MustKeep
 	}
 	got := []bool{stays("m1", 5), stays("m1", 4), stays("m1", 3), stays("m2", 5)}
 	if want := []bool{true, true, false, false}; !slices.Equal(got, want) {
@@ -167,8 +167,8 @@ func TestAGivenUpImageIsKnownUntilItIsPushedAgain(t *testing.T) {
 	s := newShop(t)
 	giveUp := func(n int) ([]registry.Precondition, []registry.Op) {
 		room := EvictionOf(s.snapshot(), "m1")
-		v := room.Judge(refOf(n), Asker{})
-		return room.GiveUp(v, v.Records[0])
+		v := room.Decide(refOf(n), Requester{})
+		return room.Evict(v, v.Records[0])
 	}
 	isGone := func(n int) bool { return FindGivenUp(s.snapshot(), "web.service", "shop", s.unit.History[5-n]) != "" }
 	rollback := s.snapshot().View.Unchanged(registry.LastImageKey)

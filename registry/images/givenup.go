@@ -12,25 +12,25 @@ import (
 // touchedMax bounds the units and the sets that guard one transaction.
 const touchedMax = 32
 
-// GiveUp returns the transaction that removes one record of a verdict, with the machine's order. A
+// Evict returns the transaction that removes one record of a verdict, with the machine's order. A
 // rollback target leaves a mark, by which [FindGivenUp] knows it.
 //
 // A rollback that was planned before must not be committed afterwards, nor this after a rollback. So
 // it is guarded by the units and sets that name the image, and changes a key that guards each rollback.
-func (r *Eviction) GiveUp(v Verdict, record *Record) (preconditions []registry.Precondition, ops []registry.Op) {
+func (r *Eviction) Evict(v Decision, record *Record) (preconditions []registry.Precondition, ops []registry.Op) {
 	view := r.p.View
 	preconditions = []registry.Precondition{view.Unchanged(registry.ImageKey(record.ID))}
 	ops = []registry.Op{
 		{Delete: registry.Single(registry.ImageKey(record.ID))},
 		{Delete: registry.Single(registry.ImageOrdersOf(r.machine) + record.ID)},
 	}
-	if len(v.Mentions) == 0 || !record.IsPushed() {
+	if len(v.References) == 0 || !record.IsPushed() {
 		return preconditions, ops
 	}
 	ops = append(ops, registry.Op{Key: registry.GivenUpImagesPrefix + record.ID, Value: registry.Encode(record.Image)})
 	ops = append(ops, registry.Op{Key: registry.LastImageKey, Value: []byte(record.ID)})
 	var units, sets []string
-	for _, m := range v.Mentions {
+	for _, m := range v.References {
 		units = append(units, registry.UnitKey(m.Unit))
 		sets = append(sets, registry.SetKey(m.Set))
 	}

@@ -69,13 +69,13 @@ func holderOf(tag string) string { return strings.ReplaceAll(tag, ":", "-") }
 func (r *rig) rank(_ context.Context, in calls.EvictionQuery) (ranking calls.ImageRanking, _ error) {
 	for _, name := range in.Images {
 		if slices.Contains(r.stay, tagOf(name)) {
-			ranking.Stay = append(ranking.Stay, name)
+			ranking.Keep = append(ranking.Keep, name)
 		}
 	}
 	for _, tag := range r.targets {
 		if at := slices.IndexFunc(in.Images, func(name string) bool { return tagOf(name) == tag }); at >= 0 {
-			spare := calls.SpareImage{Image: in.Images[at], Records: []string{holderOf(tag)}, IsTarget: true}
-			ranking.Spares = append(ranking.Spares, spare)
+			spare := calls.EvictionCandidate{Image: in.Images[at], Records: []string{holderOf(tag)}, IsRollbackTarget: true}
+			ranking.Candidates = append(ranking.Candidates, spare)
 		}
 	}
 	return ranking, r.rankErr

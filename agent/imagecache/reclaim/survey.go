@@ -66,8 +66,8 @@ func (r *Reclaimer) survey(ctx context.Context, need diskspace.Need) (s stock, u
 func leavingHolders(all []candidate, ranking calls.ImageRanking, inUse map[string]bool) (holders []string) {
 	hasReason := map[string]bool{}
 	for _, c := range all {
-		isSpare := slices.ContainsFunc(ranking.Spares, func(s calls.SpareImage) bool { return s.Image == c.name })
-		isWanted := isSpare || inUse[c.ref] || slices.Contains(ranking.Stay, c.name)
+		isSpare := slices.ContainsFunc(ranking.Candidates, func(s calls.EvictionCandidate) bool { return s.Image == c.name })
+		isWanted := isSpare || inUse[c.ref] || slices.Contains(ranking.Keep, c.name)
 		for _, id := range c.records {
 			hasReason[id] = hasReason[id] || isWanted
 		}
@@ -83,19 +83,19 @@ func leavingHolders(all []candidate, ranking calls.ImageRanking, inUse map[strin
 // ranked orders a stock of all images, and leaves out those that stay. Until then, the records of a
 // candidate are those for which it is held.
 func (s stock) ranked(ranking calls.ImageRanking, inUse map[string]bool) stock {
-	spares := map[string]calls.SpareImage{}
+	spares := map[string]calls.EvictionCandidate{}
 	place := map[string]int{}
-	for i, spare := range ranking.Spares {
+	for i, spare := range ranking.Candidates {
 		spares[spare.Image] = spare
 		place[spare.Image] = i + 1
 	}
 	s = s.without(func(c candidate) bool {
 		isHeld := slices.ContainsFunc(c.records, func(id string) bool { return !slices.Contains(spares[c.name].Records, id) })
-		return inUse[c.ref] || isHeld || slices.Contains(ranking.Stay, c.name)
+		return inUse[c.ref] || isHeld || slices.Contains(ranking.Keep, c.name)
 	})
 	for i, c := range s.candidates {
 		s.candidates[i].records = spares[c.name].Records
-		s.candidates[i].isTarget = spares[c.name].IsTarget
+		s.candidates[i].isTarget = spares[c.name].IsRollbackTarget
 	}
 	slices.SortStableFunc(s.candidates, func(a, b candidate) int { return cmp.Compare(place[a.name], place[b.name]) })
 	return s
@@ -116,7 +116,7 @@ func guessRanking(oldestFirst []candidate, inUse map[string]bool) (ranking calls
 	}
 	for _, c := range oldestFirst {
 		if name := newest[repositoryOf(c)]; inUse[c.ref] && name != "" {
-			ranking.Stay = append(ranking.Stay, name)
+			ranking.Keep = append(ranking.Keep, name)
 		}
 	}
 	return ranking

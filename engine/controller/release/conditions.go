@@ -111,16 +111,16 @@ func (rs *Controller) ofInstance(u *state.Unit, id registry.MachineID, launched 
 	switch {
 	case judged == rolling.Changing && a.Order.GetFailure() != "":
 		return steps.Failed, "its dependency " + a.Order.Awaited + " is unhealthy: " + a.Order.Failure
-	case judged == rolling.Well && isNew && o.Health == "unhealthy":
+	case judged == rolling.Healthy && isNew && o.Health == "unhealthy":
 		return steps.Failed, "it has never passed its healthcheck: " + o.HealthReason + "; correct that, or set healthcheck: {disable: true}"
-	case judged == rolling.Well && isNew && o.Health == "starting":
+	case judged == rolling.Healthy && isNew && o.Health == "starting":
 		return steps.Busy, ""
-	case judged == rolling.Well && o.Health == "" && rs.Files.ServiceOf(u).MustBeHealthy:
+	case judged == rolling.Healthy && o.Health == "" && rs.Files.ServiceOf(u).MustBeHealthy:
 		return steps.Failing, "it has no healthcheck, but another service depends on it with service_healthy"
 	case judged == rolling.Finished && rs.Files.ServiceOf(u).MustBeHealthy:
 		return steps.Failing, "it has exited, but another service depends on it with service_healthy"
-	case judged == rolling.Well:
-		return steps.Well, ""
+	case judged == rolling.Healthy:
+		return steps.Healthy, ""
 	case judged == rolling.Finished:
 		return steps.Done, ""
 	case ending == state.JobAgain && o.Active != "failed": // it tries until it succeeds

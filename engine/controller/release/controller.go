@@ -238,7 +238,7 @@ func (rs *Controller) read(m *steps.Member, now time.Time) {
 	if m.Restarts > was.Restarts {
 		m.Restarted = now
 	}
-	if m.State == steps.Well && m.Restarts != was.Restarts {
+	if m.State == steps.Healthy && m.Restarts != was.Restarts {
 		same = false // it is another run
 	}
 	if m.State == steps.Busy && m.AwaitsListener != was.AwaitsListener || m.Install != was.Install {

@@ -39,7 +39,7 @@ func (rs *Controller) paceOf(m *steps.Member, u *state.Unit) (p steps.Pace) {
 		if judged != steps.Done && isDown(u.Observed.At(id).Observed) {
 			p.Down = true
 		}
-		if judged == steps.Well && rs.Files.IsTrusted(u, id) {
+		if judged == steps.Healthy && rs.Files.IsTrusted(u, id) {
 			trusted++
 		}
 	}

@@ -57,7 +57,7 @@ type familyState struct {
 	may     map[unitInstance]bool // the instances that may take the new version, as last decided
 	// obstacles are the units whose turn it is, and whose new version no machine takes.
 	obstacles map[unit.Name]obstacle
-	stalls    map[unit.Name]stall
+	waits     map[unit.Name]quorumWait
 	// withheld are the units that get no machine until their version has settled on another instance.
 	withheld map[unit.Name]bool
 }
@@ -76,7 +76,7 @@ type sample struct {
 
 // after returns the sample after another look. An instance that is not well may fail in one run after the other.
 func (s sample) after(is rolling.State, run settle.Run, now time.Time) sample {
-	if is != rolling.Well {
+	if is != rolling.Healthy {
 		run = settle.Run{Generation: run.Generation}
 	}
 	if is != s.state {
@@ -120,7 +120,7 @@ func (ro *Controller) pause() {
 		r.due = time.Time{}
 		clear(r.seen)
 		clear(r.obstacles)
-		clear(r.stalls)
+		clear(r.waits)
 		clear(r.may)
 	}
 }
@@ -163,10 +163,10 @@ func (ro *Controller) advance(now time.Time) (may []unit.Name, changes []state.C
 		clear(r.may)
 		wereWithheld := r.withheld
 		r.withheld = map[unit.Name]bool{}
-		stalls := map[unit.Name]stall{}
+		waits := map[unit.Name]quorumWait{}
 		taken := 0 // how many healthy instances were taken
 		for _, g := range ro.groupsOf(r, now) {
-			g.Others.Well -= taken
+			g.Others.Healthy -= taken
 			next := rolling.Next(g.Group, now)
 			next.Done = next.Done && !g.obstructed && len(g.begun) == 0
 			if g.verdict != nil {
@@ -193,19 +193,19 @@ func (ro *Controller) advance(now time.Time) (may []unit.Name, changes []state.C
 				next.Take = append(next.Take, g.begun...)
 			}
 			for _, i := range next.Take {
-				if ro.awaitsQuorum(g, g.instances[i], stalls, now) {
+				if ro.awaitsQuorum(g, g.instances[i], waits, now) {
 					r.due = state.Earlier(r.due, now.Add(doubtRecheck))
 					continue
 				}
 				r.may[g.instances[i]] = true
 				may = append(may, g.instances[i].unit)
-				if g.Instances[i].State == rolling.Well {
+				if g.Instances[i].State == rolling.Healthy {
 					taken++
 				}
 			}
 		}
 		may = append(may, r.released(wereWithheld)...)
-		may = append(may, r.noteStalls(stalls, now)...)
+		may = append(may, r.recordWaits(waits, now)...)
 		if len(r.units) == 0 {
 			delete(ro.byFamily, family)
 		}
@@ -263,7 +263,7 @@ func (ro *Controller) groupsOf(r *familyState, now time.Time) []*group {
 			run.Generation = a.Generation
 			seen[at] = r.seen[at].after(c.State, run, now)
 			c.Since = seen[at].Since
-			if (c.State == rolling.Well || c.State == rolling.Away) && ro.IsInDoubt(u, id, now) {
+			if (c.State == rolling.Healthy || c.State == rolling.Away) && ro.IsInDoubt(u, id, now) {
 				c.State, c.Unconfirmed = rolling.Changing, true // not in the sample: a false alarm restarts no settle time
 				r.due = state.Earlier(r.due, now.Add(doubtRecheck))
 			}
@@ -307,18 +307,18 @@ func (ro *Controller) countOthers(g *group) {
 	if _, instance := g.units[0].Name.Template(); !instance {
 		return
 	}
-	g.Others.Launched, g.Others.Well = ro.Cluster.Instances(g.units[0].Name)
+	g.Others.Launched, g.Others.Healthy = ro.Cluster.Instances(g.units[0].Name)
 	for _, u := range g.units {
 		g.Others.Launched--
 		if ro.Cluster.Unit(u.Name).Active {
-			g.Others.Well--
+			g.Others.Healthy--
 		}
 	}
 }
 
 // stateOf returns the state of an instance.
 func (ro *Controller) stateOf(u *state.Unit, id registry.MachineID, a state.Assignment, g *group) rolling.Instance {
-	c := rolling.Instance{Name: string(u.Name), New: rolling.Took(u.Record, a.Assignment)}
+	c := rolling.Instance{Name: string(u.Name), New: rolling.HasVersion(u.Record, a.Assignment)}
 	global := ro.Cluster.Unit(u.Name).OnSeveral()
 	if global {
 		c.Hostname = ro.Machines.Entry(id).Name()
@@ -419,7 +419,7 @@ func (ro *Controller) Waiting(u *state.Unit, id registry.MachineID) *registry.As
 	}
 	has := u.Assigned.At(id)
 	if has.Live() {
-		if has.ForIngress || rolling.Took(u.Record, has.Assignment) {
+		if has.ForIngress || rolling.HasVersion(u.Record, has.Assignment) {
 			return nil
 		}
 		return has.Assignment
@@ -434,7 +434,7 @@ func (ro *Controller) Waiting(u *state.Unit, id registry.MachineID) *registry.As
 // machine where it is so far; nil if it need not wait, or is nowhere.
 func (ro *Controller) before(u *state.Unit) *registry.Assignment {
 	for id, a := range u.Assigned.All() {
-		if a.Live() && !rolling.Took(u.Record, a.Assignment) && !ro.mayTake(unitInstance{u.Name, id}) {
+		if a.Live() && !rolling.HasVersion(u.Record, a.Assignment) && !ro.mayTake(unitInstance{u.Name, id}) {
 			return a.Assignment
 		}
 	}

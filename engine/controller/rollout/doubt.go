@@ -69,7 +69,7 @@ func (ro *Controller) extendWatch(g *group, now time.Time) {
 	var unconfirmed []int
 	for i, c := range g.Instances {
 		end := c.Since.Add(g.Settle)
-		isWatched := c.New && !c.Untouched && c.State == rolling.Well
+		isWatched := c.New && !c.Untouched && c.State == rolling.Healthy
 		if !isWatched || now.Before(end) {
 			continue
 		}

@@ -37,7 +37,7 @@ func TestWatchEndsWithAnAnswer(t *testing.T) {
 		ro := &Controller{State: &state.State{Machines: &state.Machines{Gossip: row.gossip}}}
 		g := &group{instances: []unitInstance{{"web@1.service", "m1"}, {"web@2.service", "m2"}}}
 		g.Settle = settle
-		g.Instances = []rolling.Instance{{New: true, State: rolling.Well, Since: now.Add(-settle - row.overdue)}, {State: rolling.Well}}
+		g.Instances = []rolling.Instance{{New: true, State: rolling.Healthy, Since: now.Add(-settle - row.overdue)}, {State: rolling.Healthy}}
 		ro.extendWatch(g, now)
 		if ends := now.Sub(g.Instances[0].Since) >= settle; ends != row.ends {
 			t.Errorf("%s: the watch ends: %v, want %v", row.name, ends, row.ends)

@@ -1,3 +1,12 @@
+// This file is the disruption budget of rollouts. Units with the same Quorum= are the members of a
+// replicated store, such as etcd, which works only while a majority of them runs. Each member may
+// have a rollout of its own, and two rules connect these rollouts:
+//
+//   - An instance is not updated while its restart would leave the store without a majority.
+//   - If the new version fails on one member, the other members are rolled back too.
+//
+// A version has settled on a machine when it has been healthy there for its settle time.
+
 package rollout
 
 import (
@@ -14,34 +23,31 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// The members of a store may be separate units, each with a rollout of its own. Two things connect
-// these rollouts: an instance whose restart would stop a member needs the store's consent for its turn,
-// and a version that fails on one member ends the rollouts of the others.
-
-// settlingTimeout is how long, beyond its settle time, a member may keep others waiting unreported.
+// settlingTimeout is how long, beyond its settle time, a member may delay the others before users are told.
 const settlingTimeout = 2 * time.Minute
 
-// stall is why a unit's turn does not come.
-type stall struct {
-	why         string
+// quorumWait records that a unit's update waits for other members of its store.
+type quorumWait struct {
+	reason      string
 	since       time.Time
-	gracePeriod time.Duration // for how long such a wait is normal
-	isShown     bool          // that time is over
+	gracePeriod time.Duration // a shorter wait is normal
+	isReported  bool          // the grace period is over, so the status of the unit shows the reason
 }
 
-// awaitsQuorum says whether an instance must leave out its turn for now. It adds the reason to stalls.
-func (ro *Controller) awaitsQuorum(g *group, c unitInstance, stalls map[unit.Name]stall, now time.Time) bool {
+// awaitsQuorum reports whether the update of an instance must wait, because its restart could cost
+// a store its majority. It adds the reason to waits.
+func (ro *Controller) awaitsQuorum(g *group, c unitInstance, waits map[unit.Name]quorumWait, now time.Time) bool {
 	members := ro.membersStoppedBy(c)
 	if len(members) == 0 {
 		return false
 	}
-	// A held rollout may try its first instance, but each member may be the first instance of a rollout.
+	// A paused rollout may update its first instance. But if each member has its own rollout, all are first.
 	if g.Held && !g.Back && ro.Cluster.Unit(c.unit).Active {
 		return true
 	}
 	wait := ro.Cluster.QuorumWait(members...)
-	if wait == nil && !g.Back && ro.mayRunUnseen(c.machine) {
-		wait = ro.waitOfUnseen(members, now)
+	if wait == nil && !g.Back && ro.mayBePartitioned(c.machine) {
+		wait = ro.waitBehindPartition(members, now)
 	}
 	if wait == nil {
 		return false
@@ -50,23 +56,24 @@ func (ro *Controller) awaitsQuorum(g *group, c unitInstance, stalls map[unit.Nam
 	if wait.Lasting {
 		gracePeriod = rolling.FailingTimeout // a failed member is down for a moment before its rollback begins
 	}
-	stalls[c.unit] = stall{why: wait.Text, gracePeriod: gracePeriod}
+	waits[c.unit] = quorumWait{reason: wait.Text, gracePeriod: gracePeriod}
 	return true
 }
 
-// mayRunUnseen says that a machine does not answer, and that nobody has confirmed its death.
-func (ro *Controller) mayRunUnseen(id registry.MachineID) bool {
+// mayBePartitioned reports whether a machine does not respond, and nobody has confirmed its death.
+// Its units may still be running.
+func (ro *Controller) mayBePartitioned(id registry.MachineID) bool {
 	m := ro.Machines.ByID[id]
 	return m != nil && m.Registered() && m.Known.State != placement.Ready && m.Away.GetConfirmedBy() == ""
 }
 
-// waitOfUnseen says why members on a machine that does not answer can't get their version yet; nil if
-// they can. Behind a partition they still run, and would restart at the moment when it ends. So they
-// come last, and only if no other member could restart at that moment.
-func (ro *Controller) waitOfUnseen(members []unit.Name, now time.Time) *majority.Wait {
+// waitBehindPartition returns why members on an unresponsive machine can't be updated yet; nil if they
+// can. They would restart whenever the partition ends, which nobody can foresee. So they are updated
+// last, when no other member has a restart ahead that could coincide with theirs.
+func (ro *Controller) waitBehindPartition(members []unit.Name, now time.Time) *majority.Wait {
 	for _, member := range members {
 		for _, peer := range ro.Cluster.QuorumPeers(member) {
-			if !slices.Contains(members, peer) && ro.hasRestartAhead(ro.Records.Unit(peer), now) {
+			if !slices.Contains(members, peer) && ro.hasPendingRestart(ro.Records.Unit(peer), now) {
 				text := fmt.Sprintf("its machine does not answer, and at its return %s could restart together with %s; bring the machine back, or confirm that it is dead", member, peer)
 				return &majority.Wait{Text: text, Lasting: true}
 			}
@@ -75,21 +82,21 @@ func (ro *Controller) waitOfUnseen(members []unit.Name, now time.Time) *majority
 	return nil
 }
 
-// hasRestartAhead says that a unit has a version that has not settled on its machine yet.
-func (ro *Controller) hasRestartAhead(u *state.Unit, now time.Time) bool {
+// hasPendingRestart reports whether a unit still has to restart for a new version, or has not settled since.
+func (ro *Controller) hasPendingRestart(u *state.Unit, now time.Time) bool {
 	for id, a := range u.Assigned.All() {
 		if !a.Live() || ro.Machines.Entry(id).Away.GetConfirmedBy() != "" {
 			continue
 		}
-		isUntold := ro.mayRunUnseen(id) && u.Observed.At(id).GetGeneration() < a.Generation
-		if isUntold || ro.Waiting(u, id) != nil || ro.IsChanging(u, id, now) {
+		hasUnreadOrder := ro.mayBePartitioned(id) && u.Observed.At(id).GetGeneration() < a.Generation
+		if hasUnreadOrder || ro.Waiting(u, id) != nil || ro.IsChanging(u, id, now) {
 			return true
 		}
 	}
 	return false
 }
 
-// membersStoppedBy returns the members of stores that stop when an instance takes its new version.
+// membersStoppedBy returns the members of stores that stop when an instance is updated.
 func (ro *Controller) membersStoppedBy(c unitInstance) []unit.Name {
 	if len(ro.Cluster.MembersRestartedBy(c.unit, c.machine, true)) == 0 {
 		return nil // without reading any file
@@ -107,41 +114,43 @@ func (ro *Controller) membersStoppedBy(c unitInstance) []unit.Name {
 	return ro.Cluster.MembersRestartedBy(c.unit, c.machine, changesPool)
 }
 
-// noteStalls replaces a family's stalls. It returns the units whose pending records have to change.
-func (r *familyState) noteStalls(stalls map[unit.Name]stall, now time.Time) (changed []unit.Name) {
-	for name, s := range stalls {
-		was := r.stalls[name]
+// recordWaits stores the present waits of a template or unit, and keeps the start time of those that
+// continue. It returns the units whose wait has begun or ceased to be reported.
+func (r *familyState) recordWaits(waits map[unit.Name]quorumWait, now time.Time) (changed []unit.Name) {
+	for name, s := range waits {
+		was := r.waits[name]
 		s.since = now
-		if was.why == s.why {
+		if was.reason == s.reason {
 			s.since = was.since
 		}
-		s.isShown = now.Sub(s.since) >= s.gracePeriod
-		stalls[name] = s
-		if s.isShown && !was.isShown {
+		s.isReported = now.Sub(s.since) >= s.gracePeriod
+		waits[name] = s
+		if s.isReported && !was.isReported {
 			changed = append(changed, name)
 		}
 	}
-	for name, was := range r.stalls {
-		if was.isShown && !stalls[name].isShown {
+	for name, was := range r.waits {
+		if was.isReported && !waits[name].isReported {
 			changed = append(changed, name)
 		}
 	}
-	r.stalls = stalls
+	r.waits = waits
 	return changed
 }
 
-// Stalled says why a unit does not get its version until a member of a store is back; empty otherwise.
+// Stalled returns why a unit's update has waited for its store for too long; empty if it has not.
 func (ro *Controller) Stalled(name unit.Name) string {
 	if len(ro.byFamily) == 0 {
 		return ""
 	}
-	if r := ro.byFamily[rolling.FamilyOf(name)]; r != nil && r.stalls[name].isShown {
-		return "its restart waits: " + r.stalls[name].why
+	if r := ro.byFamily[rolling.FamilyOf(name)]; r != nil && r.waits[name].isReported {
+		return "its restart waits: " + r.waits[name].reason
 	}
 	return ""
 }
 
-// IsChanging says that it is an instance's turn, or that the version which it took has not settled there.
+// IsChanging reports whether an instance is about to be updated, or was updated and has not settled.
+// A store can't count on such a member.
 func (ro *Controller) IsChanging(u *state.Unit, id registry.MachineID, now time.Time) bool {
 	c := unitInstance{u.Name, id}
 	a := u.Assigned.At(id)
@@ -149,7 +158,7 @@ func (ro *Controller) IsChanging(u *state.Unit, id registry.MachineID, now time.
 	switch {
 	case phase == rolling.Settled || !a.Live():
 		return false
-	case !rolling.Took(u.Record, a.Assignment):
+	case !rolling.HasVersion(u.Record, a.Assignment):
 		return ro.mayTake(c)
 	case phase == rolling.Back:
 		return u.Observed.At(id).GetGeneration() < a.Generation
@@ -160,13 +169,13 @@ func (ro *Controller) IsChanging(u *state.Unit, id registry.MachineID, now time.
 	if r := ro.byFamily[rolling.FamilyOf(u.Name)]; r != nil {
 		seen = r.seen[c]
 	}
-	hasSettled := seen.state == rolling.Well && settle.HasSettled(seen.Since, ro.SettleOf(u), u.WatchOn(id), now)
+	hasSettled := seen.state == rolling.Healthy && settle.HasSettled(seen.Since, ro.SettleOf(u), u.WatchOn(id), now)
 	return seen.Run.Generation != a.Generation || !hasSettled && seen.state != rolling.Finished
 }
 
-// concludeWithPeers is conclude, but a failure also takes back the unsettled versions of the other
-// members of a store. That is one transaction, so no leader can give the next member its turn.
-// earlier are the changes of this pass, in which no record may be written twice.
+// concludeWithPeers returns the changes that end a rollout. After a failure, they also roll back the
+// unsettled versions of the store's other members. That is one transaction, so no leader can update
+// the next member in between. earlier are the changes of this pass; no record may be written twice.
 func (ro *Controller) concludeWithPeers(g *group, verdict rolling.Step, earlier []state.Change, now time.Time,
 ) []state.Change {
 	peers := ro.Cluster.QuorumPeers(g.units[0].Name)
@@ -179,8 +188,8 @@ func (ro *Controller) concludeWithPeers(g *group, verdict rolling.Step, earlier 
 	for _, name := range peers {
 		peer := ro.Records.Unit(name)
 		isOwn := slices.ContainsFunc(g.units, func(u *state.Unit) bool { return u.Name == name })
-		goesBack := verdict.Why != "" && registry.UnderWay(peer.Record)
-		if goesBack && !isOwn && !isWritten(peer) {
+		mustRollBack := verdict.Why != "" && registry.UnderWay(peer.Record)
+		if mustRollBack && !isOwn && !isWritten(peer) {
 			g.units = append(g.units, peer)
 		}
 	}

@@ -172,7 +172,7 @@ func (ss *standIns) vouchesFor(u *state.Unit, id registry.MachineID, length time
 func (ss *standIns) asInstance(c rolling.Instance, s *state.Unit, id registry.MachineID) rolling.Instance {
 	c.New, c.StandIn, c.Unconfirmed = true, true, false
 	c.Watch = s.WatchOn(id)
-	if c.State, c.Why = ss.judge(s, id); c.State == rolling.Well {
+	if c.State, c.Why = ss.judge(s, id); c.State == rolling.Healthy {
 		c.State = rolling.Changing // the unit itself is still to restart
 	}
 	return c

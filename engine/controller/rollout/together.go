@@ -28,7 +28,7 @@ func (ro *Controller) noteDatabase(r *familyState, g *group, u *state.Unit, now 
 	for id, a := range database.Assigned.All() {
 		m := ro.Machines.ByID[id]
 		mayStart := a.Live() && m != nil && m.Known.State != placement.Lost
-		isReady := rolling.Took(database.Record, a.Assignment) && ro.Machines.HoldsOn(database, id, isHealthy)
+		isReady := rolling.HasVersion(database.Record, a.Assignment) && ro.Machines.HoldsOn(database, id, isHealthy)
 		if mayStart && !isReady {
 			g.AwaitsDatabase = true
 			r.due = state.Earlier(r.due, now.Add(doubtRecheck))

@@ -31,7 +31,7 @@ func (ro *Controller) HasTrustedStandIn(u *state.Unit) bool {
 	for id := range u.Assigned.All() {
 		if s := ro.standIns.current(u, id); s != nil {
 			judged, _ := ro.standIns.judge(s, id)
-			return judged == rolling.Well && ro.Files.IsTrusted(s, id)
+			return judged == rolling.Healthy && ro.Files.IsTrusted(s, id)
 		}
 	}
 	return false

@@ -1,3 +1,8 @@
+// This file handles image eviction. A machine that runs out of disk space asks in which order its
+// images may be deleted (rank), and then has the cluster forget the ones that it has chosen (evict).
+// The cluster has a record of each image that a machine must store, so that record must go before the
+// machine deletes the image. Package registry/images decides which images may be evicted.
+
 package images
 
 import (
@@ -14,25 +19,26 @@ import (
 	"github.com/clusterd/clusterd/unit/run"
 )
 
-// readQuery returns the images of a query, and who needs their room.
-func readQuery(in calls.EvictionQuery) (refs []run.Image, asker images.Asker, err error) {
+// readQuery parses the images that a machine asks about, and who needs the disk space.
+func readQuery(in calls.EvictionQuery) (refs []run.Image, requester images.Requester, err error) {
 	for _, name := range in.Images {
 		ref, err := parse(name)
 		if err != nil {
-			return nil, asker, err
+			return nil, requester, err
 		}
 		refs = append(refs, ref)
 	}
-	asker.Sets = in.Sets
+	requester.Sets = in.Sets
 	if in.For != "" {
-		asker.Image, err = parse(in.For)
+		requester.Image, err = parse(in.For)
 	}
-	return refs, asker, err
+	return refs, requester, err
 }
 
-// rank says which images must stay, and in which order the others may be given up.
+// rank returns the images that the calling machine must keep, and the others in the order of eviction.
+// It leaves out images that the cluster has no record of: those are only cached.
 func (h handlers) rank(r *handler.Request, in calls.EvictionQuery) (*calls.ImageRanking, error) {
-	refs, asker, err := readQuery(in)
+	refs, requester, err := readQuery(in)
 	if err != nil {
 		return nil, err
 	}
@@ -40,37 +46,39 @@ func (h handlers) rank(r *handler.Request, in calls.EvictionQuery) (*calls.Image
 	if err != nil {
 		return nil, err
 	}
-	room := images.EvictionOf(p, callerOf(r))
+	policy := images.EvictionOf(p, callerOf(r))
 	ranking := &calls.ImageRanking{}
-	verdicts := map[string]images.Verdict{}
+	decisions := map[string]images.Decision{}
 	for i, name := range in.Images {
-		switch v := room.Judge(refs[i], asker); {
-		case v.Stays:
-			ranking.Stay = append(ranking.Stay, name)
-		case len(v.Records) > 0:
-			spare := calls.SpareImage{Image: name, IsTarget: len(v.Mentions) > 0}
-			for _, record := range v.Records {
-				spare.Records = append(spare.Records, record.ID)
+		switch decision := policy.Decide(refs[i], requester); {
+		case decision.MustKeep:
+			ranking.Keep = append(ranking.Keep, name)
+		case len(decision.Records) > 0:
+			candidate := calls.EvictionCandidate{Image: name, IsRollbackTarget: len(decision.References) > 0}
+			for _, record := range decision.Records {
+				candidate.Records = append(candidate.Records, record.ID)
 			}
-			verdicts[name] = v
-			ranking.Spares = append(ranking.Spares, spare)
+			decisions[name] = decision
+			ranking.Candidates = append(ranking.Candidates, candidate)
 		}
 	}
-	slices.SortStableFunc(ranking.Spares, func(a, b calls.SpareImage) int {
-		return verdicts[a.Image].Compare(verdicts[b.Image])
+	slices.SortStableFunc(ranking.Candidates, func(a, b calls.EvictionCandidate) int {
+		return decisions[a.Image].Compare(decisions[b.Image])
 	})
 	return ranking, nil
 }
 
-// giveUp judges each image again, and passes over one that has come into use since it was ranked.
-func (h handlers) giveUp(r *handler.Request, in calls.EvictionQuery) error {
-	refs, asker, err := readQuery(in)
+// evict deletes the records that make the calling machine store some images. It decides again, and
+// skips an image that has come into use since it was ranked.
+func (h handlers) evict(r *handler.Request, in calls.EvictionQuery) error {
+	refs, requester, err := readQuery(in)
 	if err != nil {
 		return err
 	}
 	for _, ref := range refs {
-		for isLeft := true; isLeft; { // each turn removes a record
-			if isLeft, err = h.giveUpRecord(r.Context(), callerOf(r), ref, asker); err != nil {
+		for hasMore := true; hasMore; {
+			hasMore, err = h.evictRecord(r.Context(), callerOf(r), ref, requester)
+			if err != nil {
 				return err
 			}
 		}
@@ -78,58 +86,60 @@ func (h handlers) giveUp(r *handler.Request, in calls.EvictionQuery) error {
 	return nil
 }
 
-// giveUpRecord removes one record of an image, and reports whether there are more.
-func (h handlers) giveUpRecord(
-	ctx context.Context, m registry.MachineID, ref run.Image, asker images.Asker,
-) (isLeft bool, _ error) {
-	var v images.Verdict
+// evictRecord deletes one record of an image in one transaction, and reports whether the image has more.
+func (h handlers) evictRecord(
+	ctx context.Context, m registry.MachineID, ref run.Image, requester images.Requester,
+) (hasMore bool, _ error) {
+	var decision images.Decision
 	_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
-		room := images.EvictionOf(p, m)
-		if v = room.Judge(ref, asker); len(v.Records) == 0 {
+		policy := images.EvictionOf(p, m)
+		decision = policy.Decide(ref, requester)
+		if len(decision.Records) == 0 {
 			return nil, nil, nil
 		}
-		preconditions, ops := room.GiveUp(v, v.Records[0])
+		preconditions, ops := policy.Evict(decision, decision.Records[0])
 		return preconditions, ops, nil
 	})
-	if err != nil || len(v.Records) == 0 {
+	if err != nil || len(decision.Records) == 0 {
 		return false, err
 	}
-	h.logGivenUp(h.Cached().Called(m), v)
-	return len(v.Records) > 1, nil
+	h.logEviction(h.Cached().Called(m), decision)
+	return len(decision.Records) > 1, nil
 }
 
-// logGivenUp writes one event for each set that has lost a way back, and for each unit without a set.
-func (h handlers) logGivenUp(machine string, v images.Verdict) {
-	record := v.Records[0]
+// logEviction tells users about an evicted image. If old versions refer to it, they can no longer be
+// rolled back to, and each application or single unit gets one event about its newest such version.
+func (h handlers) logEviction(machine string, decision images.Decision) {
+	record := decision.Records[0]
 	image := record.Ref
 	image.Digest = ""
 	name := image.Familiar()
 	if record.Digest != "" {
 		name += fmt.Sprintf(" (%.19s)", record.Digest)
 	}
-	if len(v.Mentions) == 0 || !record.IsPushed() {
+	if len(decision.References) == 0 || !record.IsPushed() {
 		reason := fmt.Sprintf("the unused image %s was removed for lack of room on %s", name, machine)
 		h.Log.Info("image given up", "set", record.Set, "reason", reason, registry.EventKey, registry.EventRelease)
 		return
 	}
-	newestFirst := slices.Clone(v.Mentions)
-	slices.SortStableFunc(newestFirst, func(a, b images.Mention) int { return cmp.Compare(b.Release, a.Release) })
-	told := map[[2]string]bool{}
+	newestFirst := slices.Clone(decision.References)
+	slices.SortStableFunc(newestFirst, func(a, b images.Reference) int { return cmp.Compare(b.Release, a.Release) })
+	logged := map[[2]string]bool{}
 	for _, m := range newestFirst {
-		about := [2]string{"set", m.Set}
+		subject := [2]string{"set", m.Set}
 		target := fmt.Sprintf("release %d of %s", m.Release, m.Set)
 		if m.Set == "" {
-			about = [2]string{"unit", string(m.Unit)}
+			subject = [2]string{"unit", string(m.Unit)}
 		}
 		if m.Release == 0 {
 			target = "an old version of " + string(m.Unit)
 		}
-		if told[about] {
+		if logged[subject] {
 			continue
 		}
-		told[about] = true
+		logged[subject] = true
 		reason := fmt.Sprintf("%s is no longer a rollback target: its image %s was given up for lack of room on %s",
 			target, name, machine)
-		h.Log.Warn("rollback target given up", about[0], about[1], "reason", reason, registry.EventKey, registry.EventRelease)
+		h.Log.Warn("rollback target given up", subject[0], subject[1], "reason", reason, registry.EventKey, registry.EventRelease)
 	}
 }

@@ -58,7 +58,7 @@ func Routes(e, seen *handler.Env, w *handler.Writer, remote *handler.Remote, aut
 		handler.JSON(calls.ImageSourcesCall, h.sources),
 		handler.Action(calls.ImageNeedCall, h.checkNeed),
 		handler.JSON(calls.RankImagesCall, h.rank),
-		handler.Action(calls.GiveUpImagesCall, h.giveUp),
+		handler.Action(calls.EvictImagesCall, h.evict),
 	}
 }
 

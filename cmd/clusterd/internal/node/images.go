@@ -22,7 +22,7 @@ func (d *daemon) newExchange(machines handler.Peers) (*peers.Exchange, error) {
 			return identity.CallControl(ctx, d.certificates, calls.RankImagesCall, in)
 		},
 		GiveUp: func(ctx context.Context, in calls.EvictionQuery) error {
-			_, err := identity.CallControl(ctx, d.certificates, calls.GiveUpImagesCall, in)
+			_, err := identity.CallControl(ctx, d.certificates, calls.EvictImagesCall, in)
 			return err
 		},
 		CheckNeed: func(ctx context.Context, in api.ImageNeed) error {

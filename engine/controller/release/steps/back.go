@@ -120,7 +120,7 @@ func (r retreat) undo(s *Step, d *Decision, which func(*Member) bool) (over bool
 		case r.at(m, registry.ReleaseStage_STAGE_UNDONE):
 			busy = busy || m.State == Busy && !r.stuck[rolling.FamilyOf(m.Name)]
 			// The replica before it may be the last that serves, and a run's first report may lack its health.
-			if m.ReplicaOf != "" && m.State == Well && !d.hasCome(m.Since.Add(registry.DiesAtOnce), r.now) {
+			if m.ReplicaOf != "" && m.State == Healthy && !d.hasCome(m.Since.Add(registry.DiesAtOnce), r.now) {
 				busy = true
 			}
 		case m.exists() && !r.foreign(m) && !r.replaced(m) && (m.Inherited || m.Record.Release.GetId() == r.Id):

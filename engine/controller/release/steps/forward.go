@@ -75,7 +75,7 @@ func (r *Release) needsRemovedInstance() bool {
 	for _, s := range r.Steps {
 		for _, m := range s.Members {
 			switch family := rolling.FamilyOf(m.Name); {
-			case m.Want == nil && m.State == Well:
+			case m.Want == nil && m.State == Healthy:
 				serving[family] = true
 			case m.Want != nil && m.Inherited:
 				worst[family] = max(worst[family], m.State)
@@ -239,7 +239,7 @@ func (p *pass) judgeStart(s *Step, m *Member) progress {
 		if p.over(m.Since, rolling.FailingTimeout) {
 			return p.fail(s, m, m.Why)
 		}
-	case Well:
+	case Healthy:
 		if !p.over(m.Since, registry.DiesAtOnce) {
 			if m.Confirmed {
 				return settling

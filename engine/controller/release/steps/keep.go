@@ -135,9 +135,9 @@ func (r retreat) end(d *Decision) {
 
 func (r retreat) awaitsVerdict(m *Member, d *Decision) bool {
 	if r.kept[m] { // its rollout may still take it back
-		return r.hasRollout(m) && (m.State == Well || m.State == Busy)
+		return r.hasRollout(m) && (m.State == Healthy || m.State == Busy)
 	}
-	if !r.at(m, registry.ReleaseStage_STAGE_UNDONE) || m.State != Well || !r.upgradesData(m) {
+	if !r.at(m, registry.ReleaseStage_STAGE_UNDONE) || m.State != Healthy || !r.upgradesData(m) {
 		return false
 	}
 	watch := min(m.Settle, downgradeWatchMax)

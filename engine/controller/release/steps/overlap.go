@@ -103,7 +103,7 @@ func (p *pass) hold(s *Step, before reach, hasTurn bool) {
 // with the new version.
 func (p *pass) offers(m *Member, own progress, tried bool) progress {
 	crashed := m.Told && m.Restarts > 0
-	mayBeUsed := m.State == Well && (m.Trusted || p.isDatabase(m))
+	mayBeUsed := m.State == Healthy && (m.Trusted || p.isDatabase(m))
 	switch {
 	case own != working || !p.isUpdating(m) || crashed, m.Doubted:
 	case mayBeUsed && p.over(m.Since, registry.DiesAtOnce), p.isBack(m):
@@ -139,7 +139,7 @@ func (p *pass) noteReplica(m *Member, own progress) {
 	if !m.ranBefore() {
 		return
 	}
-	settled := own == passed && p.at(m, registry.ReleaseStage_STAGE_TAKEN) && m.State == Well
+	settled := own == passed && p.at(m, registry.ReleaseStage_STAGE_TAKEN) && m.State == Healthy
 	proves := m.ReplicaOf != "" && m.NewText && m.Trusted
 	isProof := settled && proves || p.isBack(m)
 	p.proven[m.service()] = p.proven[m.service()] || isProof
@@ -147,7 +147,7 @@ func (p *pass) noteReplica(m *Member, own progress) {
 
 // isBack says that a unit serves again with a version that has settled before.
 func (p *pass) isBack(m *Member) bool {
-	serves := m.State == Well && m.Restarts == 0 && !m.Doubted
+	serves := m.State == Healthy && m.Restarts == 0 && !m.Doubted
 	isTaken := m.Known && p.at(m, registry.ReleaseStage_STAGE_TAKEN)
 	return isTaken && serves && p.over(m.Since, rolling.KnownLead)
 }

@@ -157,7 +157,7 @@ func (c change) to(state *registry.UnitState) *registry.Unit {
 			next.History[1].Unsettled = registry.Unsettled(old)
 			next.History[1].Rejected = c.Action == Take && c.BackTo != 0
 		}
-		if c.State == Well && !c.Unchecked {
+		if c.State == Healthy && !c.Unchecked {
 			registry.MarkSettled(old, next)
 		}
 	}

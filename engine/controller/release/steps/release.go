@@ -71,7 +71,7 @@ type State int
 const (
 	Stranded State = iota // all its copies are on dead machines, and stay there
 	Done                  // it has stopped as asked, or is a job that has succeeded
-	Well                  // it does what it is for
+	Healthy               // it does what it is for
 	Busy                  // the engine or a machine is working on it
 	Unplaced              // no machine takes it
 	Failing               // it doesn't work, but may still recover
@@ -79,7 +79,7 @@ const (
 )
 
 func (s State) String() string {
-	return [...]string{"stranded", "done", "well", "busy", "unplaced", "failing", "failed"}[s]
+	return [...]string{"stranded", "done", "healthy", "busy", "unplaced", "failing", "failed"}[s]
 }
 
 // New returns a release whose members have no records or conditions yet.

@@ -41,7 +41,7 @@ func read(t *testing.T, phase, text string) *Release {
 	record := &registry.Release{Id: "r", Number: 2, First: phase == "first", JobTimeoutMs: 60_000, SubmittedUnixMs: now.UnixMilli() - 10_000}
 	record.Phase = registry.ReleasePhase(cmp.Or(registry.ReleasePhase_value["RELEASE_"+strings.ToUpper(phase)], int32(registry.ReleasePhase_RELEASE_FORWARD)))
 	for step := range strings.SplitSeq(text, "; ") {
-		s := &registry.ReleaseStep{AwaitedJob: strings.Contains(step, "awaited"), AwaitedHealth: strings.Contains(step, "healthy"), StopsFirst: strings.Contains(step, "stops")}
+		s := &registry.ReleaseStep{AwaitedJob: strings.Contains(step, "awaited"), AwaitedHealth: strings.Contains(step, "health-gate"), StopsFirst: strings.Contains(step, "stops")}
 		for one := range strings.SplitSeq(step, ", ") {
 			words := strings.Fields(one)
 			before, want, _ := strings.Cut(words[1], ">")
@@ -62,7 +62,7 @@ func read(t *testing.T, phase, text string) *Release {
 	r := New("shop", record, content)
 	for i, s := range r.Steps {
 		for _, m := range s.Members {
-			m.Condition = Condition{State: Well, Told: true, Since: now.Add(-time.Hour), Settle: 10 * time.Second, Why: "it ended"}
+			m.Condition = Condition{State: Healthy, Told: true, Since: now.Add(-time.Hour), Settle: 10 * time.Second, Why: "it ended"}
 			if m.Before != nil {
 				m.Record = &registry.Unit{File: m.Before.Version.File, Target: registry.Target_LAUNCHED, Set: "shop", Generation: 1}
 			}
@@ -188,7 +188,7 @@ func TestNext(t *testing.T) {
 		{"and then fails", "forward", "a >v1 take unplaced; b v1>v2 take settled", "back: a: " + registry.ReasonNoMachine + "it ended"},
 		{"a name that another set has taken", "forward", "a >v1 foreign", "back: a: the name is taken by a unit that is not in the set shop"},
 
-		{"and those after a unit that had to become healthy", "first", "a >v1 take failed healthy; b >v1 prepare after:0", "removing: a: it ended"},
+		{"and those after a unit that had to become healthy", "first", "a >v1 take failed health-gate; b >v1 prepare after:0", "removing: a: it ended"},
 		{"a job that runs is awaited", "forward", "m j1>j2 take awaited; b v1>v2 after:0", "wait for 50s"},
 		{"until it has succeeded", "forward", "m j1>j2 take done awaited; b v1>v2 after:0", "take b"},
 		{"or its time is over", "forward", "m j1>j2 take late awaited; b v1>v2 after:0", "back: m: it has not finished within 5s (--job-timeout)"},

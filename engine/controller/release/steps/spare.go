@@ -43,7 +43,7 @@ func (r *Release) runsForEarlier(m *Member) bool { return m.isAtWork() && m.Reco
 
 // isAtWork is for a job.
 func (m *Member) isAtWork() bool {
-	runs := m.State == Busy || m.State == Well && !m.NeverFinishes
+	runs := m.State == Busy || m.State == Healthy && !m.NeverFinishes
 	return runs && apps.IsStartedByRelease(m.Record)
 }
 

@@ -118,6 +118,6 @@ func (r *Release) NotAfter(m *Member) (others []*Member) {
 // MayBeAwaited says that a unit is to run, and that neither a health check nor a route shows it to be ready.
 func (m *Member) MayBeAwaited() bool {
 	showsReadiness := m.Confirmed || m.Listens
-	isReady := m.State == Done || m.State == Well && showsReadiness
+	isReady := m.State == Done || m.State == Healthy && showsReadiness
 	return m.Want.GetTarget() == registry.Target_LAUNCHED && !isReady
 }

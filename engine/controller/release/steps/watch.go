@@ -53,7 +53,7 @@ func (r *Release) latestStart(now time.Time) (last time.Time) {
 		case m.Watch == 0, !m.Told, m.Crashed:
 		case m.State == Busy:
 			return now
-		case m.State == Well && m.Since.After(last):
+		case m.State == Healthy && m.Since.After(last):
 			last = m.Since
 		}
 	}

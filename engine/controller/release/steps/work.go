@@ -33,7 +33,7 @@ func (d Dataset) continues(seen *registry.JobDataset) bool {
 
 // succeeded says that a job has done its work. One with RemainAfterExit= is well then.
 func (m *Member) succeeded() bool {
-	return (m.State == Done || m.State == Well && m.NeverFinishes) && m.Record.Target == registry.Target_LAUNCHED
+	return (m.State == Done || m.State == Healthy && m.NeverFinishes) && m.Record.Target == registry.Target_LAUNCHED
 }
 
 // awaitsRecord says that a job's machine has reported its success, and that its record is about to.

@@ -18,11 +18,11 @@ func (g Group) isAlarmed(now time.Time) bool {
 }
 
 func (g Group) hasSettled(c Instance, now time.Time) bool {
-	return c.State == Well && settle.HasSettled(c.Since, g.Settle, c.Watch, now)
+	return c.State == Healthy && settle.HasSettled(c.Since, g.Settle, c.Watch, now)
 }
 
 func (g Group) serves() bool {
-	return g.Others.Well > 0 || slices.ContainsFunc(g.Instances, func(c Instance) bool { return c.fine() || c.StandIn })
+	return g.Others.Healthy > 0 || slices.ContainsFunc(g.Instances, func(c Instance) bool { return c.fine() || c.StandIn })
 }
 
 // withhold keeps an unproven version from the instances that wait for a machine, if another instance tries it.

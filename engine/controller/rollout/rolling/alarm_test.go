@@ -14,7 +14,7 @@ func TestNoCopyChangesAfterASignOfFailure(t *testing.T) {
 		"it has crashed":     func(c *Instance) { c.Crashed = true },
 		"it has stopped":     func(c *Instance) { c.State = Failing },
 	} {
-		g := group(t, "new well, new well 1s, old well, old well, old changing, old unplaced")
+		g := group(t, "new healthy, new healthy 1s, old healthy, old healthy, old changing, old unplaced")
 		g.MinAvailable = unit.Available{Count: 1}
 		show(&g.Instances[1])
 		want := 0

@@ -20,7 +20,7 @@ func Judge(a *registry.Assignment, o *registry.Observed, watched, ends bool) (St
 	case watched:
 		return judgeWatched(a, o, ends)
 	case o.State() >= registry.InstanceUntried: // its version is not in question
-		return Well, ""
+		return Healthy, ""
 	case o.Active == "inactive" && ends:
 		return Finished, ""
 	}
@@ -53,7 +53,7 @@ func judgeWatched(a *registry.Assignment, o *registry.Observed, ends bool) (Stat
 	case state == registry.InstanceDeaf:
 		return Failing, o.Backend.Problem
 	case state.Serves() && !o.Untried:
-		return Well, ""
+		return Healthy, ""
 	case running:
 		return Changing, ""
 	case o.Active != "failed" && ends:

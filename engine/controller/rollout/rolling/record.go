@@ -43,9 +43,9 @@ func PhaseOf(u *registry.Unit) Phase {
 	return Settled
 }
 
-// Took says that a machine was told of a unit's present version, or that it changes
+// HasVersion says that a machine was told of a unit's present version, or that it changes
 // nothing there.
-func Took(u *registry.Unit, a *registry.Assignment) bool {
+func HasVersion(u *registry.Unit, a *registry.Assignment) bool {
 	return a.Generation >= u.Generation || registry.SameVersion(a, u) && a.Generation >= u.RestartGeneration
 }
 

@@ -16,14 +16,14 @@ const (
 	Away     State = iota // its machine is silent: how the instance is isn't known
 	Unplaced              // its machine is dead, and it is global, or no other one fits it with the version that it has
 	Changing              // its machine is working on it: it is stopping, pulling or starting, or isn't healthy yet
-	Well                  // it does what it is for
+	Healthy               // it does what it is for
 	Finished              // it has done its work, and need not settle
 	Failing               // it doesn't, but may still recover by itself
 	Failed                // it doesn't
 )
 
 func (s State) String() string {
-	return [...]string{"away", "unplaced", "changing", "well", "finished", "failing", "failed"}[s]
+	return [...]string{"away", "unplaced", "changing", "healthy", "finished", "failing", "failed"}[s]
 }
 
 // FailingTimeout is how long an instance may be Failing: a pull is tried again, and a unit that
@@ -52,7 +52,7 @@ type Instance struct {
 	Unconfirmed bool
 	// Starting says that it has not failed, if it is Changing: it may just have moved.
 	Starting bool
-	// Trusted says that more than its mere running shows it to be Well. Once another instance has proven
+	// Trusted says that more than its mere running shows it to be Healthy. Once another instance has proven
 	// the version, the next need not wait for this one to settle.
 	Trusted bool
 	Vouched bool // its stand-in has settled with the new version, is trusted, and still serves
@@ -65,13 +65,13 @@ type Instance struct {
 	Unassigned bool                // it has no machine, and so no version
 }
 
-func (c Instance) fine() bool { return c.State == Well || c.State == Finished }
+func (c Instance) fine() bool { return c.State == Healthy || c.State == Finished }
 
 // there says that the instance is on a machine that answers.
 func (c Instance) there() bool { return c.State != Away && c.State != Unplaced }
 
 // Others are instances that the rollout doesn't concern.
-type Others struct{ Launched, Well int }
+type Others struct{ Launched, Healthy int }
 
 // Group is the instances that get a new version.
 type Group struct {
@@ -131,7 +131,7 @@ func Next(g Group, now time.Time) Step {
 		if c.New && !g.Back && (c.State == Failed || c.State == Failing && over) {
 			return Fail(&registry.RolloutFailure{Unit: c.Name, Hostname: c.Hostname, Cause: c.Why, StandIn: c.StandIn})
 		}
-		if c.New && !c.Untouched && !over && (c.State == Well || c.State == Failing && !g.Back) {
+		if c.New && !c.Untouched && !over && (c.State == Healthy || c.State == Failing && !g.Back) {
 			s.askAt(until)
 		}
 		over = settle.HasSettled(c.Since, length, c.Watch, now)
@@ -176,7 +176,7 @@ func (c Instance) isChanged() bool { return c.New && !c.Untouched }
 // trusts says that an instance may be counted on before it has settled.
 func (g Group) trusts(c Instance) bool {
 	isKnown := g.Known && !c.Crashed && !c.Watch.Alarms()
-	return c.isChanged() && c.State == Well && (c.Trusted || isKnown)
+	return c.isChanged() && c.State == Healthy && (c.Trusted || isKnown)
 }
 
 // lead is how long such an instance has to serve first. The first report of a run may still have the health of
@@ -210,7 +210,7 @@ func (g Group) settle() time.Duration {
 }
 
 func (n *count) add(c Instance, over bool) {
-	settled := c.New && (c.State == Well && over || c.State == Finished || c.Untouched)
+	settled := c.New && (c.State == Healthy && over || c.State == Finished || c.Untouched)
 	switch {
 	case !c.New:
 		n.old++
@@ -265,7 +265,7 @@ func (g Group) pick(n count, down []int) []int {
 			first++
 		}
 	}
-	spare := n.steady + g.Others.Well - g.need(n)
+	spare := n.steady + g.Others.Healthy - g.need(n)
 	if n.proven == 0 && !g.Back {
 		spare = min(spare, 1-first)
 	}
@@ -319,7 +319,7 @@ func (g Group) order() []int {
 func (g Group) need(n count) int {
 	launched := len(g.Instances) + g.Others.Launched
 	if !g.MinAvailable.IsSet() {
-		return n.present + g.Others.Well - 1
+		return n.present + g.Others.Healthy - 1
 	}
 	return min(g.MinAvailable.Of(launched), launched-1)
 }

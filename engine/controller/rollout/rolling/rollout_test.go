@@ -14,7 +14,7 @@ import (
 
 var start = time.Unix(1700000000, 0)
 
-// group reads instances such as "old well, new failing 2s": how long one has been so is
+// group reads instances such as "old healthy, new failing 2s": how long one has been so is
 // an hour unless it is said.
 func group(t *testing.T, text string) Group {
 	t.Helper()
@@ -68,74 +68,74 @@ func TestNext(t *testing.T) {
 		name, instances, want string
 		change                func(*Group)
 	}{
-		{name: "a single unit changes at once", instances: "old well", want: "take 1"},
-		{name: "and is watched", instances: "new well 4s", want: "wait, again in 6s"},
-		{name: "until it has settled", instances: "new well 10s", want: "done"},
+		{name: "a single unit changes at once", instances: "old healthy", want: "take 1"},
+		{name: "and is watched", instances: "new healthy 4s", want: "wait, again in 6s"},
+		{name: "until it has settled", instances: "new healthy 10s", want: "done"},
 		{name: "one that served until its last change is not taken as down", instances: "old changing, old changing, old changing", want: "take 1",
 			change: func(g *Group) {
 				g.Instances[1].Unconfirmed = true
 				g.Instances[2].Unconfirmed = true
 			}},
-		{name: "the first goes alone", instances: "old well, old well, old well", want: "take 1"},
-		{name: "the next waits for it", instances: "new well 4s, old well, old well", want: "wait, again in 6s"},
-		{name: "also while it starts", instances: "new changing, old well, old well", want: "wait"},
-		{name: "then the next goes", instances: "new well, old well, old well", want: "take 2"},
-		{name: "one that ends stops all", instances: "new well, new failed, old well", want: "back: 2: it ended"},
-		{name: "one that is down gets a little time", instances: "new failing 1s, old well", want: "wait, again in 2s"},
-		{name: "but not more", instances: "new failing 3s, old well", want: "back: 1: it ended"},
-		{name: "one that is down already goes first", instances: "old well, old failed, old well", want: "take 2"},
+		{name: "the first goes alone", instances: "old healthy, old healthy, old healthy", want: "take 1"},
+		{name: "the next waits for it", instances: "new healthy 4s, old healthy, old healthy", want: "wait, again in 6s"},
+		{name: "also while it starts", instances: "new changing, old healthy, old healthy", want: "wait"},
+		{name: "then the next goes", instances: "new healthy, old healthy, old healthy", want: "take 2"},
+		{name: "one that ends stops all", instances: "new healthy, new failed, old healthy", want: "back: 2: it ended"},
+		{name: "one that is down gets a little time", instances: "new failing 1s, old healthy", want: "wait, again in 2s"},
+		{name: "but not more", instances: "new failing 3s, old healthy", want: "back: 1: it ended"},
+		{name: "one that is down already goes first", instances: "old healthy, old failed, old healthy", want: "take 2"},
 		{name: "all that have failed go together", instances: "old changing 0s, old changing 0s", want: "take 1 2"},
 		{name: "but not those that only start", instances: "old changing 0s, old changing 0s", want: "take 1, again in 1m0s",
 			change: func(g *Group) { g.Instances[1].Starting = true }},
-		{name: "one that goes down later keeps its version", instances: "new well 2s, old changing 0s", want: "wait, again in 8s"},
-		{name: "until the first has settled", instances: "new well, old changing 0s", want: "take 2"},
+		{name: "one that goes down later keeps its version", instances: "new healthy 2s, old changing 0s", want: "wait, again in 8s"},
+		{name: "until the first has settled", instances: "new healthy, old changing 0s", want: "take 2"},
 		{name: "or seems to need it", instances: "new changing, old changing 1m", want: "take 2"},
-		{name: "a silent machine keeps nobody from it", instances: "old away, old well, old well", want: "take 2"},
-		{name: "but it isn't over without it", instances: "old away, new well, new well", want: "wait"},
-		{name: "one that has it and fell silent is not waited for", instances: "new away, new well, new well", want: "done"},
+		{name: "a silent machine keeps nobody from it", instances: "old away, old healthy, old healthy", want: "take 2"},
+		{name: "but it isn't over without it", instances: "old away, new healthy, new healthy", want: "wait"},
+		{name: "one that has it and fell silent is not waited for", instances: "new away, new healthy, new healthy", want: "done"},
 		{name: "nothing is known of a unit alone on a silent machine", instances: "new away", want: "wait"},
 		{name: "one that fits nowhere may fit with it", instances: "old unplaced", want: "take 1"},
-		{name: "but not before another has tried it", instances: "old unplaced, old well, old well", want: "take 2"},
-		{name: "several at once where fewer have to stay", instances: "new well, old well, old well, old well", want: "take 2 3",
+		{name: "but not before another has tried it", instances: "old unplaced, old healthy, old healthy", want: "take 2"},
+		{name: "several at once where fewer have to stay", instances: "new healthy, old healthy, old healthy, old healthy", want: "take 2 3",
 			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 2} }},
-		{name: "but the first goes alone all the same", instances: "old well, old well, old well, old well", want: "take 1",
+		{name: "but the first goes alone all the same", instances: "old healthy, old healthy, old healthy, old healthy", want: "take 1",
 			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 1} }},
-		{name: "none where too few are well", instances: "new well, old well, old away", want: "wait",
+		{name: "none where too few are healthy", instances: "new healthy, old healthy, old away", want: "wait",
 			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 2} }},
-		{name: "one may always change", instances: "old well, old well", want: "take 1",
+		{name: "one may always change", instances: "old healthy, old healthy", want: "take 1",
 			change: func(g *Group) { g.MinAvailable = unit.Available{Count: 2} }},
-		{name: "others count", instances: "new well, old well, old well", want: "take 2 3",
+		{name: "others count", instances: "new healthy, old healthy, old healthy", want: "take 2 3",
 			change: func(g *Group) {
 				g.MinAvailable = unit.Available{Count: 2}
-				g.Others = Others{Launched: 2, Well: 1}
+				g.Others = Others{Launched: 2, Healthy: 1}
 			}},
-		{name: "a trusted first copy settles all the same", instances: "new well 9s, old well, old well", want: "wait, again in 1s", change: trusted},
-		{name: "the second need not", instances: "new well, new well 1s, old well", want: "take 3, again in 9s", change: trusted},
-		{name: "but its first report is not believed", instances: "new well, new well 0s, old well", want: "wait, again in 150ms", change: trusted},
-		{name: "and it is still watched", instances: "new well, new well 2s, new well 1s", want: "wait, again in 8s", change: trusted},
-		{name: "one that is not trusted settles", instances: "new well, new well 1s, old well", want: "wait, again in 9s",
+		{name: "a trusted first copy settles all the same", instances: "new healthy 9s, old healthy, old healthy", want: "wait, again in 1s", change: trusted},
+		{name: "the second need not", instances: "new healthy, new healthy 1s, old healthy", want: "take 3, again in 9s", change: trusted},
+		{name: "but its first report is not believed", instances: "new healthy, new healthy 0s, old healthy", want: "wait, again in 150ms", change: trusted},
+		{name: "and it is still watched", instances: "new healthy, new healthy 2s, new healthy 1s", want: "wait, again in 8s", change: trusted},
+		{name: "one that is not trusted settles", instances: "new healthy, new healthy 1s, old healthy", want: "wait, again in 9s",
 			change: func(g *Group) { g.Instances[0].Trusted = true }},
-		{name: "so does one whose first copy has moved or restarted", instances: "new well 1s, new well 2s, old well", want: "wait, again in 8s", change: trusted},
-		{name: "or has fallen silent", instances: "new away, new well 2s, old well", want: "wait, again in 8s", change: trusted},
-		{name: "or has exited", instances: "new finished, new well 2s, old well", want: "wait, again in 8s", change: trusted},
-		{name: "or was never restarted", instances: "new well, new well 2s, old well", want: "wait, again in 8s",
+		{name: "so does one whose first copy has moved or restarted", instances: "new healthy 1s, new healthy 2s, old healthy", want: "wait, again in 8s", change: trusted},
+		{name: "or has fallen silent", instances: "new away, new healthy 2s, old healthy", want: "wait, again in 8s", change: trusted},
+		{name: "or has exited", instances: "new finished, new healthy 2s, old healthy", want: "wait, again in 8s", change: trusted},
+		{name: "or was never restarted", instances: "new healthy, new healthy 2s, old healthy", want: "wait, again in 8s",
 			change: func(g *Group) {
 				trusted(g)
 				g.Instances[0].Untouched = true
 			}},
-		{name: "a held version is tried", instances: "old well, old well", want: "take 1", change: held},
-		{name: "and goes no further", instances: "new well, old well", want: "wait", change: held},
-		{name: "nor to copies that are down", instances: "new well, old changing, old changing", want: "wait", change: held},
+		{name: "a held version is tried", instances: "old healthy, old healthy", want: "take 1", change: held},
+		{name: "and goes no further", instances: "new healthy, old healthy", want: "wait", change: held},
+		{name: "nor to copies that are down", instances: "new healthy, old changing, old changing", want: "wait", change: held},
 		{name: "of which only one tries it", instances: "old unplaced, old changing, old changing", want: "take 1 2", change: held},
-		{name: "even if its machine falls silent", instances: "new away, old well, old well", want: "wait", change: held},
-		{name: "back, the youngest goes first", instances: "old well 12s, old well 1s, old well 2s", want: "take 2", change: backwards},
-		{name: "or else the last", instances: "old well, old well, old well", want: "take 3", change: backwards},
+		{name: "even if its machine falls silent", instances: "new away, old healthy, old healthy", want: "wait", change: held},
+		{name: "back, the youngest goes first", instances: "old healthy 12s, old healthy 1s, old healthy 2s", want: "take 2", change: backwards},
+		{name: "or else the last", instances: "old healthy, old healthy, old healthy", want: "take 3", change: backwards},
 		{name: "a job need not settle", instances: "new finished 0s, old finished", want: "take 2"},
-		{name: "no time to settle", instances: "new well 0s, old well", want: "take 2", change: func(g *Group) { g.Settle = 0 }},
-		{name: "back, the one that is down goes first", instances: "old well, old failed, new well", want: "take 2", change: backwards},
-		{name: "the next waits until it is well", instances: "old well, new changing, new well", want: "wait", change: backwards},
-		{name: "then it goes", instances: "old well, new well 0s, new well", want: "take 1", change: backwards},
-		{name: "there is no way further back", instances: "old well, new failed, new well", want: "wait", change: backwards},
+		{name: "no time to settle", instances: "new healthy 0s, old healthy", want: "take 2", change: func(g *Group) { g.Settle = 0 }},
+		{name: "back, the one that is down goes first", instances: "old healthy, old failed, new healthy", want: "take 2", change: backwards},
+		{name: "the next waits until it is healthy", instances: "old healthy, new changing, new healthy", want: "wait", change: backwards},
+		{name: "then it goes", instances: "old healthy, new healthy 0s, new healthy", want: "take 1", change: backwards},
+		{name: "there is no way further back", instances: "old healthy, new failed, new healthy", want: "wait", change: backwards},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			g := group(t, test.instances)
@@ -177,7 +177,7 @@ func TestRollout(t *testing.T) {
 		try.Settle = time.Duration(r.IntN(3)) * 5 * time.Second
 		for i := range 1 + r.IntN(6) {
 			try.Instances = append(try.Instances, Instance{Name: fmt.Sprint(i),
-				State: []State{Away, Unplaced, Changing, Well, Failing, Failed}[r.IntN(6)], Since: start, Why: "it ended"})
+				State: []State{Away, Unplaced, Changing, Healthy, Failing, Failed}[r.IntN(6)], Since: start, Why: "it ended"})
 		}
 		if seed%2 == 0 {
 			trusted(&try.Group)
@@ -223,7 +223,7 @@ func (try *trial) run() (fault string) {
 
 // take makes instances take their next version. Healthy ones are then missing for a while.
 func (try *trial) take(which []int) string {
-	well := try.well()
+	healthy := try.healthy()
 	least := len(try.Instances) - 1
 	if try.MinAvailable.IsSet() {
 		least = min(least, try.MinAvailable.Count)
@@ -239,16 +239,16 @@ func (try *trial) take(which []int) string {
 		c.State = Changing
 		c.Since = try.now
 	}
-	if now := try.well(); now < well && now < least {
-		return fmt.Sprintf("%d are well, and %d have to be", now, least)
+	if now := try.healthy(); now < healthy && now < least {
+		return fmt.Sprintf("%d are healthy, and %d have to be", now, least)
 	}
 	return ""
 }
 
-func (try *trial) well() int {
+func (try *trial) healthy() int {
 	n := 0
 	for _, c := range try.Instances {
-		if c.State == Well {
+		if c.State == Healthy {
 			n++
 		}
 	}
@@ -264,7 +264,7 @@ func (try *trial) pass() {
 		to := c.State
 		switch bad := try.bad && c.New != try.Back; {
 		case bad && c.State == Changing && try.Settle >= 10*time.Second: // it shows before the version counts as good
-			to = []State{Changing, Failing, Failed, Well}[try.r.IntN(4)]
+			to = []State{Changing, Failing, Failed, Healthy}[try.r.IntN(4)]
 		case bad && c.State == Changing:
 			to = []State{Changing, Failing, Failed}[try.r.IntN(3)]
 		case bad:
@@ -272,7 +272,7 @@ func (try *trial) pass() {
 		case c.State == Failing || c.State == Failed:
 			to = Changing
 		case try.r.IntN(2) == 0:
-			to = Well
+			to = Healthy
 		}
 		if to != c.State {
 			c.State = to

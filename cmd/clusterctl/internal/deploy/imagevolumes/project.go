@@ -119,3 +119,28 @@ func decide(image string, a answer, now deployed) (v compose.ImageVolumes) {
 	}
 	return v
 }
+
+// isStarted says that a unit, or an instance of it, is to run.
+func isStarted(name unit.Name, members []api.Unit) bool {
+	return slices.ContainsFunc(members, func(u api.Unit) bool {
+		return u.Target == api.TargetLaunched && isOrInstantiates(u.Name, name)
+	})
+}
+
+func isOrInstantiates(u, name unit.Name) bool {
+	template, _ := u.Template()
+	return u == name || template == name
+}
+
+// added returns the VOLUME paths that a new image declares and the running one does not. No data can
+// be there yet. If the running image can't be read, it returns none.
+func (c Cluster) added(ctx context.Context, image string, paths []string, now deployed) []string {
+	if len(paths) == 0 || image == now.Image && !now.outdated {
+		return nil
+	}
+	had := c.askRunning(ctx, now)
+	if had.err != nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(paths), func(p string) bool { return slices.Contains(had.Paths, p) })
+}
