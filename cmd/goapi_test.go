@@ -15,6 +15,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
+	"github.com/clusterd/clusterd/registry/pki"
 )
 
 var release = flag.String("release", "", "add the Go API of the source tree in this directory to "+releasedAPI)
@@ -116,8 +120,24 @@ type declarations map[string]bool
 // packageName is the path of a package within the module.
 func packageName(p *types.Package) string { return strings.TrimPrefix(p.Path(), module) }
 
+// releasedSpelling gives the types of package apitypes the names that released programs use.
+var releasedSpelling = strings.NewReplacer(
+	"registry/api/apitypes.Role", "registry/pki.Role",
+	"registry/api/apitypes.", "registry.",
+)
+
+// These lines compile only while the released names are aliases of the same types.
+var (
+	_ apitypes.Finding    = registry.Finding(0)
+	_ apitypes.MachineID  = registry.MachineID("")
+	_ apitypes.Reason     = registry.Reason{}
+	_ apitypes.ReasonKind = registry.ReasonKind("")
+	_ apitypes.Revision   = registry.Revision(0)
+	_ apitypes.Role       = pki.Role("")
+)
+
 func (d declarations) add(object types.Object) {
-	name := packageName(object.Pkg()) + "." + object.Name()
+	name := releasedSpelling.Replace(packageName(object.Pkg()) + "." + object.Name())
 	switch object.(type) {
 	case *types.Const:
 		d[name+" const "+d.describe(object.Type())] = true
@@ -180,5 +200,5 @@ func (d declarations) describe(typ types.Type) string {
 	case interface{ Elem() types.Type }:
 		d.describe(typ.Elem())
 	}
-	return types.TypeString(types.Unalias(typ), packageName)
+	return releasedSpelling.Replace(types.TypeString(types.Unalias(typ), packageName))
 }

@@ -61,8 +61,8 @@ func TestSimulationWithAnswers(t *testing.T) {
 		found found
 		want  string
 	}{
-		{found{"/srv/a": {"m2": registry.Finding_FINDING_EMPTY, "m3": registry.Finding_FINDING_PRESENT}}, "[] [m3]"},
-		{found{"/srv/a": {"m2": registry.Finding_FINDING_UNKNOWN}}, "m2 may have"},
+		{found{"/srv/a": {"m2": registry.FindingEmpty, "m3": registry.FindingPresent}}, "[] [m3]"},
+		{found{"/srv/a": {"m2": registry.FindingUnknown}}, "m2 may have"},
 		{nil, "[] [m1]"}, // no answer is left over
 	} {
 		if got := fmt.Sprint(x.Cluster.Simulate(placement.Scenario{Add: []placement.Unit{would}, Found: c.found})); !strings.Contains(got, c.want) {

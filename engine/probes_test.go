@@ -13,15 +13,15 @@ import (
 )
 
 func (w *world) findings(id registry.MachineID, words []string) {
-	f := &registry.Findings{Subjects: map[string]registry.Finding{}}
+	f := &registry.Findings{}
 	for _, rec := range w.records(registry.Prefix(registry.ProbesPrefix)) {
 		f.Answered = max(f.Answered, int64(rec.Created))
 	}
 	for _, word := range words {
 		subject, finding, _ := strings.Cut(word, ":")
-		f.Subjects[subject] = map[string]registry.Finding{
-			"": registry.Finding_FINDING_PRESENT, "empty": registry.Finding_FINDING_EMPTY, "unknown": registry.Finding_FINDING_UNKNOWN,
-		}[finding]
+		f.Set(subject, map[string]registry.Finding{
+			"": registry.FindingPresent, "empty": registry.FindingEmpty, "unknown": registry.FindingUnknown,
+		}[finding])
 	}
 	w.put(registry.FindingsKey(id), f)
 }

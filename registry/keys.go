@@ -5,19 +5,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // MachineID is a machine's identity: the 32 hexadecimal digits of machine-id(5).
-type MachineID string
-
-// Short is the abbreviation lists show, as fleet's did.
-func (m MachineID) Short() string {
-	if len(m) <= 8 {
-		return string(m)
-	}
-	return string(m[:8]) + "..."
-}
+type MachineID = apitypes.MachineID
 
 // The keys that exist once, and the prefixes of those that exist many times.
 // registry/store/etcd puts the cluster's own prefix before them.

@@ -23,25 +23,26 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Finding is what a machine has of a probe's subject.
-type Finding int32
+// StoredFinding is what a machine has of a probe's subject. Go code uses registry.Finding, which
+// has the same numbers.
+type StoredFinding int32
 
 const (
-	Finding_FINDING_ABSENT  Finding = 0
-	Finding_FINDING_PRESENT Finding = 1
-	Finding_FINDING_EMPTY   Finding = 2 // a directory for data, with nothing in it
-	Finding_FINDING_UNKNOWN Finding = 3 // its file system hangs, or returns an error
+	StoredFinding_FINDING_ABSENT  StoredFinding = 0
+	StoredFinding_FINDING_PRESENT StoredFinding = 1
+	StoredFinding_FINDING_EMPTY   StoredFinding = 2 // a directory for data, with nothing in it
+	StoredFinding_FINDING_UNKNOWN StoredFinding = 3 // its file system hangs, or returns an error
 )
 
-// Enum value maps for Finding.
+// Enum value maps for StoredFinding.
 var (
-	Finding_name = map[int32]string{
+	StoredFinding_name = map[int32]string{
 		0: "FINDING_ABSENT",
 		1: "FINDING_PRESENT",
 		2: "FINDING_EMPTY",
 		3: "FINDING_UNKNOWN",
 	}
-	Finding_value = map[string]int32{
+	StoredFinding_value = map[string]int32{
 		"FINDING_ABSENT":  0,
 		"FINDING_PRESENT": 1,
 		"FINDING_EMPTY":   2,
@@ -49,30 +50,30 @@ var (
 	}
 )
 
-func (x Finding) Enum() *Finding {
-	p := new(Finding)
+func (x StoredFinding) Enum() *StoredFinding {
+	p := new(StoredFinding)
 	*p = x
 	return p
 }
 
-func (x Finding) String() string {
+func (x StoredFinding) String() string {
 	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
 }
 
-func (Finding) Descriptor() protoreflect.EnumDescriptor {
+func (StoredFinding) Descriptor() protoreflect.EnumDescriptor {
 	return file_registry_probe_proto_enumTypes[0].Descriptor()
 }
 
-func (Finding) Type() protoreflect.EnumType {
+func (StoredFinding) Type() protoreflect.EnumType {
 	return &file_registry_probe_proto_enumTypes[0]
 }
 
-func (x Finding) Number() protoreflect.EnumNumber {
+func (x StoredFinding) Number() protoreflect.EnumNumber {
 	return protoreflect.EnumNumber(x)
 }
 
-// Deprecated: Use Finding.Descriptor instead.
-func (Finding) EnumDescriptor() ([]byte, []int) {
+// Deprecated: Use StoredFinding.Descriptor instead.
+func (StoredFinding) EnumDescriptor() ([]byte, []int) {
 	return file_registry_probe_proto_rawDescGZIP(), []int{0}
 }
 
@@ -125,10 +126,10 @@ func (x *Probe) GetVersion() uint32 {
 
 // Findings is kept under findings/<machine>, written by that machine while there are probes.
 type Findings struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Answered      int64                  `protobuf:"varint,2,opt,name=answered,proto3" json:"answered,omitempty"`                                                                                                          // it answers the probes that were created up to this revision
-	Subjects      map[string]Finding     `protobuf:"bytes,3,rep,name=subjects,proto3" json:"subjects,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value,enum=clusterd.registry.Finding"` // without those that are absent
+	state         protoimpl.MessageState   `protogen:"open.v1"`
+	Version       uint32                   `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Answered      int64                    `protobuf:"varint,2,opt,name=answered,proto3" json:"answered,omitempty"`                                                                                                                // it answers the probes that were created up to this revision
+	Subjects      map[string]StoredFinding `protobuf:"bytes,3,rep,name=subjects,proto3" json:"subjects,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value,enum=clusterd.registry.StoredFinding"` // without those that are absent
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -177,7 +178,7 @@ func (x *Findings) GetAnswered() int64 {
 	return 0
 }
 
-func (x *Findings) GetSubjects() map[string]Finding {
+func (x *Findings) GetSubjects() map[string]StoredFinding {
 	if x != nil {
 		return x.Subjects
 	}
@@ -190,15 +191,15 @@ const file_registry_probe_proto_rawDesc = "" +
 	"\n" +
 	"\x14registry/probe.proto\x12\x11clusterd.registry\"!\n" +
 	"\x05Probe\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\rR\aversion\"\xe0\x01\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"\xe6\x01\n" +
 	"\bFindings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
 	"\banswered\x18\x02 \x01(\x03R\banswered\x12E\n" +
-	"\bsubjects\x18\x03 \x03(\v2).clusterd.registry.Findings.SubjectsEntryR\bsubjects\x1aW\n" +
+	"\bsubjects\x18\x03 \x03(\v2).clusterd.registry.Findings.SubjectsEntryR\bsubjects\x1a]\n" +
 	"\rSubjectsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x1a.clusterd.registry.FindingR\x05value:\x028\x01*Z\n" +
-	"\aFinding\x12\x12\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
+	"\x05value\x18\x02 \x01(\x0e2 .clusterd.registry.StoredFindingR\x05value:\x028\x01*`\n" +
+	"\rStoredFinding\x12\x12\n" +
 	"\x0eFINDING_ABSENT\x10\x00\x12\x13\n" +
 	"\x0fFINDING_PRESENT\x10\x01\x12\x11\n" +
 	"\rFINDING_EMPTY\x10\x02\x12\x13\n" +
@@ -219,14 +220,14 @@ func file_registry_probe_proto_rawDescGZIP() []byte {
 var file_registry_probe_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_registry_probe_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_registry_probe_proto_goTypes = []any{
-	(Finding)(0),     // 0: clusterd.registry.Finding
-	(*Probe)(nil),    // 1: clusterd.registry.Probe
-	(*Findings)(nil), // 2: clusterd.registry.Findings
-	nil,              // 3: clusterd.registry.Findings.SubjectsEntry
+	(StoredFinding)(0), // 0: clusterd.registry.StoredFinding
+	(*Probe)(nil),      // 1: clusterd.registry.Probe
+	(*Findings)(nil),   // 2: clusterd.registry.Findings
+	nil,                // 3: clusterd.registry.Findings.SubjectsEntry
 }
 var file_registry_probe_proto_depIdxs = []int32{
 	3, // 0: clusterd.registry.Findings.subjects:type_name -> clusterd.registry.Findings.SubjectsEntry
-	0, // 1: clusterd.registry.Findings.SubjectsEntry.value:type_name -> clusterd.registry.Finding
+	0, // 1: clusterd.registry.Findings.SubjectsEntry.value:type_name -> clusterd.registry.StoredFinding
 	2, // [2:2] is the sub-list for method output_type
 	2, // [2:2] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name

@@ -6,13 +6,15 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 )
 
 var (
 	// ErrNotFound says that a record is not there.
-	ErrNotFound = errors.New("not in the registry")
+	ErrNotFound = apitypes.ErrNotFound
 	// ErrPrecondition says that a transaction's guard did not hold; nothing was written.
-	ErrPrecondition = errors.New("the registry changed meanwhile")
+	ErrPrecondition = apitypes.ErrPrecondition
 	// ErrCompacted says that a watch asked for revisions that are no longer kept:
 	// list again and watch from there.
 	ErrCompacted = errors.New("revision no longer kept")
@@ -23,17 +25,17 @@ var (
 	ErrLeaseGone = errors.New("lease is gone")
 	// ErrNoAnswer says that the registry did not answer in time. Whether a write
 	// was done is unknown; a guarded one may be tried again.
-	ErrNoAnswer = errors.New("the registry did not answer")
+	ErrNoAnswer = apitypes.ErrNoAnswer
 	// ErrRefused says that these credentials may not do this.
-	ErrRefused = errors.New("refused")
+	ErrRefused = apitypes.ErrRefused
 	// ErrRemoved is the ErrRefused of a machine that was taken out of the cluster. It is only returned
 	// when that is certain: a machine that gets it gives up what it had of the cluster.
 	ErrRemoved = fmt.Errorf("%w: the machine was removed from the cluster; join it again: clusterd join TOKEN", ErrRefused)
 	// ErrFull says that the registry takes no writes because its space is used up.
-	ErrFull = errors.New("the registry is out of space")
+	ErrFull = apitypes.ErrFull
 	// ErrInvalid says that a request can never succeed, for any caller: a key
 	// written twice in a transaction, too many operations, too large a value.
-	ErrInvalid = errors.New("not a valid request")
+	ErrInvalid = apitypes.ErrInvalid
 	// ErrUnreadable says that a record's value makes no sense to this software.
 	ErrUnreadable = errors.New("unreadable record")
 )
@@ -50,7 +52,7 @@ func Unanswered(err error) bool {
 }
 
 // Revision is a point in the registry's history; 0 is before everything.
-type Revision int64
+type Revision = apitypes.Revision
 
 // LeaseID names a lease; 0 is none.
 type LeaseID int64

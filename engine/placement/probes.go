@@ -130,18 +130,18 @@ func (c *Cluster) probed(subject string) *probe {
 	*p = probe{created: p.created, given: p.given, madeAt: c.stamp()}
 	for slot := range c.registered.all() {
 		f := c.probes.findings[c.bySlot[slot].ID]
-		finding := f.GetSubjects()[subject]
+		finding := f.Of(subject)
 		if p.given != nil {
 			finding = p.given[c.bySlot[slot].ID]
 		}
 		switch {
 		case f.GetAnswered() < int64(p.created):
 			p.unknown.add(slot)
-		case finding == registry.Finding_FINDING_PRESENT:
+		case finding == registry.FindingPresent:
 			p.present.add(slot)
-		case finding == registry.Finding_FINDING_EMPTY:
+		case finding == registry.FindingEmpty:
 			p.empty.add(slot)
-		case finding != registry.Finding_FINDING_ABSENT:
+		case finding != registry.FindingAbsent:
 			p.unknown.add(slot)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 )
 
 // SettingsChange is what an operator changes of a machine's settings. Nil and
@@ -64,7 +64,7 @@ type TokenReply struct {
 // certificate, which may be self-signed, has the same key as CSR.
 type JoinRequest struct {
 	Secret   string             `json:"secret"`
-	Machine  registry.MachineID `json:"machine"`
+	Machine  apitypes.MachineID `json:"machine"`
 	Hostname string             `json:"hostname"`
 	Address  string             `json:"address"` // IP address other machines will reach it at
 	CSR      []byte             `json:"csr"`     // PEM
@@ -90,8 +90,8 @@ type Joined struct {
 	Gossip      []string `json:"gossip"`      // host:port of gossip peers
 	KeyPrefix   string   `json:"keyPrefix"`   // of the cluster's records in etcd
 	// Replaced was removed for this machine. Namesake has its host name, is silent, and stays.
-	Replaced registry.MachineID `json:"replaced,omitempty"`
-	Namesake registry.MachineID `json:"namesake,omitempty"`
+	Replaced apitypes.MachineID `json:"replaced,omitempty"`
+	Namesake apitypes.MachineID `json:"namesake,omitempty"`
 	// Renewed says that the machine was in the cluster, and only its certificate is new.
 	Renewed bool `json:"renewed,omitempty"`
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -97,7 +97,7 @@ func (c *Client) DryRunApply(ctx context.Context, a Apply) (DryRun, error) {
 
 // conditional chooses the call for changes that may have a revision as their condition.
 func conditional[Out any](ctx context.Context, a Apply, always, ifUnchanged Call[Apply, Out]) Call[Apply, Out] {
-	since, _ := ctx.Value(sinceKey{}).(registry.Revision)
+	since, _ := ctx.Value(sinceKey{}).(apitypes.Revision)
 	if since = cmp.Or(since, a.Since); since != 0 {
 		return ifUnchanged.At(fmt.Sprintf("%d", since))
 	}

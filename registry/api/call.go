@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit/lib/silence"
 )
 
@@ -94,15 +94,18 @@ const (
 )
 
 // Stranger is the role of a TLS client whose certificate is not the cluster's.
-const Stranger pki.Role = "stranger"
+const Stranger apitypes.Role = "stranger"
 
 // roleOrder is the role of each bit.
-func roleOrder() []pki.Role {
-	return []pki.Role{pki.Viewer, pki.Operator, pki.Admin, pki.Machine, pki.Control, Stranger, pki.Deployer}
+func roleOrder() []apitypes.Role {
+	return []apitypes.Role{
+		apitypes.Viewer, apitypes.Operator, apitypes.Admin,
+		apitypes.Machine, apitypes.Control, Stranger, apitypes.Deployer,
+	}
 }
 
 // Has reports whether a role is in the set.
-func (r Roles) Has(role pki.Role) bool {
+func (r Roles) Has(role apitypes.Role) bool {
 	bit := slices.Index(roleOrder(), role)
 	return bit >= 0 && r&(1<<bit) != 0
 }

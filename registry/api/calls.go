@@ -1,6 +1,8 @@
 package api
 
-import "github.com/clusterd/clusterd/registry"
+import (
+	"github.com/clusterd/clusterd/registry/api/apitypes"
+)
 
 // The server, and the cluster as a whole.
 var (
@@ -26,7 +28,7 @@ var (
 	UnitTextCall = Call[None, None]{Method: "GET", Path: "/units/{unit}/text", Query: "machine", Allow: ForViewers, Media: MediaText,
 		Summary: "A unit's file as installed on a machine"}
 	MoveCall = Call[MoveRequest, Unit]{Method: "POST", Path: "/units/{unit}/move", Allow: ForOperators,
-		Summary: "Move a unit to a machine, once", Audit: registry.ChangeMove}
+		Summary: "Move a unit to a machine, once", Audit: apitypes.ChangeMove}
 	FileCall  = Call[None, None]{Method: "GET", Path: "/files/{hash}", Allow: ForViewers | ForDeployers, Media: MediaText, Summary: "A unit file, byte for byte"}
 	WatchCall = Call[WatchRequest, Unit]{Method: "POST", Path: "/watch", Allow: ForViewers | ForDeployers, Media: MediaLines,
 		Summary: "Stream of units, sent again on each change, with empty lines between"}

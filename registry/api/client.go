@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/silence"
 )
@@ -187,19 +187,19 @@ type WatchRequest struct {
 
 // Journal copies the unit's journal to w, from the machine it is on; machine
 // chooses among several and may otherwise be empty.
-func (c *Client) Journal(ctx context.Context, name unit.Name, machine registry.MachineID, o JournalOptions, w io.Writer) error {
+func (c *Client) Journal(ctx context.Context, name unit.Name, machine apitypes.MachineID, o JournalOptions, w io.Writer) error {
 	return errorOf(o.AddTo(JournalCall).At(string(name)).With("machine", optional(machine)...).Copy(ctx, c, None{}, w))
 }
 
 // Status copies what systemd says of the unit to w, as systemctl status does,
 // and returns that command's exit code. For a unit on several machines it shows
 // one machine after the other, unless machine names one.
-func (c *Client) Status(ctx context.Context, name unit.Name, machine registry.MachineID, w io.Writer) (int, error) {
+func (c *Client) Status(ctx context.Context, name unit.Name, machine apitypes.MachineID, w io.Writer) (int, error) {
 	return StatusCall.At(string(name)).With("machine", optional(machine)...).Copy(ctx, c, None{}, w)
 }
 
 // UnitText is a unit's file as a machine has it, which may differ from the cluster's.
-func (c *Client) UnitText(ctx context.Context, name unit.Name, m registry.MachineID) ([]byte, error) {
+func (c *Client) UnitText(ctx context.Context, name unit.Name, m apitypes.MachineID) ([]byte, error) {
 	var text bytes.Buffer
 	err := Download(ctx, c, UnitTextCall.At(string(name)).With("machine", string(m)), &text)
 	return text.Bytes(), err
@@ -214,7 +214,7 @@ func (c *Client) Verify(ctx context.Context, r VerifyRequest, w io.Writer) (int,
 // RemoveMachine takes a machine out of the cluster. One that is alive is
 // refused unless force is set. The answer waits until etcd can do without it, for 15 s
 // at most.
-func (c *Client) RemoveMachine(ctx context.Context, m registry.MachineID, force bool) (Removal, error) {
+func (c *Client) RemoveMachine(ctx context.Context, m apitypes.MachineID, force bool) (Removal, error) {
 	call := RemoveMachineCall.At(string(m))
 	if force {
 		call = call.With("force", "true")
@@ -223,29 +223,29 @@ func (c *Client) RemoveMachine(ctx context.Context, m registry.MachineID, force 
 }
 
 // SetMachine changes a machine's settings.
-func (c *Client) SetMachine(ctx context.Context, m registry.MachineID, change SettingsChange) error {
+func (c *Client) SetMachine(ctx context.Context, m apitypes.MachineID, change SettingsChange) error {
 	return SetMachineCall.At(string(m)).Send(ctx, c, change)
 }
 
 // ConfirmDead says that a machine which has lost its lease is dead, so that its
 // units move at once, also while too many others are missing.
-func (c *Client) ConfirmDead(ctx context.Context, m registry.MachineID) error {
+func (c *Client) ConfirmDead(ctx context.Context, m apitypes.MachineID) error {
 	return ConfirmDeadCall.At(string(m)).Send(ctx, c, None{})
 }
 
 // Promote makes a machine a control machine. It returns before the change is made.
-func (c *Client) Promote(ctx context.Context, m registry.MachineID) error {
+func (c *Client) Promote(ctx context.Context, m apitypes.MachineID) error {
 	return PromoteCall.At(string(m)).Send(ctx, c, None{})
 }
 
 // Demote makes another machine take a control machine's place, and keeps this one from
 // being chosen again. It returns before the change is made.
-func (c *Client) Demote(ctx context.Context, m registry.MachineID) error {
+func (c *Client) Demote(ctx context.Context, m apitypes.MachineID) error {
 	return DemoteCall.At(string(m)).Send(ctx, c, None{})
 }
 
 // MachineUnits lists the units that are on a machine, or are to be, by name.
-func (c *Client) MachineUnits(ctx context.Context, m registry.MachineID) (Units, error) {
+func (c *Client) MachineUnits(ctx context.Context, m apitypes.MachineID) (Units, error) {
 	return MachineUnitsCall.At(string(m)).Do(ctx, c, None{})
 }
 
@@ -261,7 +261,7 @@ func (c *Client) Simulate(ctx context.Context, s Scenario) (Prospect, error) {
 
 // Move asks that a unit move to a machine. The answer is the unit as it was
 // before, with the Revision of the wish: see Unit.Wish for what becomes of it.
-func (c *Client) Move(ctx context.Context, name unit.Name, m registry.MachineID) (Unit, error) {
+func (c *Client) Move(ctx context.Context, name unit.Name, m apitypes.MachineID) (Unit, error) {
 	return MoveCall.At(string(name)).Do(ctx, c, MoveRequest{Machine: string(m)})
 }
 
@@ -311,7 +311,7 @@ type sinceKey struct{}
 
 // WithSince returns a context in which an Apply is refused if one of its units has changed
 // after this revision of the registry; see Unit.Revision.
-func WithSince(ctx context.Context, since registry.Revision) context.Context {
+func WithSince(ctx context.Context, since apitypes.Revision) context.Context {
 	return context.WithValue(ctx, sinceKey{}, since)
 }
 

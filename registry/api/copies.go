@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -25,7 +25,7 @@ type Replication struct {
 	Standbys []Standby `json:"standbys"`
 	// Waits says why no machine may write to the volume; empty: the holder may.
 	Waits    string             `json:"waits,omitempty"`
-	MovingTo registry.MachineID `json:"movingTo,omitempty"`
+	MovingTo apitypes.MachineID `json:"movingTo,omitempty"`
 	Declined string             `json:"declined,omitempty"` // why the last move was not made
 	// OnGrant says that the holder is out of touch with the registry, and that its standbys keep its units running.
 	OnGrant bool `json:"onGrant,omitempty"`
@@ -59,7 +59,7 @@ type VolumeHandOver struct {
 
 // VolumeLag has the standbys that have a complete copy.
 type VolumeLag struct {
-	Standbys map[registry.MachineID]time.Duration `json:"standbyNanoseconds"`
+	Standbys map[apitypes.MachineID]time.Duration `json:"standbyNanoseconds"`
 }
 
 // CopyProblem is a replicated volume that needs attention. It ends with its cause.

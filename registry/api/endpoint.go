@@ -21,7 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -426,11 +426,11 @@ func (e endpoint) explain(err error) error {
 	case errors.As(err, &unverified):
 		out = &Problem{Status: http.StatusForbidden, Exit: ExitRefused,
 			Message: fmt.Sprintf("connect to %s: %v", e.name, unverified.Err)}
-		if errors.Is(err, pki.ErrReplaced) && IsTLSOverSSH(e.name) {
+		if errors.Is(err, apitypes.ErrReplaced) && IsTLSOverSSH(e.name) {
 			out.Message += "; get a new certificate: " + CertificateCommand(e.name)
-		} else if errors.Is(err, pki.ErrReplaced) {
+		} else if errors.Is(err, apitypes.ErrReplaced) {
 			out.Message += "; have a new certificate made on a control machine: clusterd operator NAME"
-		} else if errors.Is(err, pki.ErrForeign) {
+		} else if errors.Is(err, apitypes.ErrForeign) {
 			out.Message += "; use the CA of the cluster that is meant"
 		}
 	case errors.As(err, &alert), isRemoteAlert(err):

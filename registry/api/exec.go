@@ -12,7 +12,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -160,18 +160,18 @@ func (f frames) Write(p []byte) (n int, err error) {
 }
 
 // Exec runs a program in a unit. The machine may be empty if only one has the unit.
-func (c *Client) Exec(ctx context.Context, name unit.Name, m registry.MachineID, e Exec) (*Session, error) {
+func (c *Client) Exec(ctx context.Context, name unit.Name, m apitypes.MachineID, e Exec) (*Session, error) {
 	return c.OpenSession(ctx, ExecCall.At(string(name)).With("machine", optional(m)...), e)
 }
 
 // ExecOn runs a program on a machine itself, as root.
-func (c *Client) ExecOn(ctx context.Context, m registry.MachineID, e Exec) (*Session, error) {
+func (c *Client) ExecOn(ctx context.Context, m apitypes.MachineID, e Exec) (*Session, error) {
 	return c.OpenSession(ctx, ExecOnCall.At(string(m)), e)
 }
 
 // MayExecOn returns the error that ExecOn would give for lack of rights or of an answer. It runs
 // nothing: servers check the caller's role first, and then refuse a program without a name.
-func (c *Client) MayExecOn(ctx context.Context, m registry.MachineID) error {
+func (c *Client) MayExecOn(ctx context.Context, m apitypes.MachineID) error {
 	s, err := c.ExecOn(ctx, m, Exec{Argv: []string{""}})
 	switch {
 	case err == nil:
@@ -365,7 +365,7 @@ func (o Order) Check() error {
 // Order asks a unit's machine to carry out an order, and copies the output of systemctl
 // to w. It returns that command's exit code. The machine may be empty if only one has
 // the unit.
-func (c *Client) Order(ctx context.Context, name unit.Name, m registry.MachineID, o Order, w io.Writer) (int, error) {
+func (c *Client) Order(ctx context.Context, name unit.Name, m apitypes.MachineID, o Order, w io.Writer) (int, error) {
 	return o.call(LookCall, OrderCall).At(string(name)).With("machine", optional(m)...).Copy(ctx, c, o, w)
 }
 

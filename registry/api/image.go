@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -99,12 +99,12 @@ type ImagePush struct {
 	Build        string        `json:"build,omitempty"` // the hash of the context, Containerfile and arguments of a .build file
 	// Layers are its diffIDs, for a plan. Machine is the plan's, for the push.
 	Layers  []string           `json:"layers,omitempty"`
-	Machine registry.MachineID `json:"machine,omitempty"`
+	Machine apitypes.MachineID `json:"machine,omitempty"`
 }
 
 // ImagePushPlan says what a push must send.
 type ImagePushPlan struct {
-	Machine registry.MachineID `json:"machine"`
+	Machine apitypes.MachineID `json:"machine"`
 	Set     string             `json:"set,omitempty"`
 	Lacks   []string           `json:"lacks"`
 	Copies  int                `json:"copies"` // fewer than were asked for, if fewer machines can keep it
@@ -143,7 +143,7 @@ type ImageName struct {
 // ImageNeed asks whether a machine needs an image.
 type ImageNeed struct {
 	Image   string             `json:"image"`
-	Machine registry.MachineID `json:"machine"`
+	Machine apitypes.MachineID `json:"machine"`
 }
 
 // ImageSources says where a machine can get an image. All is empty if it doesn't need it.

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit/lib/silence"
 )
 
@@ -38,7 +38,7 @@ type JournalRequest struct {
 	Show []string `json:"show,omitempty"`
 	// After holds the cursor of the last entry that was read from each machine. Entries
 	// up to it are left out.
-	After map[registry.MachineID]string `json:"after,omitempty"`
+	After map[apitypes.MachineID]string `json:"after,omitempty"`
 	// Reverse puts the newest entry first. It only applies when a machine is asked for
 	// its own journal.
 	Reverse bool `json:"reverse,omitempty"`
@@ -48,7 +48,7 @@ type JournalRequest struct {
 type JournalEntry struct {
 	Time    time.Time
 	Cursor  string
-	Machine registry.MachineID
+	Machine apitypes.MachineID
 	JSON    []byte // the entry in journalctl's JSON form, one line
 	// Note is set if this is not an entry but a message for the reader, such as which
 	// machine doesn't answer.
@@ -69,7 +69,7 @@ func ParseJournalEntry(line []byte) (JournalEntry, error) {
 	if err := json.Unmarshal(line, &head); err != nil {
 		return JournalEntry{}, err
 	}
-	e := JournalEntry{Cursor: head.Cursor, Machine: registry.MachineID(head.Machine), JSON: line, Note: head.Note}
+	e := JournalEntry{Cursor: head.Cursor, Machine: apitypes.MachineID(head.Machine), JSON: line, Note: head.Note}
 	if head.Note != "" {
 		return e, nil
 	}

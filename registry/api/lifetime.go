@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 )
 
 // SetLifetime says when the cluster purges a set.
@@ -22,7 +22,7 @@ type SetPurge struct {
 	Begun    time.Time `json:"begun"`
 	Obstacle string    `json:"obstacle,omitempty"` // why it has not ended yet
 	// AbsentMachine is set if all that is left waits for machines to return. It is one of them.
-	AbsentMachine registry.MachineID `json:"absentMachine,omitempty"`
+	AbsentMachine apitypes.MachineID `json:"absentMachine,omitempty"`
 	// BackupFailed says that the Obstacle is a failed last backup. Only the set's units have been removed.
 	BackupFailed bool `json:"backupFailed,omitempty"`
 }

@@ -3,12 +3,12 @@ package api
 import (
 	"strings"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 )
 
 // NameOfMachine is what people call a machine: its host name, or else the beginning of its id.
 // Commands accept either.
-func NameOfMachine(id registry.MachineID, hostname string) string {
+func NameOfMachine(id apitypes.MachineID, hostname string) string {
 	if hostname == "" {
 		return id.Short()
 	}
@@ -16,11 +16,11 @@ func NameOfMachine(id registry.MachineID, hostname string) string {
 }
 
 // QualifiedName tells a machine from others with its host name, as in m3/c5178a3f. Commands accept it, too.
-func QualifiedName(id registry.MachineID, hostname string) string {
+func QualifiedName(id apitypes.MachineID, hostname string) string {
 	return hostname + "/" + strings.TrimSuffix(id.Short(), "...")
 }
 
-func called(id registry.MachineID, hostname string, isShared bool) string {
+func called(id apitypes.MachineID, hostname string, isShared bool) string {
 	if isShared {
 		return QualifiedName(id, hostname)
 	}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // RebootRequest asks that machines be rebooted one after the other, in this order.
 type RebootRequest struct {
-	Machines []registry.MachineID `json:"machines"`
+	Machines []apitypes.MachineID `json:"machines"`
 }
 
 // Reboot is a machine's pending reboot. It is removed when the machine is back and its
@@ -48,7 +48,7 @@ func (c *Client) CancelReboots(ctx context.Context) error {
 // Usage is what a machine's units use, and what it has. CPU times count from an arbitrary
 // moment, so two answers are needed to tell how much was used between them.
 type Usage struct {
-	Machine  registry.MachineID `json:"machine"`
+	Machine  apitypes.MachineID `json:"machine"`
 	Hostname string             `json:"hostname,omitempty"`
 	Error    string             `json:"error,omitempty"` // why the machine didn't answer; the rest is then not known
 

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -15,7 +15,7 @@ type NamesRequest struct {
 	Names  []string `json:"names,omitempty"`
 	Follow bool     `json:"follow,omitempty"`
 	// Machine asks for the names that units on this machine have, in place of Names.
-	Machine registry.MachineID `json:"machine,omitempty"`
+	Machine apitypes.MachineID `json:"machine,omitempty"`
 }
 
 // NamedUnits is what one name leads to; the name is unknown if Places is empty.
@@ -60,7 +60,7 @@ func NetworkName(network string) string { return NetworkPrefix + strings.ToLower
 // Place is a unit on one machine, as seen by clients that look it up by name.
 type Place struct {
 	Unit     unit.Name          `json:"unit"`
-	Machine  registry.MachineID `json:"machine,omitempty"`
+	Machine  apitypes.MachineID `json:"machine,omitempty"`
 	Hostname string             `json:"hostname,omitempty"`
 	Address  string             `json:"address,omitempty"`
 	Ports    []NamedPort        `json:"ports,omitempty"`

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 )
 
 // The exit codes an API error can carry: clusterctl's own, see its help.
@@ -58,11 +58,11 @@ func ExitCode(err error) int {
 		return ExitCanceled
 	case errors.Is(err, context.DeadlineExceeded):
 		return ExitTimeout
-	case errors.Is(err, registry.ErrNotFound):
+	case errors.Is(err, apitypes.ErrNotFound):
 		return ExitUnknown
-	case errors.Is(err, registry.ErrRefused):
+	case errors.Is(err, apitypes.ErrRefused):
 		return ExitRefused
-	case errors.Is(err, registry.ErrNoAnswer):
+	case errors.Is(err, apitypes.ErrNoAnswer):
 		return ExitNoAnswer
 	}
 	return ExitFailed
@@ -78,17 +78,17 @@ func ProblemOf(err error) *Problem {
 	}
 	out := &Problem{Status: http.StatusInternalServerError, Exit: ExitCode(err), Message: err.Error(), Err: err}
 	switch {
-	case errors.Is(err, registry.ErrNoAnswer), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+	case errors.Is(err, apitypes.ErrNoAnswer), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		out.Status, out.Exit = http.StatusServiceUnavailable, ExitNoAnswer
-	case errors.Is(err, registry.ErrInvalid):
+	case errors.Is(err, apitypes.ErrInvalid):
 		out.Status = http.StatusBadRequest
-	case errors.Is(err, registry.ErrFull):
+	case errors.Is(err, apitypes.ErrFull):
 		out.Status = http.StatusInsufficientStorage
-	case errors.Is(err, registry.ErrNotFound):
+	case errors.Is(err, apitypes.ErrNotFound):
 		out.Status = http.StatusNotFound
-	case errors.Is(err, registry.ErrRefused):
+	case errors.Is(err, apitypes.ErrRefused):
 		out.Status = http.StatusForbidden
-	case errors.Is(err, registry.ErrPrecondition):
+	case errors.Is(err, apitypes.ErrPrecondition):
 		out.Status = http.StatusConflict
 	}
 	return out

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -69,7 +69,7 @@ type Set struct {
 	Units      int `json:"units,omitempty"`
 	OldSecrets int `json:"oldSecrets,omitempty"` // units that lack the current revision of a secret
 	// Revision is that of the set's record in the registry; 0: it has no releases.
-	Revision registry.Revision `json:"revision,omitempty"`
+	Revision apitypes.Revision `json:"revision,omitempty"`
 	// HasDeployers says that a deployer may change the set, or has done so. ForDeployer says that the caller is one.
 	HasDeployers bool `json:"hasDeployers,omitempty"`
 	ForDeployer  bool `json:"forDeployer,omitempty"`
@@ -196,7 +196,7 @@ func (r Release) Waits() bool { return r.NotBegun && r.UnderWay() }
 // ReleaseFailure is the first failure of a release.
 type ReleaseFailure struct {
 	Unit        unit.Name          `json:"unit,omitempty"`
-	Machine     registry.MachineID `json:"machine,omitempty"`
+	Machine     apitypes.MachineID `json:"machine,omitempty"`
 	Hostname    string             `json:"hostname,omitempty"`
 	Cause       string             `json:"cause"`
 	Unplaceable bool               `json:"unplaceable,omitempty"` // no machine took the unit

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/secret"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -38,7 +38,7 @@ type Secrets struct {
 }
 
 // SecretMax is how many bytes a secret may have.
-const SecretMax = secret.SizeMax
+const SecretMax = apitypes.SecretBytesMax
 
 // SecretText is a new value for a secret.
 type SecretText struct {

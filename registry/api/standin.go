@@ -1,6 +1,8 @@
 package api
 
-import "github.com/clusterd/clusterd/registry"
+import (
+	"github.com/clusterd/clusterd/registry/api/apitypes"
+)
 
 // StandIn is the temporary copy that serves while a unit which starts first is restarted.
 type StandIn struct {
@@ -9,7 +11,7 @@ type StandIn struct {
 	Loaded     bool   `json:"loaded,omitempty"`     // its machine has its file
 	Reason     string `json:"reason,omitempty"`     // why it fails
 	// ReasonKind and ReasonSubject are as in UnitState.
-	ReasonKind    registry.ReasonKind `json:"reasonKind,omitempty"`
+	ReasonKind    apitypes.ReasonKind `json:"reasonKind,omitempty"`
 	ReasonSubject string              `json:"reasonSubject,omitempty"`
 }
 
@@ -27,6 +29,6 @@ func (s *UnitState) AwaitsStandIn() bool {
 }
 
 // Cause returns Reason with its kind.
-func (s StandIn) Cause() registry.Reason {
-	return registry.Reason{Kind: s.ReasonKind, Subject: s.ReasonSubject, Text: s.Reason}
+func (s StandIn) Cause() apitypes.Reason {
+	return apitypes.Reason{Kind: s.ReasonKind, Subject: s.ReasonSubject, Text: s.Reason}
 }

@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -41,7 +41,7 @@ type Unit struct {
 	// OldImages are its images whose latest push it doesn't have.
 	OldImages []string `json:"oldImages,omitempty"`
 	// Revision is that of the unit's record in the registry; 0: there is none.
-	Revision registry.Revision `json:"revision,omitempty"`
+	Revision apitypes.Revision `json:"revision,omitempty"`
 	// Stale is how old the answer is when the registry itself gave none.
 	Stale time.Duration `json:"staleNanoseconds,omitempty"`
 	// BackedUp says that its file has Backup=.
@@ -76,7 +76,7 @@ func (s UnitState) IsLost() bool { return s.MachineIs == StateDead && !s.OnGrant
 
 // UnitState is a unit on one machine: what it is to be there, and what is seen.
 type UnitState struct {
-	Machine    registry.MachineID `json:"machine"`
+	Machine    apitypes.MachineID `json:"machine"`
 	Hostname   string             `json:"hostname,omitempty"`
 	Address    string             `json:"address,omitempty"`
 	MachineIs  string             `json:"machineIs,omitempty"`  // as Machine.State
@@ -100,7 +100,7 @@ type UnitState struct {
 	SharesHostname bool `json:"sharesHostname,omitempty"`
 	// ReasonKind says what Reason means: failure, overtaken, pull, dependency, restore, run or wait.
 	// ReasonSubject is the image of a pull, the dependency, or the job whose run is waited for.
-	ReasonKind    registry.ReasonKind `json:"reasonKind,omitempty"`
+	ReasonKind    apitypes.ReasonKind `json:"reasonKind,omitempty"`
 	ReasonSubject string              `json:"reasonSubject,omitempty"`
 	// WaitingSince is since when a start is under way: by Reason, or because a service is still activating.
 	WaitingSince time.Time `json:"waitingSince,omitzero"`
@@ -170,7 +170,7 @@ type UnitState struct {
 
 // MachineRefusal is a machine's refusal of a unit that was assigned to it.
 type MachineRefusal struct {
-	Machine registry.MachineID `json:"machine"`
+	Machine apitypes.MachineID `json:"machine"`
 	Address string             `json:"address,omitempty"`
 	Reason  string             `json:"reason"` // as UnitState.Reason
 
@@ -197,14 +197,14 @@ type Pending struct {
 type Refusal struct {
 	Rule     string               `json:"rule"`
 	Detail   string               `json:"detail"`
-	Machines []registry.MachineID `json:"machines"`         // at most 20
+	Machines []apitypes.MachineID `json:"machines"`         // at most 20
 	Others   int                  `json:"others,omitempty"` // how many more there are
 	Names    []string             `json:"names,omitempty"`  // of Machines, as messages have them
 }
 
 // Machine is one machine of the cluster.
 type Machine struct {
-	ID       registry.MachineID `json:"id"`
+	ID       apitypes.MachineID `json:"id"`
 	Hostname string             `json:"hostname"`
 	Address  string             `json:"address"`
 	API      string             `json:"api,omitempty"`
@@ -301,7 +301,7 @@ type Apply struct {
 	// AssumeSecrets are secrets that a dry run takes to be set in the units' set. Other calls ignore them.
 	AssumeSecrets []string `json:"assumeSecrets,omitempty"`
 
-	Since registry.Revision `json:"-"` // like WithSince, which takes precedence; 0: no condition
+	Since apitypes.Revision `json:"-"` // like WithSince, which takes precedence; 0: no condition
 	// OnTrial is set only by the server: the new revisions of secrets that are taken back if one of
 	// these units fails.
 	OnTrial map[string]uint64 `json:"-"`
@@ -351,7 +351,7 @@ type Change struct {
 // the generation that a client waits for.
 type Applied struct {
 	Units    []Unit            `json:"units"`
-	Revision registry.Revision `json:"revision"`
+	Revision apitypes.Revision `json:"revision"`
 	Notes    []string          `json:"notes,omitempty"` // things worth knowing, e.g. an inert [Install]
 	// Tightens says that some route now refuses callers, or waits for a standby, where it did not.
 	Tightens bool `json:"tightens,omitempty"`
@@ -364,7 +364,7 @@ type VerifyRequest struct {
 	// Machine is the machine to ask, as an operator may write it; empty means one
 	// that the unit may be placed on. It is not needed when a machine is asked
 	// directly.
-	Machine registry.MachineID `json:"machine,omitempty"`
+	Machine apitypes.MachineID `json:"machine,omitempty"`
 	// AllowUnknown turns sections and keys that systemd doesn't know into warnings.
 	AllowUnknown bool `json:"allowUnknown,omitempty"`
 	// Alone ignores the machine's own units, which is faster: it is not checked
@@ -426,7 +426,7 @@ type JournalOptions struct {
 type Version struct {
 	Version string             `json:"version"`
 	Cluster string             `json:"cluster"`
-	Machine registry.MachineID `json:"machine"`
+	Machine apitypes.MachineID `json:"machine"`
 	Control bool               `json:"control"`
 }
 
@@ -451,7 +451,7 @@ const (
 // unit is there. If the unit won't be moved, it is kept with Declined until the
 // unit's next change.
 type Wish struct {
-	Machine  registry.MachineID `json:"machine"`
+	Machine  apitypes.MachineID `json:"machine"`
 	Hostname string             `json:"hostname,omitempty"`
 	Who      string             `json:"who,omitempty"`
 	Declined []string           `json:"declined,omitempty"` // what keeps the unit off that machine
@@ -463,7 +463,7 @@ type MoveRequest struct {
 }
 
 // On is the unit's state on a machine; nil if it is neither assigned nor seen there.
-func (u *Unit) On(m registry.MachineID) *UnitState {
+func (u *Unit) On(m apitypes.MachineID) *UnitState {
 	for i := range u.States {
 		if u.States[i].Machine == m {
 			return &u.States[i]
@@ -482,13 +482,13 @@ const (
 
 // AwaitsRestore says that the unit doesn't run, and lacks its data. Its machine confirms no stop meanwhile.
 func (s UnitState) AwaitsRestore() bool {
-	return s.ReasonKind == registry.KindRestore && (s.Active == "" || s.Active == "inactive")
+	return s.ReasonKind == apitypes.KindRestore && (s.Active == "" || s.Active == "inactive")
 }
 
 // Cause returns Reason with its kind. One without a kind is a failure.
-func (s UnitState) Cause() registry.Reason {
+func (s UnitState) Cause() apitypes.Reason {
 	if s.ReasonKind == "" {
-		return registry.FailureReason(s.Reason)
+		return apitypes.FailureReason(s.Reason)
 	}
-	return registry.Reason{Kind: s.ReasonKind, Subject: s.ReasonSubject, Text: s.Reason}
+	return apitypes.Reason{Kind: s.ReasonKind, Subject: s.ReasonSubject, Text: s.Reason}
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -80,7 +80,7 @@ type Ailment struct {
 
 // MachineName is a machine's id, and what people call it.
 type MachineName struct {
-	Machine  registry.MachineID `json:"machine"`
+	Machine  apitypes.MachineID `json:"machine"`
 	Hostname string             `json:"hostname,omitempty"`
 }
 

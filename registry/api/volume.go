@@ -9,14 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // Volume is a named volume on a machine.
 type Volume struct {
 	Name      string             `json:"name"`
-	Machine   registry.MachineID `json:"machine"`
+	Machine   apitypes.MachineID `json:"machine"`
 	Hostname  string             `json:"hostname,omitempty"`
 	MachineIs string             `json:"machineIs"`
 	Bytes     uint64             `json:"bytes"` // at the last measurement; 0: not measured yet
@@ -74,7 +74,7 @@ type VolumePlan struct {
 // ForeseenMove is a move of volumes as a Control's ForeseeMove takes it.
 type ForeseenMove struct {
 	VolumePlan
-	To registry.MachineID
+	To apitypes.MachineID
 }
 
 // VolumeSurvey is what a copy of a volume needs.
@@ -122,7 +122,7 @@ type VolumeFile struct {
 
 // VolumeTake tells a machine to fetch a volume from another machine, which has offered it.
 type VolumeTake struct {
-	From    registry.MachineID `json:"from"`
+	From    apitypes.MachineID `json:"from"`
 	Address string             `json:"address"` // of its API
 	Units   []string           `json:"units"`   // that had it there
 
@@ -133,7 +133,7 @@ type VolumeTake struct {
 
 // VolumeOffer lets a machine read a volume.
 type VolumeOffer struct {
-	To registry.MachineID `json:"to"`
+	To apitypes.MachineID `json:"to"`
 }
 
 // VolumeRead asks for a volume, except for the parts that the reader already has.
@@ -154,12 +154,12 @@ func (c *Client) Volumes(ctx context.Context) (Volumes, error) {
 }
 
 // RemoveVolume deletes a machine's volume, which is refused while a unit there has it.
-func (c *Client) RemoveVolume(ctx context.Context, name string, m registry.MachineID) error {
+func (c *Client) RemoveVolume(ctx context.Context, name string, m apitypes.MachineID) error {
 	return RemoveVolumeCall.At(name).With("machine", string(m)).Send(ctx, c, None{})
 }
 
 // RemoveVolumes is RemoveVolume for all volumes that are replicated together.
-func (c *Client) RemoveVolumes(ctx context.Context, names []string, m registry.MachineID) error {
+func (c *Client) RemoveVolumes(ctx context.Context, names []string, m apitypes.MachineID) error {
 	return RemoveVolumeCall.At(names[0]).With("machine", string(m)).With("with", names[1:]...).Send(ctx, c, None{})
 }
 

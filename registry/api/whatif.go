@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -18,13 +18,13 @@ type Scenario struct {
 	// Remove are units that would no longer run.
 	Remove []unit.Name `json:"remove,omitempty"`
 	// Lose are machines that are lost.
-	Lose []registry.MachineID `json:"lose,omitempty"`
+	Lose []apitypes.MachineID `json:"lose,omitempty"`
 	// RemoveMachines are machines that are removed, with their volumes. What Client.RemoveMachine
 	// would refuse is an error; Force is as there.
-	RemoveMachines []registry.MachineID `json:"removeMachines,omitempty"`
+	RemoveMachines []apitypes.MachineID `json:"removeMachines,omitempty"`
 	Force          bool                 `json:"force,omitempty"`
 	// Settings are changes of machines' settings.
-	Settings map[registry.MachineID]SettingsChange `json:"settings,omitempty"`
+	Settings map[apitypes.MachineID]SettingsChange `json:"settings,omitempty"`
 	// Rebalance asks for the moves that even out the machines' numbers of units. It can't be
 	// combined with other changes.
 	Rebalance bool `json:"rebalance,omitempty"`
@@ -43,7 +43,7 @@ type Prospect struct {
 	// Pending are the affected units that would not be where they should be, sorted by unit.
 	Pending []WouldDefer `json:"pending,omitempty"`
 	// Removed are the machines of Scenario.RemoveMachines.
-	Removed []registry.MachineID `json:"removed,omitempty"`
+	Removed []apitypes.MachineID `json:"removed,omitempty"`
 	// Lost is the data that units would miss without these machines.
 	Lost []DataProblem `json:"lost,omitempty"`
 	// Lags are what the standby copies of Moves would lack. clusterctl fills them in from VolumeLagCall.
@@ -60,8 +60,8 @@ type Prospect struct {
 // machine, To if it would be on none.
 type Move struct {
 	Unit   unit.Name            `json:"unit"`
-	From   []registry.MachineID `json:"from,omitempty"`
-	To     []registry.MachineID `json:"to,omitempty"`
+	From   []apitypes.MachineID `json:"from,omitempty"`
+	To     []apitypes.MachineID `json:"to,omitempty"`
 	Reason string               `json:"reason,omitempty"`
 	// DataLeft are the unit's directories that stay behind.
 	DataLeft []Directory `json:"dataLeft,omitempty"`
@@ -85,21 +85,21 @@ type WouldDefer struct {
 	// KeepsLast says that the unit would stay because it is the last instance of its template that serves.
 	KeepsLast bool `json:"keepsLast,omitempty"`
 	// On is where it would be, though it should not; empty: nowhere.
-	On []registry.MachineID `json:"on,omitempty"`
+	On []apitypes.MachineID `json:"on,omitempty"`
 }
 
 // Foreseen is a Scenario as a Control's Foresee takes it: machines and units as
 // they would be.
 type Foreseen struct {
-	Lose     []registry.MachineID
+	Lose     []apitypes.MachineID
 	Machines []ForeseenMachine
 	Add      []ForeseenUnit
 	Remove   []unit.Name
 	// RemoveMachines and Rebalance are as in the Scenario.
-	RemoveMachines []registry.MachineID
+	RemoveMachines []apitypes.MachineID
 	Rebalance      bool
 	// Found is what machines have answered about the paths and devices that only Add names.
-	Found map[string]map[registry.MachineID]registry.Finding
+	Found map[string]map[apitypes.MachineID]apitypes.Finding
 }
 
 // ForeseenUnit is a unit that would run with this file.
@@ -114,7 +114,7 @@ type ForeseenUnit struct {
 
 // ForeseenMachine is a machine with the settings it would have.
 type ForeseenMachine struct {
-	Machine       registry.MachineID
+	Machine       apitypes.MachineID
 	Cordon, Drain bool
 	Metadata      map[string]string // in force
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 )
 
 // Credentials are a certificate, its key and the authority it trusts. They may
@@ -83,7 +85,7 @@ func (c *Credentials) Certificate() *x509.Certificate { return c.current.Load().
 func (c *Credentials) Authority() *x509.Certificate { return c.current.Load().authority }
 
 // ErrForeign says that a certificate isn't of this cluster.
-var ErrForeign = errors.New("the certificate doesn't belong to this cluster")
+var ErrForeign = apitypes.ErrForeign
 
 // Verify returns whom a peer's certificate is about, if the authority issued it
 // for this cluster and it is valid now. Else the error says what is wrong, and

@@ -5,34 +5,31 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
+
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 )
 
 // Role is what a certificate lets its owner do.
-type Role string
+type Role = apitypes.Role
 
+// The roles; [apitypes.Role] describes each.
 const (
-	Machine Role = "machine" // a machine, for itself
-	Control Role = "control" // a machine that holds the authorities' keys
-	Peer    Role = "peer"    // an etcd member, to other members; of the peer authority only
-
-	Viewer   Role = "viewer"   // a person who may read everything but secrets
-	Operator Role = "operator" // a person who may also run units, and manage machines as far as that requires
-	Admin    Role = "admin"    // a person who may do anything
-
-	Deployer Role = "deployer" // a person or a CI job who may run confined units in some sets, and sees no others
+	Machine  = apitypes.Machine
+	Control  = apitypes.Control
+	Peer     = apitypes.Peer
+	Viewer   = apitypes.Viewer
+	Operator = apitypes.Operator
+	Admin    = apitypes.Admin
+	Deployer = apitypes.Deployer
 )
 
 // People are the roles of people, the least first: each may do what the one before may.
 // Deployer is outside this order.
-func People() []Role { return []Role{Viewer, Operator, Admin} }
+func People() []Role { return apitypes.People() }
 
-// IsPerson says whether r is the role of a person, whose rights can be revoked.
-func (r Role) IsPerson() bool { return r == Deployer || slices.Contains(People(), r) }
-
-// known says whether certificates are made for r.
-func (r Role) known() bool {
+// isIssued says whether certificates are made for r.
+func isIssued(r Role) bool {
 	return r == Machine || r == Control || r == Peer || r.IsPerson()
 }
 
@@ -71,7 +68,7 @@ func (id Identity) Check() error {
 	switch {
 	case id.Cluster == "" || strings.Trim(id.Cluster, nameCharacters) != "":
 		return fmt.Errorf("cluster id %q: want letters, digits, '.', '_' and '-'", id.Cluster)
-	case !id.Role.known():
+	case !isIssued(id.Role):
 		return fmt.Errorf("role %q: there is no such role", id.Role)
 	case id.Worker && id.Role != Machine:
 		return fmt.Errorf("role %q: a worker can't have it", id.Role)

@@ -3,12 +3,13 @@ package pki
 import (
 	"crypto/x509"
 	"encoding/hex"
-	"fmt"
+
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 )
 
 // ErrReplaced is an [ErrForeign] whose certificate names this very cluster: one of the two sides has
 // missed a rotation of the keys. Anybody can write that name, so the error only chooses the advice.
-var ErrReplaced = fmt.Errorf("%w's present keys: they were replaced, or restored from an earlier backup", ErrForeign)
+var ErrReplaced = apitypes.ErrReplaced
 
 // NamesCluster reports whether a certificate claims to be of a cluster. It does not verify it.
 func NamesCluster(cert *x509.Certificate, cluster string) bool {

@@ -7,13 +7,14 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/clusterd/clusterd/registry/api/apitypes"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container/envfile"
 )
 
 // SizeMax is how many bytes a secret may have.
-const SizeMax = 512 << 10
+const SizeMax = apitypes.SecretBytesMax
 
 // KeySize is how many bytes a key has.
 const KeySize = 32

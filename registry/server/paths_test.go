@@ -23,7 +23,7 @@ func TestSimulationAsksMachinesForNewPaths(t *testing.T) {
 		return api.Prospect{}, nil
 	}
 	r.server.Find = func([]string) map[string]registry.Finding {
-		return map[string]registry.Finding{"/srv/here": registry.Finding_FINDING_PRESENT}
+		return map[string]registry.Finding{"/srv/here": registry.FindingPresent}
 	}
 	r.reconfigure()
 	r.put(registry.ProbeKey("/srv/known"), &registry.Probe{})

@@ -73,14 +73,14 @@ func (f *Finder) Find(subjects []string) map[string]registry.Finding {
 			} else if executable.IsName(subject) {
 				return f.inSearchPath(subject)
 			} else if slices.Contains(devices(), subject) {
-				return registry.Finding_FINDING_PRESENT
+				return registry.FindingPresent
 			}
-			return registry.Finding_FINDING_ABSENT
+			return registry.FindingAbsent
 		})
 	}
 	found := map[string]registry.Finding{}
 	for i, s := range searches {
-		if finding := s.await(); finding != registry.Finding_FINDING_ABSENT {
+		if finding := s.await(); finding != registry.FindingAbsent {
 			found[subjects[i]] = finding
 		}
 	}
@@ -90,19 +90,19 @@ func (f *Finder) Find(subjects []string) map[string]registry.Finding {
 // inSearchPath looks for a program where systemd would.
 func (f *Finder) inSearchPath(name string) registry.Finding {
 	for _, dir := range executable.SearchPath() {
-		if finding := f.atPath(filepath.Join(dir, name), false); finding != registry.Finding_FINDING_ABSENT {
+		if finding := f.atPath(filepath.Join(dir, name), false); finding != registry.FindingAbsent {
 			return finding
 		}
 	}
-	return registry.Finding_FINDING_ABSENT
+	return registry.FindingAbsent
 }
 
 // IsEmpty says whether a path for data is missing, or an empty directory. isKnown is false if the file
 // system hangs.
 func (f *Finder) IsEmpty(path string) (is, isKnown bool) {
 	finding := f.begin(path, func() registry.Finding { return f.atPath(f.Outside(path), true) }).await()
-	is = finding == registry.Finding_FINDING_ABSENT || finding == registry.Finding_FINDING_EMPTY
-	return is, finding != registry.Finding_FINDING_UNKNOWN
+	is = finding == registry.FindingAbsent || finding == registry.FindingEmpty
+	return is, finding != registry.FindingUnknown
 }
 
 func (s *search) await() registry.Finding {
@@ -114,7 +114,7 @@ func (s *search) await() registry.Finding {
 	case <-s.done: // also if the deadline has passed as well
 		return s.finding
 	default:
-		return registry.Finding_FINDING_UNKNOWN
+		return registry.FindingUnknown
 	}
 }
 
@@ -153,26 +153,26 @@ func atPath(path string, data bool) registry.Finding {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
-		return registry.Finding_FINDING_ABSENT
+		return registry.FindingAbsent
 	case err != nil:
-		return registry.Finding_FINDING_UNKNOWN
+		return registry.FindingUnknown
 	case !data || !info.IsDir():
-		return registry.Finding_FINDING_PRESENT
+		return registry.FindingPresent
 	}
 	dir, err := os.Open(path)
 	if errors.Is(err, fs.ErrPermission) { // a file server that distrusts root; the unit's user may fare better
-		return registry.Finding_FINDING_PRESENT
+		return registry.FindingPresent
 	} else if err != nil {
-		return registry.Finding_FINDING_UNKNOWN
+		return registry.FindingUnknown
 	}
 	defer dir.Close()
 	switch names, err := dir.Readdirnames(2); {
 	case err == io.EOF, err == nil && slices.Equal(names, []string{"lost+found"}):
-		return registry.Finding_FINDING_EMPTY
+		return registry.FindingEmpty
 	case err != nil:
-		return registry.Finding_FINDING_UNKNOWN
+		return registry.FindingUnknown
 	}
-	return registry.Finding_FINDING_PRESENT
+	return registry.FindingPresent
 }
 
 // cdiDevices returns the names of the devices in the machine's valid specs.

@@ -24,7 +24,7 @@ var networkTypes = []string{
 // false if the file system hangs.
 func (f *Finder) IsOnNetwork(path string) (is, isKnown bool) {
 	finding := f.begin("type of "+path, func() registry.Finding { return networkAt(f.Outside(path)) }).await()
-	return finding == registry.Finding_FINDING_PRESENT, finding != registry.Finding_FINDING_UNKNOWN
+	return finding == registry.FindingPresent, finding != registry.FindingUnknown
 }
 
 func networkAt(path string) registry.Finding {
@@ -38,20 +38,20 @@ func networkAt(path string) registry.Finding {
 		return networkAt(filepath.Dir(path))
 	}
 	if err != nil {
-		return registry.Finding_FINDING_UNKNOWN
+		return registry.FindingUnknown
 	}
 	device := uint64(st.Dev)
 	if unix.Major(device) != 0 { // it is on a disk, which spares reading all mounts
-		return registry.Finding_FINDING_ABSENT
+		return registry.FindingAbsent
 	}
 	mounts, err := mounttable.Read()
 	if err != nil {
-		return registry.Finding_FINDING_UNKNOWN
+		return registry.FindingUnknown
 	}
 	number := fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device))
 	isShared := func(m mounttable.Mount) bool { return m.Device == number && slices.Contains(networkTypes, m.Type) }
 	if slices.ContainsFunc(mounts, isShared) {
-		return registry.Finding_FINDING_PRESENT
+		return registry.FindingPresent
 	}
-	return registry.Finding_FINDING_ABSENT
+	return registry.FindingAbsent
 }

@@ -101,7 +101,9 @@ func (h *Hook) answer(ctx context.Context, view registry.View) (asked bool) {
 	if len(subjects) == 0 || h.env.Epoch() == 0 {
 		return len(subjects) > 0
 	}
-	findings.Subjects = h.finder.Find(subjects)
+	for subject, finding := range h.finder.Find(subjects) {
+		findings.Set(subject, finding)
+	}
 	value := registry.Encode(findings)
 	if bytes.Equal(value, h.written) {
 		return true

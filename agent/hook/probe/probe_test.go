@@ -110,7 +110,7 @@ func TestAnswersProbes(t *testing.T) {
 		if first := after("map[]", ask("/dev/x")); after("map[]") != first {
 			t.Error("the same findings were written again")
 		}
-		plugged.Store(int32(registry.Finding_FINDING_PRESENT))
+		plugged.Store(int32(registry.FindingPresent))
 		const both = "map[/dev/x:FINDING_PRESENT /nfs:FINDING_UNKNOWN]"
 		if after(both, ask("/nfs")); hanging.Load() != 1 {
 			t.Errorf("%d calls hang, want 1", hanging.Load())

@@ -93,9 +93,9 @@ func (h Handlers) find(ctx context.Context, p *status.Snapshot, subjects []strin
 		on, isPresent := map[registry.MachineID]registry.Finding{}, false
 		for i, m := range machines {
 			if finding, has := answers[i].Findings[subject]; has {
-				on[m.ID], isPresent = finding, isPresent || finding == registry.Finding_FINDING_PRESENT
+				on[m.ID], isPresent = finding, isPresent || finding == registry.FindingPresent
 			} else if !p.Machine(m.ID).Reachable() {
-				on[m.ID] = registry.Finding_FINDING_UNKNOWN
+				on[m.ID] = registry.FindingUnknown
 			}
 		}
 		// A machine that has not answered may have it, so the subject then stays open.
