@@ -119,7 +119,7 @@ func serviceDropIn(name unit.Name, f *unit.File, isNsrun func(program string) bo
 	if isDirect && f.ContainerType(args) != "oneshot" { // systemd doesn't restart one
 		limits = leftToSystemd(f, args)
 	}
-	delegation := f.Delegation(isNsrun)
+	delegation := unit.RunsOf(f).Delegation(isNsrun)
 	if len(limits) == 0 {
 		limits = delegatedLines(delegation)
 	}

@@ -45,12 +45,12 @@ func (f *File) Backend(n Name, o *Options, facts BackendFacts) (Backend, error) 
 
 // BackendAt is [File.Backend] for the routes with this port=; zero stands for those without one.
 func (f *File) BackendAt(n Name, o *Options, option uint16, facts BackendFacts) (Backend, error) {
-	l := f.listener(n, o)
+	l := listenerOf(f, n, o)
 	refuse := func(key, what, fix string) (Backend, error) {
-		if f.composeValue("Service") != "" {
+		if composeValue(f, "Service") != "" {
 			what, fix = terms.Reword(what), terms.Reword(fix)
 		}
-		return Backend{}, &SyntaxError{f.name, cmp.Or(f.optionLine(key), f.optionLine("Route")), what, fix}
+		return Backend{}, &SyntaxError{f.name, cmp.Or(optionLine(f, key), optionLine(f, "Route")), what, fix}
 	}
 	if what, fix := l.foreignNetwork(); what != "" {
 		return refuse("Route", what, fix)
@@ -97,7 +97,7 @@ type Listening struct {
 
 // Listening describes a service. f is the file as systemd gets it, and o are its options.
 func (f *File) Listening(n Name, o *Options) Listening {
-	l := f.listener(n, o)
+	l := listenerOf(f, n, o)
 	only, _, _ := l.onlyPort(nil) // zero if there is none
 	return Listening{
 		DefaultPort: cmp.Or(o.Routing().Port, only), OnMachine: l.onMachine, Networks: l.networks,
@@ -141,10 +141,10 @@ type listener struct {
 	defaultPort   string // see composeValue
 }
 
-func (f *File) listener(n Name, o *Options) listener {
+func listenerOf(f *File, n Name, o *Options) listener {
 	for _, v := range f.Values("Service", "ExecStart") {
 		if program, args := startsContainer(v.Text); program != "" {
-			l := listener{container: true, defaultPort: f.composeValue("DefaultPort")}
+			l := listener{container: true, defaultPort: composeValue(f, "DefaultPort")}
 			rest := flagsOf(args, func(flag *docker.Flag, g docker.Given) {
 				if flag != nil {
 					l.addFlag(n, flag.Name, g.Value)

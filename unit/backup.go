@@ -118,7 +118,7 @@ func (r *optionReader) backupLine() int {
 func (r *optionReader) checkBackup() {
 	asked := r.backupLine() != 0
 	for _, key := range []string{"BackupSecret", "BackupKeep"} {
-		if _, set := r.features[key]; set && r.file.optionLine("Backup") == 0 {
+		if _, set := r.features[key]; set && optionLine(r.file, "Backup") == 0 {
 			v, _ := r.file.Last(clusterSection, key)
 			r.fail(max(v.Line, 1), key+"= has no effect without Backup=", "add Backup=daily, or take it out")
 		}
@@ -128,14 +128,14 @@ func (r *optionReader) checkBackup() {
 	}
 }
 
-func (f *File) mentionsBackup() bool {
+func mentionsBackup(f *File) bool {
 	v, said := f.Last(clusterSection, "Backup")
 	return said && v.Text != "" && v.Text != NoBackup
 }
 
 // backupSecrets is the secret for Backup=, if any. It is optional: the unit runs without backups.
-func (f *File) backupSecrets(n Name) []Secret {
-	if !f.mentionsBackup() {
+func backupSecrets(f *File, n Name) []Secret {
+	if !mentionsBackup(f) {
 		return nil
 	}
 	o, _ := f.Options(n) // a unit with wrong options doesn't run
@@ -148,7 +148,7 @@ func (f *File) backupSecrets(n Name) []Secret {
 
 // OnlyForBackup returns the secret that Backup= uses and the unit itself does not; empty: there is none.
 func (f *File) OnlyForBackup(n Name) string {
-	for _, s := range f.backupSecrets(n) {
+	for _, s := range backupSecrets(f, n) {
 		if !slices.ContainsFunc(f.Secrets(n), func(own Secret) bool { return own.Name == s.Name && !own.ForBackup }) {
 			return s.Name
 		}
@@ -159,5 +159,5 @@ func (f *File) OnlyForBackup(n Name) string {
 // SameOwnSecrets says that a unit has Backup=, and that two sets of revisions agree in the secrets
 // that the unit itself gets.
 func SameOwnSecrets[R comparable](f *File, n Name, a, b map[string]R) bool {
-	return f.mentionsBackup() && !slices.ContainsFunc(f.Secrets(n), func(s Secret) bool { return !s.ForBackup && a[s.Name] != b[s.Name] })
+	return mentionsBackup(f) && !slices.ContainsFunc(f.Secrets(n), func(s Secret) bool { return !s.ForBackup && a[s.Name] != b[s.Name] })
 }

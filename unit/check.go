@@ -231,7 +231,7 @@ func (c *checker) unknownKey(a assignment, elsewhere []string) {
 		c.unknown(a.Line, fmt.Sprintf("%s= belongs in [%s], which a .%s doesn't have", a.key, strings.Join(elsewhere, "], ["), c.name.Type()), "take it out")
 		return
 	}
-	if advice := suggest.ForeignKey(a.key); advice != "" && !c.file.fromQuadlet() {
+	if advice := suggest.ForeignKey(a.key); advice != "" && !fromQuadlet(c.file) {
 		c.unknown(a.Line, what, advice)
 		return
 	}
@@ -253,7 +253,7 @@ func (c *checker) unknownKey(a assignment, elsewhere []string) {
 		}
 		return
 	}
-	if c.file.fromQuadlet() { // such a file runs as it is with podman, and the key is no known mistake
+	if fromQuadlet(c.file) { // such a file runs as it is with podman, and the key is no known mistake
 		fix := cmp.Or(suggest.ForeignKey(a.key), "take it out, or begin its name with X-")
 		c.warn(a.Line, what+", and systemd ignores it", fix)
 		return
@@ -268,7 +268,7 @@ func (c *checker) cluster() {
 		c.problems = append(c.problems, Problem{SyntaxError: *e})
 	}
 	c.problems = append(c.problems, o.warnings...)
-	if !c.file.isQuadlet() { // its ports, networks and volumes become known when it is rendered
+	if !isQuadlet(c.file) { // its ports, networks and volumes become known when it is rendered
 		c.externalVolumes(&o)
 		for _, e := range c.file.CheckRouting(c.name, &o, BackendFacts{}) {
 			c.problems = append(c.problems, Problem{SyntaxError: e})

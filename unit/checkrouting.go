@@ -37,7 +37,7 @@ type routingChecker struct {
 	errs    []SyntaxError
 }
 
-func (c *routingChecker) fail(key, what, fix string) { c.failAt(c.file.optionLine(key), what, fix) }
+func (c *routingChecker) fail(key, what, fix string) { c.failAt(optionLine(c.file, key), what, fix) }
 
 func (c *routingChecker) failAt(line int, what, fix string) {
 	c.errs = append(c.errs, SyntaxError{c.file.name, line, what, fix})
@@ -45,7 +45,7 @@ func (c *routingChecker) failAt(line int, what, fix string) {
 
 // mayUse refuses a key in a unit that has no program which keeps running.
 func (c *routingChecker) mayUse(key string) bool {
-	switch kind := c.file.kindWithoutProgram(c.name); {
+	switch kind := kindWithoutProgram(c.file, c.name); {
 	case kind != "":
 		c.fail(key, key+"= is for services, containers and pods, and this is "+kind, "move it to the service")
 	case c.file.IsJob():
@@ -57,7 +57,7 @@ func (c *routingChecker) mayUse(key string) bool {
 }
 
 // kindWithoutProgram names the kind of a unit that is not a service, a container or a pod.
-func (f *File) kindWithoutProgram(n Name) string {
+func kindWithoutProgram(f *File, n Name) string {
 	if n.Type() != "service" {
 		return "a ." + n.Type() + " unit"
 	}
@@ -72,7 +72,7 @@ func (f *File) kindWithoutProgram(n Name) string {
 func (c *routingChecker) routes(facts BackendFacts) {
 	if len(c.options.Routing().Routes) == 0 {
 		for _, key := range []string{"RoutePort", "RouteCertificate"} {
-			if c.file.optionLine(key) != 0 {
+			if optionLine(c.file, key) != 0 {
 				c.fail(key, key+"= has no effect without Route=", "add a host name, as in Route=shop.example.org, or take it out")
 			}
 		}
@@ -88,8 +88,8 @@ func (c *routingChecker) routes(facts BackendFacts) {
 	c.certificate()
 	c.keysOfSites()
 	byInstance := func(v Value) bool { return c.name.IsTemplate() && variesByInstance(v.Text) }
-	portByInstance := c.name.IsTemplate() && slices.ContainsFunc(slices.Collect(maps.Values(c.file.writtenRoutePorts())), variesByInstance)
-	if portByInstance || slices.ContainsFunc(c.file.optionValues("RoutePort"), byInstance) {
+	portByInstance := c.name.IsTemplate() && slices.ContainsFunc(slices.Collect(maps.Values(writtenRoutePorts(c.file))), variesByInstance)
+	if portByInstance || slices.ContainsFunc(optionValues(c.file, "RoutePort"), byInstance) {
 		return // each instance is checked
 	}
 	for _, port := range c.options.Routing().Ports() {
@@ -106,11 +106,11 @@ func (c *routingChecker) keysOfSites() {
 	if routing := c.options.Routing(); len(routing.TCPPorts()) < len(routing.Routes) {
 		return
 	}
-	if c.file.optionLine("RoutePort") != 0 {
+	if optionLine(c.file, "RoutePort") != 0 {
 		c.fail("RoutePort", "RoutePort= has no effect on TCP routes",
 			"name the program's port in the route, as in Route=tcp://:2222 port=22")
 	}
-	if c.file.optionLine("RouteCertificate") != 0 {
+	if optionLine(c.file, "RouteCertificate") != 0 {
 		c.fail("RouteCertificate", "RouteCertificate= has no effect on TCP routes, which pass TLS on unread",
 			"take it out, and give the certificate to the program")
 	}
@@ -129,7 +129,7 @@ func (c *routingChecker) addresses() {
 		return
 	}
 	if c.options.Global {
-		c.fail("Address", fmt.Sprintf("Address= is on one machine at a time, but Global= in line %d runs the unit on all", c.file.optionLine("Global")),
+		c.fail("Address", fmt.Sprintf("Address= is on one machine at a time, but Global= in line %d runs the unit on all", optionLine(c.file, "Global")),
 			"take one of them out, or give the address to a unit of its own")
 		return
 	}

@@ -17,7 +17,7 @@ var (
 // wholeUnit checks what a unit of each type must have, and what can't be combined:
 // systemd refuses to load it otherwise.
 func (c *checker) wholeUnit() {
-	if c.file.isQuadlet() {
+	if isQuadlet(c.file) {
 		return // what is to run becomes known when it is rendered
 	}
 	c.checkIsolate()

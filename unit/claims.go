@@ -50,7 +50,7 @@ func (f *File) Claims(n Name) []Claim {
 				claimsOf(key, v.Text, func(kind ClaimKind, names ...string) {
 					for _, name := range names {
 						if kind == ClaimRead || kind == ClaimWritten {
-							name = claimedPath(f.hostPath(name))
+							name = claimedPath(HostPathsOf(f).clean(name))
 						}
 						if name != "" && !strings.Contains(name, "$") {
 							all = append(all, Claim{kind, name, v.Line})
@@ -60,7 +60,7 @@ func (f *File) Claims(n Name) []Claim {
 			}
 		}
 	}
-	if f.optionLine(ExternalVolumeKey) != 0 {
+	if optionLine(f, ExternalVolumeKey) != 0 {
 		o, _ := f.Options(n) // a unit with wrong options doesn't run
 		all = slices.DeleteFunc(all, func(c Claim) bool {
 			name, _ := n.Expand(c.Name) // a name that can't be expanded is no volume's

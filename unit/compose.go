@@ -9,7 +9,7 @@ const ComposeSection = "X-Compose"
 // composeValue returns the value of a key of that section, or "". Two change what this package decides.
 // Reserve=requests makes limits mere ceilings. DefaultPort= chooses among an image's ports for a
 // route: "lowest" as Traefik does, or "http" as nginx-proxy does, which is 80 unless there is exactly one.
-func (f *File) composeValue(key string) string {
+func composeValue(f *File, key string) string {
 	v, _ := f.Last(ComposeSection, key)
 	return v.Text
 }

@@ -119,11 +119,11 @@ func (f *File) ContainerType(args []string) string {
 	return kind.Text
 }
 
-// containerLimits are the settings of [Service] that flags of docker run stand for, such as
+// limits are the settings of [Service] that flags of docker run stand for, such as
 // MemoryMax= for --memory.
-func (f *File) containerLimits() map[string]Value {
+func (rs Runs) limits() map[string]Value {
 	limits := map[string]Value{}
-	for _, v := range f.Values("Service", "ExecStart") {
+	for _, v := range rs.file.Values("Service", "ExecStart") {
 		if program, args := startsContainer(v.Text); program != "" {
 			s := docker.Settings{
 				Set:    func(key, value string) { limits[key] = Value{Text: value, Line: v.Line} },
@@ -133,7 +133,7 @@ func (f *File) containerLimits() map[string]Value {
 			s.All(args)
 		}
 	}
-	for _, s := range f.Delegation(anyRuntime).Settings {
+	for _, s := range rs.Delegation(anyRuntime).Settings {
 		limits[s.Key] = s.Value
 	}
 	return limits
@@ -143,7 +143,7 @@ func (f *File) containerLimits() map[string]Value {
 // unit starts is said here. Where docker is called it may be the real docker.
 func (c *checker) containers() {
 	warned := false
-	for _, r := range c.file.runs("ExecStartPre", "ExecStart", "ExecStartPost") {
+	for _, r := range RunsOf(c.file).inSettings("ExecStartPre", "ExecStart", "ExecStartPost") {
 		c.key = r.key
 		network := c.container(r)
 		c.detachedInShell(r)
@@ -152,7 +152,7 @@ func (c *checker) containers() {
 			warned = c.containerOfUser(r.setting, network)
 		}
 	}
-	for _, refused := range c.file.Delegation(anyRuntime).refusals {
+	for _, refused := range RunsOf(c.file).Delegation(anyRuntime).refusals {
 		c.key = refused.run.key
 		c.complain(refused.run, refused.what, refused.fix)
 		c.key = ""
@@ -211,7 +211,7 @@ func (c *checker) container(r containerRun) (network string) {
 		},
 		Note: func(string, string) {},
 	}
-	isMain := c.file.isMainOfService(r)
+	isMain := RunsOf(c.file).isMainOfService(r)
 	rootfs, known := false, true
 	rest := flagsOf(r.Args, func(f *docker.Flag, g docker.Given) {
 		if f == nil && r.isIndirect && strings.Contains(g.As, "$") {

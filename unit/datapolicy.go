@@ -48,8 +48,8 @@ func (r *optionReader) resetData() {
 
 // hasPolicy says whether Data= names a directory, or one above it, with a policy. The directory may have
 // specifiers. It does not use [File.Options], which itself asks for the unit's directories.
-func (f *File) hasPolicy(n Name, dir, policy string) (has bool) {
-	for _, a := range f.assignments {
+func (s Storage) hasPolicy(dir, policy string) (has bool) {
+	for _, a := range s.file.assignments {
 		if a.key != "Data" || !isClusterSection(a.section) {
 			continue
 		}
@@ -60,9 +60,9 @@ func (f *File) hasPolicy(n Name, dir, policy string) (has bool) {
 		if len(words) < 2 || words[0].text != policy {
 			continue
 		}
-		full, _ := n.Expand(dir) // if that fails, it is within no path
+		full, _ := s.name.Expand(dir) // if that fails, it is within no path
 		for _, w := range words[1:] {
-			tree, err := n.Expand(w.text)
+			tree, err := s.name.Expand(w.text)
 			has = has || err == nil && isWithin(full, path.Clean(tree))
 		}
 	}
@@ -75,12 +75,9 @@ func namesFreshPaths(a assignment) bool {
 }
 
 // withoutFresh deletes the directories that Data=fresh names.
-func (f *File) withoutFresh(n Name, dirs []string) []string {
-	return slices.DeleteFunc(dirs, func(dir string) bool { return f.hasPolicy(n, dir, dataFresh) })
+func (s Storage) withoutFresh(dirs []string) []string {
+	return slices.DeleteFunc(dirs, func(dir string) bool { return s.hasPolicy(dir, dataFresh) })
 }
-
-// IsShared says that one of [File.Directories] has the same files on all machines, according to Data=shared.
-func (f *File) IsShared(n Name, dir string) bool { return f.hasPolicy(n, dir, dataShared) }
 
 // IsFresh says whether the unit can do without the data at a path of its machine.
 func (o *Options) IsFresh(p string) bool {

@@ -38,11 +38,11 @@ type refusedFlag struct {
 }
 
 // Delegation looks at the runs whose program, as it is written, passes isNsrun.
-func (f *File) Delegation(isNsrun func(program string) bool) Delegation {
+func (rs Runs) Delegation(isNsrun func(program string) bool) Delegation {
 	var d Delegation
-	for _, r := range f.runs("ExecStart", "ExecStartPre", "ExecStartPost") { // only the first decides the settings
-		if !f.isMainOfService(r) && isNsrun(r.Program) {
-			d.add(f, r)
+	for _, r := range rs.inSettings("ExecStart", "ExecStartPre", "ExecStartPost") { // only the first decides the settings
+		if !rs.isMainOfService(r) && isNsrun(r.Program) {
+			d.add(rs.file, r)
 		}
 	}
 	return d
@@ -69,7 +69,7 @@ func (d *Delegation) add(f *File, r containerRun) {
 		if flag == nil || flag.Setting == "" {
 			return
 		}
-		g.Value = f.resolve(r, g.Value)
+		g.Value = RunsOf(f).resolve(r, g.Value)
 		if entry := d.addFlag(f, r, flag, g, &convert); entry != "" {
 			accepted = append(accepted, entry)
 		}
@@ -154,11 +154,11 @@ func textsOf(settings []DelegatedSetting, key string) (texts []string) {
 }
 
 // resolve replaces the variables that the run's script or Environment= sets.
-func (f *File) resolve(r containerRun, value string) string {
+func (rs Runs) resolve(r containerRun, value string) string {
 	return os.Expand(strings.ReplaceAll(value, "$$", "$"), func(name string) string {
 		if assigned, ok := r.Variables[name]; ok {
 			return assigned
 		}
-		return f.variable(name)
+		return serviceVariable(rs.file, name)
 	})
 }

@@ -46,7 +46,7 @@ func TestDelegation(t *testing.T) {
 			"MemoryMax=1K MemorySwapMax=2048 [memory-swap=3k memory=1k]",
 		},
 	} {
-		d := parseService(t, test.lines).Delegation(anyRuntime)
+		d := RunsOf(parseService(t, test.lines)).Delegation(anyRuntime)
 		var got []string
 		for _, s := range d.Settings {
 			got = append(got, s.Key+"="+s.Text)
@@ -93,7 +93,7 @@ func FuzzScript(f *testing.F) {
 			return
 		}
 		file.Check("a.service", CheckOptions{})
-		for _, s := range file.Delegation(anyRuntime).Settings {
+		for _, s := range RunsOf(file).Delegation(anyRuntime).Settings {
 			if strings.Contains(s.Text, "\n") {
 				t.Fatalf("%s=%q would add a line to the drop-in", s.Key, s.Text)
 			}

@@ -51,7 +51,7 @@ func isDependency(key string) bool {
 // Network= in [X-Cluster] stands for Requires= and After= on the network's unit.
 func (f *File) Dependencies(n Name) []Dependency {
 	var all []Dependency
-	quadlet := f.isQuadlet()
+	quadlet := isQuadlet(f)
 	for _, d := range dependencyKinds {
 		for _, v := range f.Values("Unit", d.key) {
 			for _, word := range strings.Fields(v.Text) {
@@ -66,12 +66,12 @@ func (f *File) Dependencies(n Name) []Dependency {
 			}
 		}
 	}
-	networks, line := f.joined(n)
+	networks, line := joinedNetworks(f, n)
 	for _, network := range networks {
 		all = append(all, Dependency{"Requires", network.Service(), line}, Dependency{"After", network.Service(), line})
 	}
 	slices.SortStableFunc(all, func(a, b Dependency) int { return a.Line - b.Line })
-	if t, ok := f.triggered(n); ok {
+	if t, ok := triggeredUnit(f, n); ok {
 		all = append(all, t)
 	}
 	return all
@@ -106,8 +106,8 @@ func (f *File) Required(n Name) []Name {
 // Companion is the unit that a name given by Required means for the unit n.
 func (n Name) Companion(required Name) Name { return n.fill(required) }
 
-// triggered is the unit that a socket, timer or path starts.
-func (f *File) triggered(n Name) (Dependency, bool) {
+// triggeredUnit is the unit that a socket, timer or path starts.
+func triggeredUnit(f *File, n Name) (Dependency, bool) {
 	section, key := sectionOf(n.Type()), "Unit"
 	switch n.Type() {
 	case "socket":

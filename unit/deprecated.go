@@ -71,7 +71,7 @@ func isDefault(key, value string) bool {
 }
 
 // lastIn is Last for one section.
-func (f *File) lastIn(section string) func(key string) (Value, bool) {
+func lastIn(f *File, section string) func(key string) (Value, bool) {
 	return func(key string) (Value, bool) { return f.Last(section, key) }
 }
 
@@ -81,7 +81,7 @@ func (f *File) lastIn(section string) func(key string) (Value, bool) {
 func (f *File) Succeeded(section string, systemd int) (lines []string) {
 	for _, key := range slices.Sorted(maps.Keys(successors)) {
 		s, _, ok := lookUp(section, key)
-		if !ok || !s.ignoredBy(systemd) || overruledBy(key, f.lastIn(section)) != "" {
+		if !ok || !s.ignoredBy(systemd) || overruledBy(key, lastIn(f, section)) != "" {
 			continue
 		}
 		values := f.Values(section, key)
@@ -115,7 +115,7 @@ func (c *checker) deprecated(s setting, a assignment) {
 	if value, ok := asSuccessor(a.key, a.Text); ok && usualWeight[a.key] > 0 {
 		fix += value // the scale differs: the old number would be up to ten times the weight
 	}
-	switch by := overruledBy(a.key, c.file.lastIn(a.section)); {
+	switch by := overruledBy(a.key, lastIn(c.file, a.section)); {
 	case by != "" && len(c.file.Values(a.section, better)) == 0:
 		c.warn(a.Line, fmt.Sprintf("%s= has no effect in a unit with %s=", a.key, by), fix)
 	case !s.ignoredBy(c.Systemd):

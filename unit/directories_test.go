@@ -46,7 +46,7 @@ func TestDataWithPaths(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := fmt.Sprint(f.Volumes("db.service"), f.PossibleVolumes("db.service"))
+		got := fmt.Sprint(f.Volumes("db.service"), StorageOf(f, "db.service").PossibleVolumes())
 		if _, err := f.Options("db.service"); err != nil {
 			got = err.Error()
 		}

@@ -66,7 +66,7 @@ func (f *File) NetworkNames(n Name) map[string][]string {
 			byNetwork[network] = append(byNetwork[network], everywhere...)
 			for option := range strings.SplitSeq(options, ",") {
 				if alias, ok := strings.CutPrefix(option, "alias="); ok {
-					byNetwork[network] = append(f.withoutShortForm(byNetwork[network], alias, hostname), alias)
+					byNetwork[network] = append(withoutShortForm(f, byNetwork[network], alias, hostname), alias)
 				}
 			}
 		}
@@ -76,7 +76,7 @@ func (f *File) NetworkNames(n Name) map[string][]string {
 
 // withoutShortForm drops the host name of a renamed set's container from names, if alias is that
 // name with the set's prefix. On a network that it shares, the original has the same host name.
-func (f *File) withoutShortForm(names []string, alias, hostname string) []string {
+func withoutShortForm(f *File, names []string, alias, hostname string) []string {
 	set := f.AppliedAs()
 	if set == "" || alias != scope.Object(set, hostname) {
 		return names

@@ -11,6 +11,9 @@
 // systemd itself has the last word on everything outside [X-Cluster]. Syntax:
 // systemd.syntax(7), systemd.unit(5).
 //
+// [StorageOf], [RunsOf] and [HostPathsOf] answer detailed questions about one subject of a
+// file: its data, the containers in its commands, and the machine's paths in its settings.
+//
 // A systemd that is newer than the table knows more than it does: for one of those,
 // unknown sections, settings and values are warnings.
 //

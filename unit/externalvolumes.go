@@ -32,12 +32,6 @@ func (o *Options) ExternalVolumes() []string {
 	return volumes
 }
 
-// MountedVolumes are [File.Volumes], and the volume's name of each StateDirectory=, whether or not that
-// is a volume yet. Specifiers are still in them.
-func (f *File) MountedVolumes(n Name) []string {
-	return append(f.commandVolumes(n, allMounts), f.stateVolumes(n)...)
-}
-
 // externalVolumes refuses a name that the unit doesn't mount: after a typo, the real volume would be the unit's own.
 func (c *checker) externalVolumes(o *Options) {
 	for _, volume := range o.ExternalVolumes() {
@@ -47,9 +41,9 @@ func (c *checker) externalVolumes(o *Options) {
 		}
 		// A template's option may be expanded for another instance than its commands.
 		variesInTemplate := func(written string) bool { return c.name.IsTemplate() && variesByInstance(written) }
-		mounted := c.file.MountedVolumes(c.name)
+		mounted := StorageOf(c.file, c.name).MountedVolumes()
 		if !slices.ContainsFunc(mounted, isVolume) && !slices.ContainsFunc(mounted, variesInTemplate) {
-			c.fail(c.file.optionLine(ExternalVolumeKey), ExternalVolumeKey+"="+volume+" is not a volume that this unit names",
+			c.fail(optionLine(c.file, ExternalVolumeKey), ExternalVolumeKey+"="+volume+" is not a volume that this unit names",
 				"correct the name; for the volume of a .volume file, write the line in that file")
 		}
 	}

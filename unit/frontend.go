@@ -59,7 +59,7 @@ func beginsAWord(text []byte, word string) bool {
 // Frontend reads Route=, Address= and RouteCertificate=. It leaves out the values that
 // [File.Options] refuses, and those of a template that depend on the instance.
 func (f *File) Frontend(n Name) (front Frontend) {
-	for _, w := range f.optionWords(n, "Route") {
+	for _, w := range optionWords(f, n, "Route") {
 		if r, err := route.Parse(w.Text); err == nil {
 			front.Hosts = append(front.Hosts, AtLine[route.Host]{r.Host, w.Line})
 		}
@@ -67,13 +67,13 @@ func (f *File) Frontend(n Name) (front Frontend) {
 			front.Passwords = append(front.Passwords, AtLine[string]{secret, w.Line})
 		}
 	}
-	front.Rules = f.routeRules(n)
-	for _, w := range f.optionWords(n, "Address") {
+	front.Rules = routeRules(f, n)
+	for _, w := range optionWords(f, n, "Address") {
 		if p, err := floating.Parse(w.Text); err == nil {
 			front.Addresses = append(front.Addresses, AtLine[netip.Prefix]{p, w.Line})
 		}
 	}
-	if all := f.optionValues("RouteCertificate"); len(all) > 0 {
+	if all := optionValues(f, "RouteCertificate"); len(all) > 0 {
 		for _, w := range expandedWords(n, all[len(all)-1]) {
 			front.Certificate = AtLine[string]{w.Text, w.Line}
 		}
@@ -82,8 +82,8 @@ func (f *File) Frontend(n Name) (front Frontend) {
 }
 
 // optionWords are the expandedWords of a key of [X-Cluster].
-func (f *File) optionWords(n Name, key string) (all []Value) {
-	for _, v := range f.optionValues(key) {
+func optionWords(f *File, n Name, key string) (all []Value) {
+	for _, v := range optionValues(f, key) {
 		all = append(all, expandedWords(n, v)...)
 	}
 	return all

@@ -4,11 +4,11 @@ import "strings"
 
 // InaccessibleAbove returns the line of InaccessiblePaths= that covers a directory of the machine, and
 // the path in that line. systemd mounts nothing below such a path.
-func (f *File) InaccessibleAbove(dir string) (line int, path string, found bool) {
+func (h HostPaths) InaccessibleAbove(dir string) (line int, path string, found bool) {
 	for _, key := range []string{"InaccessiblePaths", "InaccessibleDirectories"} {
-		for _, v := range f.Values("Service", key) {
+		for _, v := range h.file.Values("Service", key) {
 			for _, p := range pathsIn(v.Text) {
-				if f.covers(p, dir) {
+				if h.covers(p, dir) {
 					return v.Line, p, true
 				}
 			}
@@ -19,22 +19,22 @@ func (f *File) InaccessibleAbove(dir string) (line int, path string, found bool)
 
 // MountsOver says whether the service's sandbox has another file system above a directory of the machine,
 // and doesn't bind that directory back.
-func (f *File) MountsOver(dir string) bool {
+func (h HostPaths) MountsOver(dir string) bool {
 	isCovered := false
-	for _, p := range f.pathList("TemporaryFileSystem") {
-		isCovered = isCovered || f.covers(p, dir)
+	for _, p := range h.list("TemporaryFileSystem") {
+		isCovered = isCovered || h.covers(p, dir)
 	}
 	for _, key := range []string{"BindPaths", "BindReadOnlyPaths"} {
-		for _, v := range f.Values("Service", key) {
+		for _, v := range h.file.Values("Service", key) {
 			words, _ := splitWords(v.Text, true) // Check reports what is wrong
 			for _, w := range words {
 				source, rest, hasTarget := strings.Cut(strings.TrimPrefix(w.text, "-"), ":")
 				target, _, _ := strings.Cut(rest, ":")
 				isOntoItself := !hasTarget || target == source
-				if isOntoItself && f.hostPath(source+"/") == dir {
+				if isOntoItself && h.clean(source+"/") == dir {
 					return false
 				}
-				isCovered = isCovered || !isOntoItself && f.covers(target, dir)
+				isCovered = isCovered || !isOntoItself && h.covers(target, dir)
 			}
 		}
 	}
@@ -42,7 +42,7 @@ func (f *File) MountsOver(dir string) bool {
 }
 
 // covers says whether a path in a setting is dir, or a directory above it.
-func (f *File) covers(written, dir string) bool {
-	tree := f.hostPath(written + "/") // with the slash, %S alone is expanded too
+func (h HostPaths) covers(written, dir string) bool {
+	tree := h.clean(written + "/") // with the slash, %S alone is expanded too
 	return written != "" && isWithin(dir, strings.TrimSuffix(tree, "/"))
 }

@@ -13,7 +13,7 @@ func TestMountsOver(t *testing.T) {
 		"BindReadOnlyPaths=/var":                                        false,
 		"TemporaryFileSystem=/var\nBindReadOnlyPaths=/var/lib/programs": false,
 	} {
-		if got := parseService(t, lines).MountsOver("/var/lib/programs"); got != want {
+		if got := HostPathsOf(parseService(t, lines)).MountsOver("/var/lib/programs"); got != want {
 			t.Errorf("%q: got %v", lines, got)
 		}
 	}

@@ -9,11 +9,17 @@ import (
 // systemHome is what %h stands for in the units of the system's manager, whatever their User= is.
 const systemHome = "/root"
 
-// hostPath returns the clean form of a path of the machine, without the specifiers of the system's trees,
+// HostPaths reads the paths of the machine that a service's settings name, such as BindPaths=.
+type HostPaths struct{ file *File }
+
+// HostPathsOf returns the paths of the machine in a service's file.
+func HostPathsOf(f *File) HostPaths { return HostPaths{file: f} }
+
+// clean returns the clean form of a path of the machine, without the specifiers of the system's trees,
 // and without the variables that Environment= decides.
-func (f *File) hostPath(p string) string {
+func (h HostPaths) clean(p string) string {
 	if strings.Contains(p, "$") {
-		p = os.Expand(p, f.variable)
+		p = os.Expand(p, func(name string) string { return serviceVariable(h.file, name) })
 	}
 	if p == "%h" || strings.HasPrefix(p, "%h/") {
 		p = systemHome + p[len("%h"):]
@@ -26,9 +32,9 @@ func (f *File) hostPath(p string) string {
 	return path.Clean(p)
 }
 
-// variable returns the value of a service's variable, or a reference to it. An environment file could
-// replace the value that Environment= gives it.
-func (f *File) variable(name string) string {
+// serviceVariable returns the value of a service's variable, or a reference to it. An environment file
+// could replace the value that Environment= gives it.
+func serviceVariable(f *File, name string) string {
 	value := "${" + name + "}"
 	if name == "$" {
 		return name
@@ -50,3 +56,24 @@ func (f *File) variable(name string) string {
 // IsUnresolved reports whether one of [File.Directories] has a variable. Nobody can look at such a
 // directory, so it counts as having data.
 func IsUnresolved(dir string) bool { return strings.Contains(dir, "${") }
+
+// list returns the paths of a setting such as BindPaths=, without their prefixes and options.
+func (h HostPaths) list(key string) (paths []string) {
+	for _, v := range h.file.Values("Service", key) {
+		paths = append(paths, pathsIn(v.Text)...)
+	}
+	return paths
+}
+
+// pathsIn is [HostPaths.list] for one value.
+func pathsIn(value string) (paths []string) {
+	_, words, err := SplitCommand("list " + value) // they are quoted like the arguments of a command
+	if err != nil {
+		return nil
+	}
+	for _, word := range words[1:] {
+		p, _, _ := strings.Cut(strings.TrimLeft(word, "-+"), ":")
+		paths = append(paths, p)
+	}
+	return paths
+}

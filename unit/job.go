@@ -66,6 +66,6 @@ func (f *File) IsPersistent() bool {
 
 // Activated is the unit that a timer, socket or path starts; false for all others.
 func (f *File) Activated(n Name) (Name, bool) {
-	d, ok := f.triggered(n)
+	d, ok := triggeredUnit(f, n)
 	return d.Unit, ok
 }

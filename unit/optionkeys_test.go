@@ -65,7 +65,7 @@ func TestAFeatureDeclaresItsOwnKey(t *testing.T) {
 		{"a wrong word", "Gadgets=a\n", "web@1.service:2: Gadgets=a: not a device of web@1.service; write it as in Gadgets=/dev/a"},
 		{"a misspelt key", "Gagdets=/dev/a\n", "web@1.service:2: [X-Cluster] has no setting Gagdets=; use Gadgets="},
 	} {
-		o, err := parseSection(t, "", tt.lines).options("web@1.service", keys)
+		o, err := readOptions(parseSection(t, "", tt.lines), "web@1.service", keys)
 		got := fmt.Sprint(OptionValue(&o, key))
 		if err != nil {
 			got = err.Error()
@@ -74,7 +74,9 @@ func TestAFeatureDeclaresItsOwnKey(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", tt.name, got, tt.want)
 		}
 	}
-	if slices.Equal(parseSection(t, "", "Gadgets=/dev/a\n").onMachine(keys), parseSection(t, "", "Gadgets=/dev/b\n").onMachine(keys)) {
+	before := linesOnMachine(parseSection(t, "", "Gadgets=/dev/a\n"), keys)
+	after := linesOnMachine(parseSection(t, "", "Gadgets=/dev/b\n"), keys)
+	if slices.Equal(before, after) {
 		t.Error("a change of the key restarts nothing")
 	}
 }

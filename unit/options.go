@@ -104,9 +104,9 @@ const priorityMax = 1000
 // Where n is a template, %i stands for an instance not yet known: the options
 // are then only good for being checked. The error joins a *SyntaxError for
 // each thing wrong.
-func (f *File) Options(n Name) (Options, error) { return f.options(n, optionKeys()) }
+func (f *File) Options(n Name) (Options, error) { return readOptions(f, n, optionKeys()) }
 
-func (f *File) options(n Name, keys optionTable) (Options, error) {
+func readOptions(f *File, n Name, keys optionTable) (Options, error) {
 	if !slices.ContainsFunc(f.headers, func(h header) bool { return isClusterSection(h.name) }) {
 		return Options{UpdateSettle: settleDefault, Fencing: fencingDefault(n)}, nil // without allocating a reader
 	}
@@ -487,7 +487,7 @@ func (r *optionReader) requestsWithinLimits() {
 	if r.Requests == (Resources{}) {
 		return
 	}
-	own := r.file.ownLimits(r.unit.Type())
+	own := ownLimits(r.file, r.unit.Type())
 	for _, pair := range []struct {
 		what       string
 		asks, owns Resource

@@ -78,7 +78,7 @@ type ServiceName struct {
 // Memberships returns the .network files that a unit is on, whatever their driver, with its
 // names on each, sorted. f is the file as systemd gets it.
 func (f *File) Memberships(n Name) map[Network][]ServiceName {
-	networks, _ := f.joined(n)
+	networks, _ := joinedNetworks(f, n)
 	for _, text := range f.Networks() {
 		// The unit that makes a network is not on it.
 		if text, err := n.Expand(text); err == nil && Network(text).Service() != "" && Network(text).Service() != n {
@@ -88,7 +88,9 @@ func (f *File) Memberships(n Name) map[Network][]ServiceName {
 	if len(networks) == 0 || n.Type() != "service" || n.IsTemplate() {
 		return nil
 	}
-	all, own, aliases := map[Network][]ServiceName{}, f.ownNames(n), f.NetworkNames(n)
+	all := map[Network][]ServiceName{}
+	own := ownNames(f, n)
+	aliases := f.NetworkNames(n)
 	for _, network := range networks {
 		names := slices.Clone(own)
 		for _, alias := range aliases[strings.ToLower(string(network))] {
@@ -104,12 +106,12 @@ func (f *File) Memberships(n Name) map[Network][]ServiceName {
 
 // Joined are the networks of Network= in [X-Cluster], in the order of the file.
 func (f *File) Joined(n Name) []Network {
-	networks, _ := f.joined(n)
+	networks, _ := joinedNetworks(f, n)
 	return networks
 }
 
-// joined returns the networks of Network= in [X-Cluster], and a line that has the key.
-func (f *File) joined(n Name) (networks []Network, line int) {
+// joinedNetworks returns the networks of Network= in [X-Cluster], and a line that has the key.
+func joinedNetworks(f *File, n Name) (networks []Network, line int) {
 	for _, a := range f.assignments {
 		if a.key == "Network" && isClusterSection(a.section) {
 			line = a.Line
@@ -142,7 +144,7 @@ func (r *optionReader) mayJoin() {
 	}
 	line, first := r.line("Network"), string(r.Networks[0])
 	switch {
-	case r.file.fromQuadlet():
+	case fromQuadlet(r.file):
 		r.fail(line, "Network= in [X-Cluster] is for services without a container", "write Network="+first+" in [Container] or [Pod]")
 	case r.unit.Type() != "service":
 		r.fail(line, "Network= is for services, and this is "+string(r.unit), "move it to the service")
@@ -159,7 +161,7 @@ func (r *optionReader) mayJoin() {
 }
 
 // ownNames are the names that a unit has in the whole cluster. A stand-in has those of its unit.
-func (f *File) ownNames(n Name) (names []ServiceName) {
+func ownNames(f *File, n Name) (names []ServiceName) {
 	n, _ = n.StandsInFor()
 	var all []string
 	if called, ok := n.Called(); ok {

@@ -9,7 +9,7 @@ type PodRole struct {
 
 // PodRole reads the command of a service. f is the file as systemd gets it.
 func (f *File) PodRole(n Name) PodRole {
-	l := f.listener(n, &Options{})
+	l := listenerOf(f, n, &Options{})
 	if l.infra {
 		return PodRole{IsPod: true, Name: l.name}
 	}

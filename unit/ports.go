@@ -64,7 +64,7 @@ func (f *File) Ports(n Name) []Port {
 			}
 		}
 	case "service":
-		for _, r := range f.runs("ExecStart") {
+		for _, r := range RunsOf(f).inSettings("ExecStart") {
 			// A script may never reach its run. Units that share a machine today would also be driven apart.
 			if r.isIndirect {
 				continue
@@ -117,12 +117,12 @@ func (f *File) Bypass(n Name, o *Options) string {
 	if len(o.Addresses()) > 0 {
 		return "Address="
 	}
-	for _, r := range f.runs("ExecStart") {
+	for _, r := range RunsOf(f).inSettings("ExecStart") {
 		if ports := r.values("publish"); len(ports) > 0 {
 			return "the published port " + ports[0]
 		}
 	}
-	if f.listener(n, o).publishesAll {
+	if listenerOf(f, n, o).publishesAll {
 		return "the published ports"
 	}
 	return ""

@@ -30,8 +30,8 @@ func (o *Options) AddressProvider() (p floating.Provider) {
 }
 
 // addressSecrets is the secret for AddressCommand=, if any. It has no Credential.
-func (f *File) addressSecrets(n Name) []Secret {
-	line := f.optionLine("AddressSecret")
+func addressSecrets(f *File, n Name) []Secret {
+	line := optionLine(f, "AddressSecret")
 	if line == 0 {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (f *File) addressSecrets(n Name) []Secret {
 // provider refuses the keys that would have no effect.
 func (c *routingChecker) provider() {
 	for _, k := range []struct{ key, needs string }{{"AddressLink", "Address"}, {"AddressCommand", "Address"}, {"AddressSecret", "AddressCommand"}} {
-		if c.file.optionLine(k.key) != 0 && c.file.optionLine(k.needs) == 0 {
+		if optionLine(c.file, k.key) != 0 && optionLine(c.file, k.needs) == 0 {
 			c.fail(k.key, k.key+"= has no effect without "+k.needs+"=", "add that, or take this line out")
 		}
 	}

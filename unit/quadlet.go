@@ -67,10 +67,10 @@ func isQuadletSection(section string) bool {
 }
 
 // isQuadlet says whether a file is one that package container makes a unit of.
-func (f *File) isQuadlet() bool { return slices.ContainsFunc(f.Sections(), isQuadletSection) }
+func isQuadlet(f *File) bool { return slices.ContainsFunc(f.Sections(), isQuadletSection) }
 
 // fromQuadlet says whether a file is a Quadlet file, or the unit that one has become.
-func (f *File) fromQuadlet() bool {
+func fromQuadlet(f *File) bool {
 	return slices.ContainsFunc(f.headers, func(h header) bool { return isQuadletSection(strings.TrimPrefix(h.name, "X-")) })
 }
 

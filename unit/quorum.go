@@ -33,7 +33,7 @@ func (r *optionReader) checkQuorum() {
 	if r.Quorum() == "" {
 		return
 	}
-	kind := r.file.kindWithoutProgram(r.unit)
+	kind := kindWithoutProgram(r.file, r.unit)
 	if kind == "" && r.file.IsJob() {
 		kind = "a job"
 	}

@@ -80,10 +80,10 @@ func (r *optionReader) replicate() {
 		r.fail(line, key+" and Data=fresh contradict each other", "take one of them out")
 		return
 	}
-	if r.file.isQuadlet() { // its volumes become known when it is rendered
+	if isQuadlet(r.file) { // its volumes become known when it is rendered
 		return
 	}
-	if r.file.asksStateVolumes(r.unit) {
+	if StorageOf(r.file, r.unit).asksStateVolumes() {
 		r.checkStateVolumes(key, line)
 		return
 	}
@@ -93,7 +93,7 @@ func (r *optionReader) replicate() {
 			r.fail(line, key+" needs a volume for each instance, but all instances name "+name, "write it as "+name+"-%i")
 		}
 	}
-	if len(volumes) == 0 && !r.file.requiresVolume() {
+	if len(volumes) == 0 && !requiresVolume(r.file) {
 		r.fail(line, key+" is for named volumes, and this unit has none", "keep its data in one, as in Volume=data:/var/lib/data, or in a StateDirectory=; another directory of the machine is not copied")
 	}
 }
@@ -112,7 +112,7 @@ func (r *optionReader) failOver(line int) {
 }
 
 // requiresVolume says whether the unit uses the volume of a .volume file.
-func (f *File) requiresVolume() bool {
+func requiresVolume(f *File) bool {
 	for _, v := range f.Values("Unit", "Requires") {
 		for name := range strings.FieldsSeq(v.Text) {
 			if MakesVolume(Name(name)) {

@@ -68,8 +68,8 @@ func (f *File) Resources(n Name) (Resources, error) {
 	if err != nil {
 		return Resources{}, err
 	}
-	own := f.ownLimits(n.Type())
-	if own != (Resources{}) && f.composeValue("Reserve") == "requests" {
+	own := ownLimits(f, n.Type())
+	if own != (Resources{}) && composeValue(f, "Reserve") == "requests" {
 		own = Resources{own.Memory.above(o.Requests.Memory), own.CPU.above(o.Requests.CPU), own.Tasks.above(o.Requests.Tasks)}
 	}
 	return Resources{cmp.Or(own.Memory, o.Requests.Memory), cmp.Or(own.CPU, o.Requests.CPU), cmp.Or(own.Tasks, o.Requests.Tasks)}, nil
@@ -90,7 +90,7 @@ type Unbounded struct{ Memory, CPU bool }
 // amount. Requests= and MemoryHigh= enforce nothing, newer systemds ignore MemoryLimit=, and a
 // percentage of memory differs from machine to machine. A unit that runs no program needs no bound.
 func (f *File) Unbounded(n Name, needs Resources) Unbounded {
-	if !f.runsProgram(n) {
+	if !runsProgram(f, n) {
 		return Unbounded{}
 	}
 	return Unbounded{Memory: needs.Memory.From != "MemoryMax" || max(needs.Memory.Amount, needs.Memory.Ceiling) == 0, CPU: needs.CPU.From != "CPUQuota"}
@@ -98,7 +98,7 @@ func (f *File) Unbounded(n Name, needs Resources) Unbounded {
 
 // runsProgram reports whether a unit is a service that does more than the services of .volume,
 // .network and .image files do.
-func (f *File) runsProgram(n Name) bool {
+func runsProgram(f *File, n Name) bool {
 	if n.Type() != "service" {
 		return false
 	}
@@ -127,11 +127,11 @@ func sectionOf(typ string) string {
 	return strings.ToUpper(typ[:1]) + typ[1:]
 }
 
-func (f *File) ownLimits(typ string) Resources {
+func ownLimits(f *File, typ string) Resources {
 	section := sectionOf(typ)
 	var ofContainer map[string]Value
 	if typ == "service" {
-		ofContainer = f.containerLimits()
+		ofContainer = RunsOf(f).limits()
 	}
 	last := func(key string) (Value, bool) {
 		v, ok := f.Last(section, key)

@@ -72,7 +72,7 @@ func (r *optionReader) route(words []string, a assignment) {
 		case all.rules[i].String() != rule.String():
 			what := fmt.Sprintf("Route=%s has other options in line %d", excerpt(rule.Route.String()), all.lines[i])
 			fix := "give all its options in one line; in a drop-in, write an empty Route= first, and then all routes"
-			if r.file.composeValue("Service") != "" {
+			if composeValue(r.file, "Service") != "" {
 				fix = "give all its options in one item; in an override file, write Route: !override, and then all routes"
 			}
 			r.fail(a.Line, what, fix)
@@ -106,7 +106,7 @@ func (r *optionReader) finishRoutes() {
 	if len(all.rules) == 0 {
 		return
 	}
-	ports := r.file.optionValues("RoutePort")
+	ports := optionValues(r.file, "RoutePort")
 	for i := 1; i < len(ports); i++ {
 		if before := ports[i-1]; before.Text != ports[i].Text {
 			r.warn(ports[i].Line, fmt.Sprintf("RoutePort=%s replaces RoutePort=%s of line %d for all routes", excerpt(ports[i].Text), excerpt(before.Text), before.Line),
@@ -130,8 +130,8 @@ func (r *optionReader) finishRoutes() {
 
 // routesOnMachine is what a unit must restart for in Route=: its ports and, if it has several,
 // which requests each one gets. A path that only gets a guard of its own changes neither.
-func (f *File) routesOnMachine() (lines []string) {
-	ports := f.writtenRoutePorts()
+func routesOnMachine(f *File) (lines []string) {
+	ports := writtenRoutePorts(f)
 	for _, port := range slices.Compact(slices.Sorted(maps.Values(ports))) {
 		lines = append(lines, "Route="+port)
 	}
@@ -147,9 +147,9 @@ func (f *File) routesOnMachine() (lines []string) {
 }
 
 // writtenRoutePorts returns the word port= of each route that is no redirect; empty if it has none.
-func (f *File) writtenRoutePorts() map[string]string {
+func writtenRoutePorts(f *File) map[string]string {
 	ports := map[string]string{}
-	for _, v := range f.optionValues("Route") {
+	for _, v := range optionValues(f, "Route") {
 		words, _ := splitWords(v.Text, false) // Options reports what is wrong
 		var names []string
 		var port string
@@ -185,8 +185,8 @@ func portAbove(ports map[string]string, name string) string {
 }
 
 // routeRules reads Route= alone, without the lines that are wrong.
-func (f *File) routeRules(n Name) (rules []AtLine[route.Rule]) {
-	values := f.optionValues("Route")
+func routeRules(f *File, n Name) (rules []AtLine[route.Rule]) {
+	values := optionValues(f, "Route")
 	if len(values) == 0 {
 		return nil
 	}

@@ -90,7 +90,7 @@ func (o *Options) NeedsIngress() bool {
 }
 
 // optionValues are the assignments in force of a key of [X-Cluster] or [X-Fleet].
-func (f *File) optionValues(key string) (values []Value) {
+func optionValues(f *File, key string) (values []Value) {
 	for _, a := range f.assignments {
 		switch {
 		case a.key != key || !isClusterSection(a.section):
@@ -104,8 +104,8 @@ func (f *File) optionValues(key string) (values []Value) {
 }
 
 // optionLine is the first line of optionValues; 0 if the key is not in force.
-func (f *File) optionLine(key string) int {
-	if values := f.optionValues(key); len(values) > 0 {
+func optionLine(f *File, key string) int {
+	if values := optionValues(f, key); len(values) > 0 {
 		return values[0].Line
 	}
 	return 0

@@ -9,6 +9,13 @@ import (
 	"github.com/clusterd/clusterd/unit/run/shell"
 )
 
+// Runs reads the containers that a service's commands run with docker, nsrun or podman, whether directly
+// or through a shell or a wrapper.
+type Runs struct{ file *File }
+
+// RunsOf returns the container runs in a service's file.
+func RunsOf(f *File) Runs { return Runs{file: f} }
+
 // containerRun is one docker run of a service.
 type containerRun struct {
 	shell.Call // its Args follow the word run
@@ -23,10 +30,10 @@ type containerRun struct {
 // runtime is docker, nsrun or podman.
 func (r containerRun) runtime() string { return path.Base(r.Program) }
 
-// runs returns the runs in the commands of some keys of [Service], as far as the text shows them.
-func (f *File) runs(keys ...string) (all []containerRun) {
+// inSettings returns the runs in the commands of some keys of [Service], as far as the text shows them.
+func (rs Runs) inSettings(keys ...string) (all []containerRun) {
 	for _, key := range keys {
-		for _, v := range f.Values("Service", key) {
+		for _, v := range rs.file.Values("Service", key) {
 			for _, r := range runsIn(v.Text) {
 				r.key = key
 				r.setting = v
@@ -75,8 +82,8 @@ func withoutFlagVariables(args []string) []string {
 }
 
 // isMainOfService says whether systemd starts a run itself, and makes its container the main process.
-func (f *File) isMainOfService(r containerRun) bool {
-	return r.key == "ExecStart" && !r.isIndirect && f.ContainerType(r.Args) != "oneshot"
+func (rs Runs) isMainOfService(r containerRun) bool {
+	return r.key == "ExecStart" && !r.isIndirect && rs.file.ContainerType(r.Args) != "oneshot"
 }
 
 // values returns the values of one of the run's flags.
@@ -90,23 +97,23 @@ func (r containerRun) values(flag string) (values []string) {
 }
 
 // PublishesAllIndirectly says whether a shell or a wrapper starts a container with --publish-all.
-func (f *File) PublishesAllIndirectly() bool {
-	return slices.ContainsFunc(f.IndirectRunFlags("publish-all"), isNotOff)
+func (rs Runs) PublishesAllIndirectly() bool {
+	return slices.ContainsFunc(rs.IndirectFlags("publish-all"), isNotOff)
 }
 
-// IndirectRunFlags is [File.RunFlags] for the containers that a shell or a wrapper starts.
-func (f *File) IndirectRunFlags(flag string) (values []string) {
+// IndirectFlags is [File.RunFlags] for the containers that a shell or a wrapper starts.
+func (rs Runs) IndirectFlags(flag string) (values []string) {
 	isDirect := func(r containerRun) bool { return !r.isIndirect }
-	for _, r := range slices.DeleteFunc(f.runs("ExecStartPre", "ExecStart", "ExecStartPost"), isDirect) {
+	for _, r := range slices.DeleteFunc(rs.inSettings("ExecStartPre", "ExecStart", "ExecStartPost"), isDirect) {
 		values = append(values, r.values(flag)...)
 	}
 	return values
 }
 
-// mainRun returns the last run of ExecStart=. A script has mostly prepared for that one with the others.
+// main returns the last run of ExecStart=. A script has mostly prepared for that one with the others.
 // It is the zero value if there is none.
-func (f *File) mainRun() containerRun {
-	v, _ := f.Last("Service", "ExecStart")
+func (rs Runs) main() containerRun {
+	v, _ := rs.file.Last("Service", "ExecStart")
 	runs := runsIn(v.Text)
 	if len(runs) == 0 {
 		return containerRun{}
@@ -115,21 +122,21 @@ func (f *File) mainRun() containerRun {
 }
 
 // IsScripted says whether ExecStart= starts a container through a shell or a wrapper.
-func (f *File) IsScripted() bool { return f.mainRun().isIndirect }
+func (rs Runs) IsScripted() bool { return rs.main().isIndirect }
 
 // MainImage is the image that ExecStart= runs; empty if only a machine knows it.
 func (f *File) MainImage(n Name) string {
-	r := f.mainRun()
+	r := RunsOf(f).main()
 	if r.hasOpenFlags {
 		return ""
 	}
 	return knownImage(n, flagsOf(r.Args, func(*docker.Flag, docker.Given) {}))
 }
 
-// MainRunFlags is [File.RunFlags]. If a shell or a wrapper starts the main container, it has that one's flags.
-func (f *File) MainRunFlags(flag string) []string {
-	if r := f.mainRun(); r.isIndirect {
+// MainFlags is [File.RunFlags]. If a shell or a wrapper starts the main container, it has that one's flags.
+func (rs Runs) MainFlags(flag string) []string {
+	if r := rs.main(); r.isIndirect {
 		return r.values(flag)
 	}
-	return f.RunFlags(flag)
+	return rs.file.RunFlags(flag)
 }

@@ -11,11 +11,12 @@ import (
 // SameOnMachine says that a machine gets the same result from two files: they differ at
 // most in what [X-Cluster] asks of the engine, or in what the cluster makes of an overlay network.
 func (f *File) SameOnMachine(other *File) bool {
-	if a, b := f.overlayOnMachine(), other.overlayOnMachine(); a != nil && b != nil {
+	if a, b := overlayOnMachine(f), overlayOnMachine(other); a != nil && b != nil {
 		return slices.Equal(a, b)
 	}
-	a, b := f.onMachine(optionKeys()), other.onMachine(optionKeys())
-	if f.composeValue("Service")+other.composeValue("Service") != "" {
+	a := linesOnMachine(f, optionKeys())
+	b := linesOnMachine(other, optionKeys())
+	if composeValue(f, "Service")+composeValue(other, "Service") != "" {
 		a, b = slices.CompactFunc(a, afterSameService), slices.CompactFunc(b, afterSameService)
 	}
 	return slices.Equal(a, b)
@@ -25,13 +26,13 @@ func (f *File) SameOnMachine(other *File) bool {
 // only in After=.
 func (f *File) HashOnMachine() Hash {
 	ordersStart := func(line string) bool { return strings.HasPrefix(line, "After=") }
-	lines := slices.DeleteFunc(f.onMachine(optionKeys()), ordersStart)
+	lines := slices.DeleteFunc(linesOnMachine(f, optionKeys()), ordersStart)
 	return HashOf([]byte(strings.Join(lines, "\n")))
 }
 
 // overlayOnMachine are the settings of an overlay network that are worth a restart of its members;
 // nil for other files. [Network] reaches the machines through the network's records.
-func (f *File) overlayOnMachine() []string {
+func overlayOnMachine(f *File) []string {
 	if _, is := f.Overlay(); !is {
 		return nil
 	}
@@ -45,9 +46,9 @@ func (f *File) overlayOnMachine() []string {
 	return settings
 }
 
-// onMachine are the lines that count on a machine. Where a section begins is judged as
+// linesOnMachine are the lines that count on a machine. Where a section begins is judged as
 // [Parse] does.
-func (f *File) onMachine(keys optionTable) []string {
+func linesOnMachine(f *File, keys optionTable) []string {
 	var lines []string
 	section, goesOn := "", false
 	for text := string(f.src); text != ""; {
@@ -84,9 +85,9 @@ func (f *File) onMachine(keys optionTable) []string {
 	for i := range keys {
 		switch k := &keys[i]; {
 		case k.Name == "Route":
-			lines = append(lines, f.routesOnMachine()...)
-		case k.Name == "Backup" && !f.mentionsBackup():
-		case k.Restart == option.RestartsAtFirst && f.optionLine(k.Name) != 0:
+			lines = append(lines, routesOnMachine(f)...)
+		case k.Name == "Backup" && !mentionsBackup(f):
+		case k.Restart == option.RestartsAtFirst && optionLine(f, k.Name) != 0:
 			lines = append(lines, k.Name+"=")
 		}
 	}

@@ -76,8 +76,8 @@ func (f *File) Secrets(n Name) []Secret {
 			}
 		}
 	}
-	found = append(found, f.backupSecrets(n)...)
-	found = append(found, f.addressSecrets(n)...)
+	found = append(found, backupSecrets(f, n)...)
+	found = append(found, addressSecrets(f, n)...)
 	slices.SortStableFunc(found, func(a, b Secret) int { return strings.Compare(a.Name, b.Name) })
 	return found
 }

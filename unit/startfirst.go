@@ -38,16 +38,18 @@ func (f *File) StartsFirst(n Name, o *Options, alone bool) bool {
 		return false
 	}
 	why, _ := f.WhyNotTwice(n, o)
-	return why == "" && len(f.Volumes(n)) == 0 && len(f.writtenDirectories(n)) == 0
+	return why == "" && len(f.Volumes(n)) == 0 && len(StorageOf(f, n).writtenDirectories()) == 0
 }
 
 // WhyNotTwice says why two copies of a unit can't run on one machine; empty if they can. The fix is
 // empty, or a remedy that ends in "or ".
 func (f *File) WhyNotTwice(n Name, o *Options) (why, fix string) {
-	if kind := f.kindWithoutProgram(n); kind != "" {
+	if kind := kindWithoutProgram(f, n); kind != "" {
 		return "this is " + kind, ""
 	}
-	switch l, ports := f.listener(n, o), f.Ports(n); {
+	l := listenerOf(f, n, o)
+	ports := f.Ports(n)
+	switch {
 	case f.IsJob():
 		return "a job must run only once", ""
 	case o.Global:

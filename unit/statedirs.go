@@ -43,12 +43,12 @@ func hasStateVolume(dir string) bool {
 
 // stateDirectories are the absolute paths of StateDirectory=, except those inside another, and those
 // that Data=fresh names.
-func (f *File) stateDirectories(n Name) []string {
-	if n.Type() != "service" {
+func (s Storage) stateDirectories() []string {
+	if s.name.Type() != "service" {
 		return nil
 	}
 	var all []string
-	for _, name := range f.pathList("StateDirectory") {
+	for _, name := range HostPathsOf(s.file).list("StateDirectory") {
 		all = append(all, path.Clean(stateRoot+name))
 	}
 	slices.Sort(all)
@@ -58,15 +58,15 @@ func (f *File) stateDirectories(n Name) []string {
 			outer = append(outer, dir)
 		}
 	}
-	return f.withoutFresh(n, outer)
+	return s.withoutFresh(outer)
 }
 
 func isWithin(p, tree string) bool { return strings.HasPrefix(p+"/", tree+"/") }
 
 // stateVolumes are the volumes for the unit's directories, as far as those can be named so.
-func (f *File) stateVolumes(n Name) (volumes []string) {
-	for _, dir := range f.stateDirectories(n) {
-		if full, err := n.Expand(dir); err == nil && hasStateVolume(full) {
+func (s Storage) stateVolumes() (volumes []string) {
+	for _, dir := range s.stateDirectories() {
+		if full, err := s.name.Expand(dir); err == nil && hasStateVolume(full) {
 			volumes = append(volumes, StateVolume(dir))
 		}
 	}
@@ -76,49 +76,10 @@ func (f *File) stateVolumes(n Name) (volumes []string) {
 // AsksForPool says that the file has Copies=, or a key that implies it. Unlike [File.Options], it also
 // answers for a file that has no volume yet.
 func (f *File) AsksForPool() bool {
-	return f.mentionsBackup() || slices.ContainsFunc([]string{"Copies", "DataMax", "DataFree"}, func(key string) bool {
+	return mentionsBackup(f) || slices.ContainsFunc([]string{"Copies", "DataMax", "DataFree"}, func(key string) bool {
 		v, said := f.Last(clusterSection, key)
 		return said && v.Text != ""
 	})
-}
-
-// asksStateVolumes says that the unit's Copies=, or a key that implies it, is about StateDirectory=.
-// For a unit with named volumes it is about those alone, as it has always been. A volume inside a shell
-// does not count here, since that would end the replication of a running unit's directory.
-func (f *File) asksStateVolumes(n Name) bool {
-	if !f.AsksForPool() {
-		return false
-	}
-	return len(f.stateDirectories(n)) > 0 && len(f.commandVolumes(n, directMounts)) == 0 && !f.requiresVolume()
-}
-
-// UnprotectedVolumes are the volumes of the containers in a shell that [File.Volumes] leaves out for the
-// unit's StateDirectory=. Specifiers are still in them.
-func (f *File) UnprotectedVolumes(n Name) []string {
-	if !f.asksStateVolumes(n) {
-		return nil
-	}
-	return f.commandVolumes(n, allMounts)
-}
-
-// OwnStateVolumes are those of [File.Volumes] that stand for StateDirectory=.
-func (f *File) OwnStateVolumes(n Name) []string {
-	if !f.asksStateVolumes(n) {
-		return nil
-	}
-	return f.stateVolumes(n)
-}
-
-// PossibleVolumes are the volumes that the unit uses in place of its StateDirectory= if they exist,
-// although it does not ask for them: another unit does, or an earlier version did. Specifiers are
-// still in them. A directory of which each machine has its own has none.
-func (f *File) PossibleVolumes(n Name) []string {
-	volumes := f.stateVolumes(n)
-	if len(volumes) == 0 || f.asksStateVolumes(n) {
-		return nil
-	}
-	o, _ := f.Options(n) // a unit with wrong options doesn't run
-	return slices.DeleteFunc(volumes, func(volume string) bool { return !o.SharesVolume(n, volume) })
 }
 
 // HasDynamicUser says that systemd keeps the unit's StateDirectory= below /var/lib/private.
@@ -130,7 +91,7 @@ func (f *File) HasDynamicUser() bool {
 // checkStateVolumes refuses the directories that can't be replicated. key and line are of Copies=,
 // or of the key that implies it.
 func (r *optionReader) checkStateVolumes(key string, line int) {
-	for _, dir := range r.file.stateDirectories(r.unit) {
+	for _, dir := range StorageOf(r.file, r.unit).stateDirectories() {
 		name := strings.TrimPrefix(dir, stateRoot)
 		full, err := r.unit.Expand(dir)
 		switch {

@@ -37,7 +37,7 @@ func TestStateDirectoriesAsVolumes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := fmt.Sprint(f.Volumes(test.name), f.PossibleVolumes(test.name), f.Directories(test.name))
+		got := fmt.Sprint(f.Volumes(test.name), unit.StorageOf(f, test.name).PossibleVolumes(), f.Directories(test.name))
 		if _, err := f.Options(test.name); err != nil {
 			got = err.Error()
 		}

@@ -10,25 +10,26 @@ import (
 
 // Volumes are the names of the volumes whose data the unit needs, as far as its file
 // says: those of --volume and --mount in a command that calls nsrun, docker or podman, and
-// the one that a .volume file makes; or else [File.OwnStateVolumes]. Specifiers are still in them:
+// the one that a .volume file makes; or else [Storage.OwnStateVolumes]. Specifiers are still in them:
 // a million instances of a template have the same. See [Name.Expand].
 func (f *File) Volumes(n Name) []string {
-	if f.asksStateVolumes(n) {
-		return f.stateVolumes(n)
+	s := StorageOf(f, n)
+	if s.asksStateVolumes() {
+		return s.stateVolumes()
 	}
-	return f.commandVolumes(n, allMounts)
+	return s.commandVolumes(allMounts)
 }
 
 // commandVolumes are the volumes that the unit's commands name.
-func (f *File) commandVolumes(n Name, mountsOf func(command string) []docker.Given) []string {
-	if n.Type() != "service" {
+func (s Storage) commandVolumes(mountsOf func(command string) []docker.Given) []string {
+	if s.name.Type() != "service" {
 		return nil
 	}
 	var names []string
 	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {
-		for _, v := range f.Values("Service", key) {
+		for _, v := range s.file.Values("Service", key) {
 			for _, name := range append(mountedVolumes(mountsOf(v.Text)), createdVolume(v.Text)...) {
-				if full, err := n.Expand(name); err == nil && docker.IsName(full) && !strings.HasSuffix(full, ".volume") {
+				if full, err := s.name.Expand(name); err == nil && docker.IsName(full) && !strings.HasSuffix(full, ".volume") {
 					names = appendNew(names, name)
 				}
 			}
@@ -126,34 +127,38 @@ var transient = []string{"/dev", "/etc", "/lib/modules", "/proc", "/run", "/sys"
 // BindPaths=, and the arguments of mkdir, unless they are in a volume, or Data=fresh names them. As
 // with [File.Volumes], specifiers are still in them. So are the variables that only a machine knows;
 // see [IsUnresolved].
-func (f *File) Directories(n Name) []string { return f.withoutFresh(n, f.writtenDirectories(n)) }
+func (f *File) Directories(n Name) []string {
+	s := StorageOf(f, n)
+	return s.withoutFresh(s.writtenDirectories())
+}
 
 // writtenDirectories are [File.Directories], and the paths that Data=fresh names.
-func (f *File) writtenDirectories(n Name) []string {
-	if n.Type() != "service" {
+func (s Storage) writtenDirectories() []string {
+	if s.name.Type() != "service" {
 		return nil
 	}
 	var paths []string
 	for _, key := range []string{"ExecStartPre", "ExecStart", "ExecStartPost"} {
-		for _, v := range f.Values("Service", key) {
+		for _, v := range s.file.Values("Service", key) {
 			paths = append(append(paths, writableBinds(v.Text)...), madeDirectories(v.Text)...)
 		}
 	}
-	for _, name := range f.pathList("StateDirectory") {
+	host := HostPathsOf(s.file)
+	for _, name := range host.list("StateDirectory") {
 		paths = append(paths, "/var/lib/"+name)
 	}
-	paths = slices.Concat(paths, f.pathList("ReadWritePaths"), f.pathList("BindPaths"))
+	paths = slices.Concat(paths, host.list("ReadWritePaths"), host.list("BindPaths"))
 	var kept []string
 	for _, p := range paths {
-		p = f.hostPath(p)
+		p = host.clean(p)
 		if strings.HasPrefix(p, "$") { // it may also be a volume, which holds its unit in the same way
 			p = "/" + p
 		}
-		if full, err := n.Expand(p); err == nil && HoldsData(full) {
+		if full, err := s.name.Expand(p); err == nil && HoldsData(full) {
 			kept = append(kept, p)
 		}
 	}
-	for _, volume := range f.OwnStateVolumes(n) {
+	for _, volume := range s.OwnStateVolumes() {
 		dir, _ := StateDirectoryOf(volume)
 		kept = slices.DeleteFunc(kept, func(p string) bool { return isWithin(p, dir) })
 	}
@@ -170,27 +175,6 @@ func HoldsData(p string) bool {
 // IsDirectory says whether a place of a unit's data is a path of the machine, and not the name
 // of a volume.
 func IsDirectory(place string) bool { return strings.HasPrefix(place, "/") }
-
-// pathList returns the paths of a setting such as BindPaths=, without their prefixes and options.
-func (f *File) pathList(key string) (paths []string) {
-	for _, v := range f.Values("Service", key) {
-		paths = append(paths, pathsIn(v.Text)...)
-	}
-	return paths
-}
-
-// pathsIn is pathList for one value.
-func pathsIn(value string) (paths []string) {
-	_, words, err := SplitCommand("list " + value) // they are quoted like the arguments of a command
-	if err != nil {
-		return nil
-	}
-	for _, word := range words[1:] {
-		p, _, _ := strings.Cut(strings.TrimLeft(word, "-+"), ":")
-		paths = append(paths, p)
-	}
-	return paths
-}
 
 // writableBinds returns the sources of a container's bind mounts that are not read-only.
 func writableBinds(command string) (paths []string) {

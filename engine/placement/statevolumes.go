@@ -8,7 +8,7 @@ import (
 )
 
 // A unit with StateDirectory= and without Copies= lists both the directory and the volume that would
-// stand for it; see unit.File.PossibleVolumes. The volume counts if the cluster has it, or if another
+// stand for it; see unit.Storage.PossibleVolumes. The volume counts if the cluster has it, or if another
 // unit asks for it. Otherwise the directory does.
 
 // isPossible says that one of a class's volumes, as it is written, is such a volume.

@@ -153,7 +153,7 @@ func (p Parsed) Demands(name unit.Name) (Demands, error) {
 	if err != nil {
 		return Demands{}, err
 	}
-	data := slices.Concat(p.Runs.Volumes(name), p.Runs.PossibleVolumes(name), p.Runs.Directories(name))
+	data := slices.Concat(p.Runs.Volumes(name), unit.StorageOf(p.Runs, name).PossibleVolumes(), p.Runs.Directories(name))
 	return Demands{
 		Options:   options,
 		Needs:     needs,

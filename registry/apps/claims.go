@@ -66,7 +66,8 @@ func (t texts) claims(name unit.Name, state *registry.UnitState) claims {
 // from its pod.
 func (t texts) claimData(c claims, name unit.Name, runs *unit.File, seen map[unit.Name]bool) {
 	places := append(runs.Volumes(name), runs.Directories(name)...)
-	for _, volume := range runs.OwnStateVolumes(name) { // a unit without Copies= has that data as a directory
+	// A unit without Copies= has that data as a directory.
+	for _, volume := range unit.StorageOf(runs, name).OwnStateVolumes() {
 		dir, _ := unit.StateDirectoryOf(volume)
 		places = append(places, dir)
 	}

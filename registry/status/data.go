@@ -194,7 +194,8 @@ func (p *Snapshot) aboutNow(name unit.Name) About {
 // dataIn returns the volumes and directories that a file names, for About.
 func dataIn(name unit.Name, f *unit.File, o *unit.Options) map[string]datacheck.Need {
 	var data map[string]datacheck.Need
-	for _, written := range slices.Concat(f.Volumes(name), f.PossibleVolumes(name), f.Directories(name)) {
+	possible := unit.StorageOf(f, name).PossibleVolumes()
+	for _, written := range slices.Concat(f.Volumes(name), possible, f.Directories(name)) {
 		need := datacheck.Own
 		if o.Global || o.Fresh {
 			need = datacheck.Any

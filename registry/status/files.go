@@ -78,7 +78,7 @@ type About struct {
 	bypass    string          // see unit.File.Bypass
 	Listening *unit.Listening // nil without routes
 	Data      *forecast.Unit  // see [forecast.UnitOf]
-	// OwnVolumes are its [unit.File.MountedVolumes] that are not external. A template has none.
+	// OwnVolumes are its [unit.Storage.MountedVolumes] that are not external. A template has none.
 	OwnVolumes []string
 }
 
@@ -186,7 +186,8 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 		}
 		o, err := f.Options(name)
 		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)
-		about.writesData = len(runs.Volumes(name))+len(runs.PossibleVolumes(name))+len(runs.Directories(name)) > 0
+		possible := unit.StorageOf(runs, name).PossibleVolumes()
+		about.writesData = len(runs.Volumes(name))+len(possible)+len(runs.Directories(name)) > 0
 		about.OwnVolumes = ownVolumes(name, runs, &o)
 		about.Routing = o.Routing()
 		about.bypass = runs.Bypass(name, &o)

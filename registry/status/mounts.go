@@ -23,7 +23,7 @@ func ownVolumes(name unit.Name, f *unit.File, o *unit.Options) (volumes []string
 	if name.IsTemplate() {
 		return nil
 	}
-	for _, written := range f.MountedVolumes(name) {
+	for _, written := range unit.StorageOf(f, name).MountedVolumes() {
 		volume, _ := name.Expand(written) // it was tried before
 		if !slices.Contains(o.ExternalVolumes(), volume) {
 			volumes = append(volumes, volume)

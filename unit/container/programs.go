@@ -84,7 +84,7 @@ func (p *pathRewriter) checkAccess() {
 	if p.sandboxed == "" {
 		return
 	}
-	line, hidden, found := p.f.InaccessibleAbove(bundle.ProgramsDir)
+	line, hidden, found := unit.HostPathsOf(p.f).InaccessibleAbove(bundle.ProgramsDir)
 	if !found {
 		return
 	}

@@ -70,7 +70,7 @@ func (h *Hook) Notify(ctx context.Context, e hook.Event, u hook.Unit) error {
 
 // prepare writes a unit's settings, with its kept host name if it has one.
 func (h *Hook) prepare(u hook.Unit, s continuity.Settings) error {
-	s.IsScripted = u.File.IsScripted()
+	s.IsScripted = unit.RunsOf(u.File).IsScripted()
 	file := filepath.Join(h.NamesDir, string(u.Name))
 	saved, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -62,7 +62,7 @@ func (h *Hook) Needs(u hook.Unit) (n hook.Needs) {
 
 // dropIn binds a unit's own programs into a sandbox that hides their directory, as TemporaryFileSystem=/var does.
 func (h *Hook) dropIn(u hook.Unit) (lines []byte) {
-	if u.File == nil || !u.File.MountsOver(h.Dir) {
+	if u.File == nil || !unit.HostPathsOf(u.File).MountsOver(h.Dir) {
 		return []byte("ReadOnlyPaths=" + h.Dir + "\n")
 	}
 	for _, f := range bundle.Programs(u.Source) {

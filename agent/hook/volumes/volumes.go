@@ -169,7 +169,7 @@ func (h *Hook) volumesOf(of hook.Unit) []string {
 	}
 	names := f.Volumes(u)
 	if len(names) > 0 && !runsNsrun(f, h.env.IsNsrun) {
-		names = f.OwnStateVolumes(u)
+		names = unit.StorageOf(f, u).OwnStateVolumes()
 	}
 	o, err := f.Options(u)
 	if err == nil && !o.Global { // Data=fresh can be dropped without a restart, and this file stays then

@@ -84,11 +84,12 @@ func AccessOf(name unit.Name, f *unit.File) Access {
 		port.IsGuarded = slices.ContainsFunc(a.guardedPorts(), port.leadsTo)
 		a.Ports = append(a.Ports, port)
 	}
-	for _, written := range f.IndirectRunFlags("publish") { // an access rule closes no port of a script's container
+	// An access rule closes no port of a script's container.
+	for _, written := range unit.RunsOf(f).IndirectFlags("publish") {
 		a.Ports = append(a.Ports, readPort(name, written))
 	}
 	publishesAll := len(f.RunFlags("publish-all")) > 0 && f.Listening(name, &unit.Options{}).PublishesAll
-	if publishesAll || f.PublishesAllIndirectly() {
+	if publishesAll || unit.RunsOf(f).PublishesAllIndirectly() {
 		a.Ports = append(a.Ports, Port{Name: "each exposed port", Reach: Firewalled})
 	}
 	return a

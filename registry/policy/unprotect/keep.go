@@ -78,7 +78,7 @@ func Keep(name unit.Name, present, earlier []byte, named api.Subjects) api.KeptP
 // volumesOf returns the volumes to which a unit's Copies=, Backup= and DataMax= apply.
 func volumesOf(name unit.Name, text []byte) []string {
 	f := deploy.NewFile(name, "", text).Runs()
-	return slices.Concat(f.Volumes(name), f.OwnStateVolumes(name))
+	return slices.Concat(f.Volumes(name), unit.StorageOf(f, name).OwnStateVolumes())
 }
 
 func isValid(name unit.Name, text []byte) bool {

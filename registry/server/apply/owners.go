@@ -28,7 +28,7 @@ type mounter struct {
 // mountingFile is a text that names volumes. It is rendered once for all instances of a template.
 type mountingFile struct {
 	*container.Loaded
-	written []string // see unit.File.MountedVolumes
+	written []string // see unit.Storage.MountedVolumes
 }
 
 // checkOwners refuses the new texts that mount a volume of another set as their own, and those whose
@@ -109,7 +109,7 @@ func readMountingFile(name unit.Name, text []byte) *mountingFile {
 	if err != nil {
 		return nil // such a unit doesn't run
 	}
-	if written := loaded.File.MountedVolumes(name); len(written) > 0 {
+	if written := unit.StorageOf(loaded.File, name).MountedVolumes(); len(written) > 0 {
 		return &mountingFile{loaded, written}
 	}
 	return nil
@@ -126,7 +126,7 @@ func (f *mountingFile) mounter(name unit.Name) mounter {
 		m.external = options.ExternalVolumes()
 	}
 	for _, written := range f.written {
-		volume, _ := name.Expand(written) // unit.File.MountedVolumes has tried that
+		volume, _ := name.Expand(written) // unit.Storage.MountedVolumes has tried that
 		if !slices.Contains(m.external, volume) {
 			m.Volumes = append(m.Volumes, volume)
 		}

@@ -22,7 +22,7 @@ func withStateVolumes(units []Unit, stored map[string]Stored) []Unit {
 	for i := range units {
 		u := &units[i]
 		for _, written := range u.possible {
-			name, _ := u.Name.Expand(written) // unit.File.PossibleVolumes has tried that
+			name, _ := u.Name.Expand(written) // unit.Storage.PossibleVolumes has tried that
 			if _, exists := stored[name]; !exists && !asked[name] {
 				continue
 			}

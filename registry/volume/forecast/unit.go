@@ -25,8 +25,8 @@ type Unit struct {
 	ports           []unit.Port
 	memory          unit.Resource
 	directories     []directory
-	possible        []string // see unit.File.PossibleVolumes
-	unprotected     []string // see unit.File.UnprotectedVolumes
+	possible        []string // see unit.Storage.PossibleVolumes
+	unprotected     []string // see unit.Storage.UnprotectedVolumes
 	derivesHostName bool
 	service         string // its name in a compose file
 }
@@ -57,8 +57,9 @@ func UnitOf(name unit.Name, rendered *unit.File) *Unit {
 	u := &Unit{Member: member, derivesHostName: derivesHostName(name, rendered)}
 	u.Bypass = rendered.Bypass(name, &member.Options)
 	u.service = composed.Read(name, rendered).Name
-	u.possible = rendered.PossibleVolumes(name)
-	u.unprotected = rendered.UnprotectedVolumes(name)
+	storage := unit.StorageOf(rendered, name)
+	u.possible = storage.PossibleVolumes()
+	u.unprotected = storage.UnprotectedVolumes()
 	u.ports = rendered.Ports(name)
 	if routed := routeports.Of(rendered, name, &member.Options); routed.IsExclusive {
 		u.ports = append(u.ports, routed.Ports...)
@@ -66,7 +67,7 @@ func UnitOf(name unit.Name, rendered *unit.File) *Unit {
 	needs, _ := rendered.Resources(name) // the check of the file reports an error
 	u.memory = needs.Memory
 	for _, p := range paths {
-		u.directories = append(u.directories, directory{p, slices.Contains(state, p), rendered.IsShared(name, p)})
+		u.directories = append(u.directories, directory{p, slices.Contains(state, p), storage.IsShared(p)})
 	}
 	return u
 }

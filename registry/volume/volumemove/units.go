@@ -132,7 +132,7 @@ func candidates(p *status.Snapshot, volumes []api.Volume) map[unit.Name]*candida
 		if f := files.load(p, u); f != nil {
 			options, _ := f.Options(u.Name) // a file with wrong ones was refused
 			c.job, c.fresh, c.stopsWith, requires[c] = f.IsJob(), options.Fresh, f.StopsWith(u.Name), f.Required(u.Name)
-			for _, name := range append(f.Volumes(u.Name), existing(p, u.Name, f.PossibleVolumes(u.Name))...) {
+			for _, name := range append(f.Volumes(u.Name), existing(p, u.Name, unit.StorageOf(f, u.Name).PossibleVolumes())...) {
 				full, _ := u.Name.Expand(name) // Volumes has tried that
 				c.volumes = append(c.volumes, full)
 			}

@@ -33,6 +33,6 @@ func Of(f *unit.File, n unit.Name, o *unit.Options) (c Claim) {
 			c.Ports = append(c.Ports, port)
 		}
 	}
-	c.IsExclusive = len(bundle.Programs(f.Bytes())) > 0 || len(f.OwnStateVolumes(n)) > 0
+	c.IsExclusive = len(bundle.Programs(f.Bytes())) > 0 || len(unit.StorageOf(f, n).OwnStateVolumes()) > 0
 	return c
 }

@@ -37,7 +37,7 @@ func UsageOf(name unit.Name, text []byte) Usage {
 	f := loaded.File
 	u := Usage{
 		Image:     f.MainImage(name),
-		NeverPull: slices.Contains(f.MainRunFlags("pull"), "never"),
+		NeverPull: slices.Contains(unit.RunsOf(f).MainFlags("pull"), "never"),
 		IsQuadlet: slices.Contains(f.Sections(), "X-"+container.Section),
 		sources:   map[string]string{},
 	}
@@ -45,18 +45,18 @@ func UsageOf(name unit.Name, text []byte) Usage {
 	options, _ := f.Options(name)
 	u.MayStartEmpty = options.Global || options.Fresh
 	_, u.Added = Cut(text)
-	for _, arg := range f.MainRunFlags("volume") {
+	for _, arg := range unit.RunsOf(f).MainFlags("volume") {
 		if parts := strings.Split(arg, ":"); len(parts) > 1 {
 			u.sources[path.Clean(parts[1])] = parts[0]
 		} else {
 			u.emptied = append(u.emptied, path.Clean(arg))
 		}
 	}
-	for _, arg := range f.MainRunFlags("tmpfs") {
+	for _, arg := range unit.RunsOf(f).MainFlags("tmpfs") {
 		u.sources[path.Clean(strings.Split(arg, ":")[0])] = ""
 	}
 	withoutSpecifiers := strings.NewReplacer("=%S", "=/", "=%h", "=/", "=%t", "=/", "%i", instanceMark, "%", "")
-	for _, arg := range f.MainRunFlags("mount") {
+	for _, arg := range unit.RunsOf(f).MainFlags("mount") {
 		v, tmpfs, _ := run.Reader{}.Mount(withoutSpecifiers.Replace(arg))
 		if u.Service != "" && isOfConversion(v) {
 			u.Added = append(u.Added, Mount{strings.ReplaceAll(v.Name, instanceMark, "%i"), v.Target})

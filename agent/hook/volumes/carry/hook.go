@@ -192,7 +192,7 @@ func (h *Hook) fetch(ctx context.Context, in calls.CarryRequest, u hook.Unit) er
 	if survey.Exists {
 		h.showWait(ctx, in.Unit, "the copy of "+in.Directory+" from its former machine")
 		place := statedir.Mount{Volume: volume, Private: survey.IsPrivate} // if it is that of a tied unit
-		if slices.Contains(u.Expand(u.File.PossibleVolumes(u.Name)), volume) {
+		if slices.Contains(u.Expand(unit.StorageOf(u.File, u.Name).PossibleVolumes()), volume) {
 			place.Private = u.File.HasDynamicUser()
 		}
 		receipt, err = h.transfer(ctx, in, Delivery{place, survey.Bytes})

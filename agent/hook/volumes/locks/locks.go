@@ -68,7 +68,7 @@ func hasAny(u hook.Unit, volumes []string) bool {
 		return false
 	}
 	own := slices.Clone(u.Pooled) // with those of its .volume files
-	for _, written := range append(u.File.Volumes(u.Name), u.File.PossibleVolumes(u.Name)...) {
+	for _, written := range append(u.File.Volumes(u.Name), unit.StorageOf(u.File, u.Name).PossibleVolumes()...) {
 		name, _ := u.Name.Expand(written) // Volumes has tried that
 		own = append(own, name)
 	}

@@ -114,7 +114,7 @@ func demandOf(u hook.Unit) demand {
 	o, _ := u.File.Options(u.Name) // the engine has read them
 	d.copies, d.pooled = o.Replication().Copies > 0, u.Pooled
 	if !d.copies { // otherwise it would wait for an order about them
-		d.volumes = append(d.volumes, u.Expand(u.File.PossibleVolumes(u.Name))...)
+		d.volumes = append(d.volumes, u.Expand(unit.StorageOf(u.File, u.Name).PossibleVolumes())...)
 	}
 	d.backup, d.fresh = o.Backup().Calendar != "", o.Fresh
 	d.runsOnce = u.File.IsJob() || slices.Contains(u.File.RunFlags("annotation"), oneoff.Annotation)

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/store"
 	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/agent/volume/statedir"
+	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -66,7 +67,8 @@ func volumesOf(u hook.Unit) (own, possible []string) {
 	if u.File == nil {
 		return nil, nil
 	}
-	return u.Expand(u.File.OwnStateVolumes(u.Name)), u.Expand(u.File.PossibleVolumes(u.Name))
+	storage := unit.StorageOf(u.File, u.Name)
+	return u.Expand(storage.OwnStateVolumes()), u.Expand(storage.PossibleVolumes())
 }
 
 // mountsOf returns what a unit needs mounted. The assignment names a volume also while the disk that

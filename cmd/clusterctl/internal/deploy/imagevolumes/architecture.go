@@ -26,7 +26,7 @@ func Misfits(ctx context.Context, c Cluster, plan deploy.Plan, pulled map[string
 	asked := slices.Clone(usages)
 	for i, u := range usages {
 		switch {
-		case c.IsBuilt(u.Image), len(steps[i].Runs().MainRunFlags("platform")) > 0:
+		case c.IsBuilt(u.Image), len(unit.RunsOf(steps[i].Runs()).MainFlags("platform")) > 0:
 			asked[i].Image = ""
 		case pulled[u.Image] != "":
 			asked[i].Image += "@" + pulled[u.Image]
