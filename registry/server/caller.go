@@ -23,19 +23,19 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 // connection finds out once who is at its other end.
 type connection struct {
 	net.Conn
-	find  func() handler.Caller
+	find  func() control.Caller
 	once  sync.Once
-	found handler.Caller
+	found control.Caller
 }
 
-func (c *connection) caller() handler.Caller {
+func (c *connection) caller() control.Caller {
 	c.once.Do(func() { c.found = c.find() })
 	return c.found
 }
@@ -44,9 +44,9 @@ type connectionKey struct{}
 
 // withConnection is http.Server.ConnContext for connections whose caller is
 // identified by find.
-func withConnection(find func(net.Conn) handler.Caller) func(context.Context, net.Conn) context.Context {
+func withConnection(find func(net.Conn) control.Caller) func(context.Context, net.Conn) context.Context {
 	return func(ctx context.Context, conn net.Conn) context.Context {
-		return context.WithValue(ctx, connectionKey{}, &connection{Conn: conn, find: func() handler.Caller { return find(conn) }})
+		return context.WithValue(ctx, connectionKey{}, &connection{Conn: conn, find: func() control.Caller { return find(conn) }})
 	}
 }
 
@@ -59,16 +59,16 @@ func connOf(ctx context.Context) net.Conn {
 }
 
 // callerOf returns who made a call; nobody when the connection isn't one of ours.
-func callerOf(ctx context.Context) handler.Caller {
+func callerOf(ctx context.Context) control.Caller {
 	if c, ok := ctx.Value(connectionKey{}).(*connection); ok {
 		return c.caller()
 	}
-	return handler.Caller{Err: errors.New("the caller is unknown")}
+	return control.Caller{Err: errors.New("the caller is unknown")}
 }
 
 // withPerson takes root's word for who is typing, since colleagues share that account. Root could write
 // any record anyway. All other callers have a name that the kernel or a certificate has proven.
-func withPerson(c handler.Caller, header http.Header) handler.Caller {
+func withPerson(c control.Caller, header http.Header) control.Caller {
 	const bytesMax = 128
 	if isRoot := c.Local && c.UID == 0 && c.Err == nil; !isRoot {
 		return c
@@ -85,14 +85,14 @@ func withPerson(c handler.Caller, header http.Header) handler.Caller {
 
 // tlsCaller reads the caller from the certificate, which the handshake asked
 // for but did not verify.
-func tlsCaller(credentials *pki.Credentials, conn net.Conn) handler.Caller {
+func tlsCaller(credentials *pki.Credentials, conn net.Conn) control.Caller {
 	t, ok := conn.(*tls.Conn)
 	if !ok {
-		return handler.Caller{Err: errors.New("the connection is not encrypted")}
+		return control.Caller{Err: errors.New("the connection is not encrypted")}
 	}
 	certs := t.ConnectionState().PeerCertificates
 	if len(certs) == 0 {
-		return handler.Caller{Err: errors.New("no client certificate was presented")}
+		return control.Caller{Err: errors.New("no client certificate was presented")}
 	}
 	from, _, err := net.SplitHostPort(conn.RemoteAddr().String())
 	if err != nil { // ssh has carried the connection to api.TLSSocket
@@ -101,22 +101,22 @@ func tlsCaller(credentials *pki.Credentials, conn net.Conn) handler.Caller {
 	id, err := credentials.Verify(certs[0])
 	switch {
 	case errors.Is(err, pki.ErrForeign):
-		return handler.Caller{ID: pki.Identity{Role: api.Stranger}, From: from, Cert: certs[0]}
+		return control.Caller{ID: pki.Identity{Role: api.Stranger}, From: from, Cert: certs[0]}
 	case err != nil:
-		return handler.Caller{Err: withRemedy(err, certs[0], time.Now()), From: from, Cert: certs[0]}
+		return control.Caller{Err: withRemedy(err, certs[0], time.Now()), From: from, Cert: certs[0]}
 	}
-	return handler.Caller{ID: id, From: from, Cert: certs[0], Sets: pki.SetsOf(certs[0])}
+	return control.Caller{ID: id, From: from, Cert: certs[0], Sets: pki.SetsOf(certs[0])}
 }
 
 // unixCaller reads the caller from the kernel's credentials of the connection.
-func unixCaller(conn net.Conn, socket socketFile) handler.Caller {
+func unixCaller(conn net.Conn, socket socketFile) control.Caller {
 	u, ok := conn.(*net.UnixConn)
 	if !ok {
-		return handler.Caller{Local: true, Err: errors.New("not a unix socket")}
+		return control.Caller{Local: true, Err: errors.New("not a unix socket")}
 	}
 	raw, err := u.SyscallConn()
 	if err != nil {
-		return handler.Caller{Local: true, Err: err}
+		return control.Caller{Local: true, Err: err}
 	}
 	var cred *unix.Ucred
 	var groups []uint32
@@ -125,22 +125,22 @@ func unixCaller(conn net.Conn, socket socketFile) handler.Caller {
 		cred, credErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
 		groups, _ = peerGroups(int(fd)) // nil on an old kernel: the first group counts
 	}); err != nil {
-		return handler.Caller{Local: true, Err: err}
+		return control.Caller{Local: true, Err: err}
 	}
 	if credErr != nil {
-		return handler.Caller{Local: true, Err: fmt.Errorf("read the caller's credentials: %w", credErr)}
+		return control.Caller{Local: true, Err: fmt.Errorf("read the caller's credentials: %w", credErr)}
 	}
 	return localCaller(cred.Uid, append(groups, cred.Gid), socket)
 }
 
 // localCaller decides: root and members of the socket's group are admins, and others
 // viewers if the socket is for everybody.
-func localCaller(uid uint32, groups []uint32, socket socketFile) handler.Caller {
+func localCaller(uid uint32, groups []uint32, socket socketFile) control.Caller {
 	name := strconv.FormatUint(uint64(uid), 10)
 	if u, err := user.LookupId(name); err == nil {
 		name = u.Username
 	}
-	c := handler.Caller{Local: true, UID: uid, From: "local", ID: pki.Identity{Name: name}}
+	c := control.Caller{Local: true, UID: uid, From: "local", ID: pki.Identity{Name: name}}
 	switch {
 	case uid == 0 || slices.Contains(groups, socket.group):
 		c.ID.Role = pki.Admin

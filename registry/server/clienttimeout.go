@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -17,7 +18,7 @@ import (
 // outlasts a stall of the registry. A silence of more than stallMax is an outage: reads then get
 // their old answers quickly again, because status makes several of them, and is needed most then.
 // Only a client with a timeout of its own waits longer, in requests of stallMax each.
-const stallMax = handler.WriteWait
+const stallMax = control.WriteWait
 
 // errAskAgain answers a client that has more patience than one request may take.
 var errAskAgain = &api.Problem{

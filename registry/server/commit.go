@@ -11,7 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -106,7 +106,7 @@ func (c *Control) cancelReceipt(ctx context.Context, receipt []byte) error {
 func (c *Control) send(
 	ctx context.Context, preconditions []registry.Precondition, ops []registry.Op,
 ) (registry.Revision, error) {
-	ctx, cancel := context.WithTimeout(ctx, handler.WriteWait)
+	ctx, cancel := context.WithTimeout(ctx, control.WriteWait)
 	defer cancel()
 	return c.Store.Commit(ctx, preconditions, ops)
 }

@@ -10,13 +10,13 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/delivery"
 	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/apply"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
 	"github.com/clusterd/clusterd/registry/server/ingress/routes"
 	"github.com/clusterd/clusterd/registry/server/names"
@@ -249,11 +249,11 @@ func (c *Control) registrySilent(ctx context.Context) bool {
 // changeKey marks the context of a call by which a person changes something.
 type changeKey struct{}
 
-// Fresh implements handler.Registry. A change can't fall back on the copy, so it waits for long
+// Fresh implements control.Registry. A change can't fall back on the copy, so it waits for long
 // enough to outlast an election or a slow write.
 func (c *Control) Fresh(ctx context.Context) (*status.Snapshot, error) {
 	if ctx.Value(changeKey{}) != nil {
-		return c.freshWithin(ctx, handler.WriteWait)
+		return c.freshWithin(ctx, control.WriteWait)
 	}
 	return c.freshForReader(ctx)
 }
@@ -274,7 +274,7 @@ func (c *Control) freshWithin(ctx context.Context, wait time.Duration) (*status.
 	return c.Cached(), nil
 }
 
-// Recent implements handler.Registry. A copy that has never been complete can't answer at all.
+// Recent implements control.Registry. A copy that has never been complete can't answer at all.
 func (c *Control) Recent(ctx context.Context) (*status.Snapshot, error) {
 	p, err := c.freshForReader(ctx)
 	if err == nil {
@@ -288,7 +288,7 @@ func (c *Control) Recent(ctx context.Context) (*status.Snapshot, error) {
 	return p, nil
 }
 
-// Cached implements handler.Registry.
+// Cached implements control.Registry.
 func (c *Control) Cached() *status.Snapshot { return c.snapshotOf(c.Cache.View()) }
 
 func (c *Control) snapshotOf(view registry.View) *status.Snapshot {

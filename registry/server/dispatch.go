@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/sessions"
@@ -147,7 +148,7 @@ func (s *Server) serveRoute(i int, r *handler.Request) error {
 }
 
 // authorise is nil when the caller may make the call.
-func authorise(call *api.Spec, who handler.Caller) error {
+func authorise(call *api.Spec, who control.Caller) error {
 	if who.Err != nil {
 		return api.Refused("%s %s: refused: %v", call.Method, call.Path, who.Err)
 	}

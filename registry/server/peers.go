@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 )
 
-// PeerClients is handler.Peers with a machine's own certificate. Use NewPeers.
+// PeerClients is control.Peers with a machine's own certificate. Use NewPeers.
 type PeerClients struct {
 	credentials *pki.Credentials
 	mu          sync.Mutex
@@ -40,7 +40,7 @@ func NewPeers(credentials *pki.Credentials) *PeerClients {
 	return &PeerClients{credentials: credentials, clients: map[registry.MachineID]*peerClient{}}
 }
 
-// Client implements handler.Peers.
+// Client implements control.Peers.
 func (p *PeerClients) Client(m registry.MachineID, hostPort string) (*api.Client, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -6,21 +6,21 @@ import (
 	"testing"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 func TestOnlyRootMayNameAPerson(t *testing.T) {
-	root := handler.Caller{Local: true, ID: pki.Identity{Name: "root"}}
+	root := control.Caller{Local: true, ID: pki.Identity{Name: "root"}}
 	for _, c := range []struct {
 		name         string
-		caller       handler.Caller
+		caller       control.Caller
 		header, want string
 	}{
 		{"root", root, "zo%C3%AB%40laptop", "zoë@laptop"},
 		{"a client that names nobody", root, "", "root"},
-		{"an account", handler.Caller{Local: true, UID: 1000, ID: pki.Identity{Name: "bob"}}, "ann@laptop", "bob"},
-		{"a certificate", handler.Caller{ID: pki.Identity{Name: "ci"}}, "ann@laptop", "ci"},
+		{"an account", control.Caller{Local: true, UID: 1000, ID: pki.Identity{Name: "bob"}}, "ann@laptop", "bob"},
+		{"a certificate", control.Caller{ID: pki.Identity{Name: "ci"}}, "ann@laptop", "ci"},
 		{"the engine's name", root, "engine", "root"},
 		{"a control character", root, "ann@%1B", "root"},
 		{"no UTF-8", root, "ann@%FF", "root"},

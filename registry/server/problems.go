@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/findings"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -16,7 +17,7 @@ func (s *Server) Problems(ctx context.Context) (attention.Report, error) {
 	if c == nil {
 		return attention.Report{}, registry.ErrNoAnswer
 	}
-	viewer := handler.Caller{ID: pki.Identity{Name: "the leader", Role: pki.Viewer}, Local: true}
+	viewer := control.Caller{ID: pki.Identity{Name: "the leader", Role: pki.Viewer}, Local: true}
 	unqueued := new(handler.Request) // alerts wait for no other caller
 	return findings.Finder{Whole: c.env, Seen: c.env, Subjects: c.routes}.Find(ctx, viewer, unqueued)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/clusterd/clusterd/functional/testutil/golden"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 // removeB takes machine B out of the cluster, and waits until the copy knows.
@@ -80,7 +80,7 @@ func TestNamesForMachinesThatMayNotRead(t *testing.T) {
 	until := follow(t, onB, "web")
 	until("web [web.service : it is on no machine]")
 	r.removeB()
-	until(handler.RemovedError(machineB).Error())
+	until(control.RemovedError(machineB).Error())
 }
 
 func TestClientsOfMachinesThatLeftAreDropped(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/operators"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/expiry"
@@ -62,7 +62,7 @@ func (s *Server) loadRevoked() error {
 
 // openCall is a call that isn't answered yet.
 type openCall struct {
-	who    handler.Caller
+	who    control.Caller
 	conn   net.Conn
 	cancel context.CancelCauseFunc
 	expiry *time.Timer // nil for a machine's own call
@@ -81,7 +81,7 @@ func (c *openCall) cutOff(why error) {
 // trackCall starts a call, unless its caller's certificate was revoked or has expired. The
 // request it returns ends when the caller's rights do; call done after the call. A machine's calls
 // end only when it is removed.
-func (s *Server) trackCall(r *http.Request, who handler.Caller) (_ *http.Request, done func(), err error) {
+func (s *Server) trackCall(r *http.Request, who control.Caller) (_ *http.Request, done func(), err error) {
 	personal := who.ID.Role.IsPerson()
 	if who.Cert == nil || !personal && !who.IsMachine() {
 		return r, func() {}, nil
@@ -121,11 +121,11 @@ func (s *Server) trackCall(r *http.Request, who handler.Caller) (_ *http.Request
 	}, nil
 }
 
-func revokedError(who handler.Caller) error {
+func revokedError(who control.Caller) error {
 	return api.Refused("refused: the certificate of %s was revoked; ask an admin of the cluster for another one", who.ID.Name)
 }
 
-func expiredError(who handler.Caller) error {
+func expiredError(who control.Caller) error {
 	after := who.Cert.NotAfter.Add(time.Second) // a timer may end the call at the very moment
 	if p, isPerson := expiry.OfCertificate(who.Cert); isPerson {
 		return api.Refused("refused: %s", p.Message(after))
@@ -251,7 +251,7 @@ func lacksRevocation(view registry.View, name string, until time.Time) bool {
 }
 
 // noteFirstUse lists a certificate that was made while the registry didn't answer.
-func (s *Server) noteFirstUse(ctx context.Context, c *binding, who handler.Caller) {
+func (s *Server) noteFirstUse(ctx context.Context, c *binding, who control.Caller) {
 	if who.Cert == nil || !who.ID.Role.IsPerson() {
 		return
 	}
@@ -275,7 +275,7 @@ func (s *Server) noteFirstUse(ctx context.Context, c *binding, who handler.Calle
 
 // refuseRemoved is the check, before every route, that the caller is not a machine which was
 // removed from the cluster and still holds its certificate.
-func (s *Server) refuseRemoved(ctx context.Context, who handler.Caller) error {
+func (s *Server) refuseRemoved(ctx context.Context, who control.Caller) error {
 	if !who.IsMachine() {
 		return nil
 	}
@@ -289,7 +289,7 @@ func (s *Server) refuseRemoved(ctx context.Context, who handler.Caller) error {
 	s.rights.mu.Lock()
 	defer s.rights.mu.Unlock()
 	if s.rights.removed.Has(who.ID.Name, who.Cert) {
-		return handler.RemovedError(m)
+		return control.RemovedError(m)
 	}
 	return nil
 }
@@ -324,7 +324,7 @@ func (s *Server) learnRemoved(view registry.View) {
 		}
 		m := registry.MachineID(call.who.ID.Name)
 		if _, marked := view.Get(registry.RemovedKey(m)); marked || removed.Has(call.who.ID.Name, call.who.Cert) {
-			call.cutOff(handler.RemovedError(m))
+			call.cutOff(control.RemovedError(m))
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/openapi"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
@@ -65,8 +66,8 @@ import (
 // seen is what the caller sees of the cluster; for a deployer, only its sets. Handlers that read
 // get that. Handlers that write for a deployer get e, the whole cluster, because they must notice
 // what other sets have. They keep the caller to its sets themselves.
-func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []handler.Route {
-	remote := handler.NewRemote(e, s.Peers)
+func (s *Server) routes(c *Control, e, seen *control.Env, w *control.Writer) []handler.Route {
+	remote := control.NewRemote(e, s.Peers)
 	applier := s.applier(c, e, w, remote)
 	applier.Foresee = c.Foresee // for the warnings of plans, which operations have nobody to show
 	remover := machines.Remover{Env: seen, Writer: w, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
@@ -134,7 +135,7 @@ func (s *Server) routes(c *Control, e, seen *handler.Env, w *handler.Writer) []h
 	return append(all, findings.Finder{Whole: e, Seen: seen, Subjects: all}.Route())
 }
 
-func (s *Server) applier(c *Control, e *handler.Env, w *handler.Writer, remote *handler.Remote) apply.Applier {
+func (s *Server) applier(c *Control, e *control.Env, w *control.Writer, remote *control.Remote) apply.Applier {
 	ports := setup.PortInspector{Here: s.Machine, Local: s.Ingress, Remote: remote}
 	return apply.Applier{
 		Env: e, Writer: w, Remote: remote, Names: c.directory, Passed: &c.passed, IngressMachines: ports.Machines,
@@ -145,7 +146,7 @@ func (s *Server) applier(c *Control, e *handler.Env, w *handler.Writer, remote *
 
 // operations returns the controller of operations on volumes.
 func (s *Server) operations(c *binding) operations.Controller {
-	remote := handler.NewRemote(c.env, s.Peers)
+	remote := control.NewRemote(c.env, s.Peers)
 	rollbacks := releases.Rollbacks{Applier: s.applier(c.Control, c.env, c.writer, remote)}
 	return volumes.Controller(c.env, c.writer, remote, rollbacks, c.backups)
 }
@@ -172,8 +173,8 @@ func (s *Server) ownRoutes() []handler.Route {
 // binding is a Control with the routes whose handlers work on it.
 type binding struct {
 	*Control
-	env     *handler.Env
-	writer  *handler.Writer
+	env     *control.Env
+	writer  *control.Writer
 	routes  []handler.Route
 	backups replica.Lister
 	role    context.Context // ends when the server gets another Control, or none
@@ -181,15 +182,15 @@ type binding struct {
 }
 
 func (s *Server) bind(c *Control) *binding {
-	e := &handler.Env{Cluster: s.Cluster, Machine: s.Machine, Local: s.Local, Now: s.Now, Log: s.Log,
+	e := &control.Env{Cluster: s.Cluster, Machine: s.Machine, Local: s.Local, Now: s.Now, Log: s.Log,
 		Heartbeat: cmp.Or(c.beat, api.WatchBeat), Registry: c, Cache: c.Cache, Notice: c.Notice}
-	w := handler.NewWriter(e, c.Store, c.Commit)
-	backups := replica.Lister{Remote: handler.NewRemote(e, s.Peers), Authority: c.Authority}
+	w := control.NewWriter(e, c.Store, c.Commit)
+	backups := replica.Lister{Remote: control.NewRemote(e, s.Peers), Authority: c.Authority}
 	return &binding{Control: c, env: e, writer: w, routes: s.routes(c, e, e, w), backups: backups}
 }
 
 // routeFor returns route i with the handler that answers a caller.
-func (s *Server) routeFor(c *binding, i int, who handler.Caller) *handler.Route {
+func (s *Server) routeFor(c *binding, i int, who control.Caller) *handler.Route {
 	if !who.IsDeployer() {
 		return &c.routes[i]
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/operators"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -17,7 +17,7 @@ import (
 const revokedSerialsFile = "revoked-serials.json"
 
 // refuses says whether the caller's certificate was revoked. The caller holds g.mu.
-func (g *rights) refuses(who handler.Caller) bool {
+func (g *rights) refuses(who control.Caller) bool {
 	_, isRevokedAlone := g.serials[operators.SerialKey(who.ID.Name, operators.SerialOf(who))]
 	return isRevokedAlone || g.revoked.Has(who.ID.Name, who.Cert)
 }

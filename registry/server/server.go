@@ -21,6 +21,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/exec"
@@ -48,7 +49,7 @@ type Config struct {
 	// Credentials are this machine's; nil: ServeTLS is not available.
 	Credentials *pki.Credentials
 	// Local answers for this machine's units; nil: it has none.
-	Local handler.Local
+	Local control.Local
 	// Journal is this machine's; nil: it can't be read.
 	Journal journal.Reader
 	// JournalCopies has the last lines of other machines; nil: this one keeps none.
@@ -84,7 +85,7 @@ type Config struct {
 	// MemberFault says why this machine's etcd member doesn't run; nil or empty: no such fault.
 	MemberFault func() string
 	// Peers reaches the clusterds of other machines; nil: none can be reached.
-	Peers handler.Peers
+	Peers control.Peers
 	// Forward is where calls go while this isn't a control machine.
 	Forward Forward
 	// OnCall is called at the start of each call, and must not block; it may be nil.
@@ -219,7 +220,7 @@ func (s *Server) RunOperations(ctx context.Context) {
 // RunReleaseQueues is like RunOperations, for the releases that wait for their turn.
 func (s *Server) RunReleaseQueues(ctx context.Context) {
 	if c := s.control.Load(); c != nil {
-		releases.Queues{Applier: s.applier(c.Control, c.env, c.writer, handler.NewRemote(c.env, s.Peers))}.Run(ctx)
+		releases.Queues{Applier: s.applier(c.Control, c.env, c.writer, control.NewRemote(c.env, s.Peers))}.Run(ctx)
 	}
 }
 
@@ -233,7 +234,7 @@ func (s *Server) RunRotations(ctx context.Context) {
 // RunPurges is like RunOperations, for the purges and lifetimes of sets.
 func (s *Server) RunPurges(ctx context.Context) {
 	if c := s.control.Load(); c != nil {
-		applier := s.applier(c.Control, c.env, c.writer, handler.NewRemote(c.env, s.Peers))
+		applier := s.applier(c.Control, c.env, c.writer, control.NewRemote(c.env, s.Peers))
 		purges.Purger{Applier: applier, Authority: c.Authority}.Run(ctx)
 	}
 }
@@ -242,10 +243,10 @@ func (s *Server) RunPurges(ctx context.Context) {
 // calls. It closes the listener.
 func (s *Server) ServeUnix(ctx context.Context, l *net.UnixListener) error {
 	path := l.Addr().String()
-	return s.serve(ctx, l, s.handler, withConnection(func(conn net.Conn) handler.Caller {
+	return s.serve(ctx, l, s.handler, withConnection(func(conn net.Conn) control.Caller {
 		socket, err := socketAt(path)
 		if err != nil {
-			return handler.Caller{Local: true, Err: fmt.Errorf("look at the socket's owner: %w", err)}
+			return control.Caller{Local: true, Err: fmt.Errorf("look at the socket's owner: %w", err)}
 		}
 		return unixCaller(conn, socket)
 	}))
@@ -259,7 +260,7 @@ func (s *Server) ServeTLS(ctx context.Context, l net.Listener) error {
 		l.Close()
 		return errors.New("serve the API over TLS: this machine has no certificate; see clusterd init and clusterd join")
 	}
-	return s.serve(ctx, tls.NewListener(l, s.Credentials.OpenServerTLS()), s.handler, withConnection(func(conn net.Conn) handler.Caller {
+	return s.serve(ctx, tls.NewListener(l, s.Credentials.OpenServerTLS()), s.handler, withConnection(func(conn net.Conn) control.Caller {
 		return tlsCaller(s.Credentials, conn)
 	}))
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/accesscalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/sessions"
 )
@@ -34,8 +35,8 @@ func (s *Server) answerSession(r *handler.Request) error {
 	case is(api.Spec(accesscalls.EndSessionCall)):
 		return h.End().Handle(r)
 	}
-	return h.AsCaller(r, func(ctx context.Context, who handler.Caller) {
-		ctx = withConnection(func(net.Conn) handler.Caller { return who })(ctx, nil)
+	return h.AsCaller(r, func(ctx context.Context, who control.Caller) {
+		ctx = withConnection(func(net.Conn) control.Caller { return who })(ctx, nil)
 		s.handler.ServeHTTP(r.Writer, r.WithContext(ctx))
 	})
 }

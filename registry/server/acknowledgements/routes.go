@@ -1,17 +1,18 @@
 package acknowledgements
 
 import (
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
 type handlers struct {
-	*handler.Env
-	writer *handler.Writer
+	*control.Env
+	writer *control.Writer
 }
 
 // Routes returns the calls of package problems. e is the whole cluster, also for a deployer.
-func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
+func Routes(e *control.Env, w *control.Writer) []handler.Route {
 	h := handlers{e, w}
 	return []handler.Route{
 		handler.Action(monitorcalls.RepairCall, h.repair),

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/accesscalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/network/nat"
@@ -113,7 +114,7 @@ func (h handlers) firstContacts(ctx context.Context) (api.Joined, error) {
 	if err != nil {
 		return api.Joined{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, handler.WriteWait)
+	ctx, cancel := context.WithTimeout(ctx, control.WriteWait)
 	defer cancel()
 	for {
 		if found := contacts(p.View, h.Machine); len(found.APIs) > 0 {
@@ -262,7 +263,7 @@ func (h handlers) snapshotForJoin(ctx context.Context, m registry.MachineID) (*s
 
 // checkJoin returns the key that the new machine has shown to hold: it is that
 // of the connection, so that nobody else can use what goes back over it.
-func checkJoin(request api.JoinRequest, who handler.Caller) (*ecdsa.PublicKey, error) {
+func checkJoin(request api.JoinRequest, who control.Caller) (*ecdsa.PublicKey, error) {
 	key, err := pki.ParseCSR(request.CSR)
 	if err != nil {
 		return nil, api.BadRequest("join: %v", err)

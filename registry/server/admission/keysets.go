@@ -6,6 +6,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/accesscalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/rotation"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -65,7 +66,7 @@ func (h handlers) checkFetcher(r *handler.Request, asked accesscalls.KeyRequest)
 }
 
 // checkKeyOnRecord refuses, during a rotation, a caller for whom only the old authority vouches.
-func (h handlers) checkKeyOnRecord(view registry.View, who handler.Caller) error {
+func (h handlers) checkKeyOnRecord(view registry.View, who control.Caller) error {
 	if rotation.Current(view) == nil {
 		return nil
 	}
@@ -87,7 +88,7 @@ func (h handlers) noteEntrusted(ctx context.Context, m registry.MachineID) error
 
 // callerOnRecord returns who a machine is whose certificate is from keys that were replaced. Nothing in
 // that certificate counts but its key, which must be the one on record. The caller needs a token, too.
-func (h handlers) callerOnRecord(record registry.Record, who handler.Caller) (handler.Caller, error) {
+func (h handlers) callerOnRecord(record registry.Record, who control.Caller) (control.Caller, error) {
 	machine, err := registry.Decode[registry.Machine](record)
 	if err != nil {
 		return who, err

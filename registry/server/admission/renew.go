@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/operators"
@@ -38,7 +39,7 @@ func (h handlers) renew(r *handler.Request, request api.RenewRequest) (*api.Rene
 // addressesOf returns the addresses that a caller's next certificate names: the ones it had, or
 // the one that its machine has moved to. No machine gets the address of another machine that is
 // alive, and a worker that of no other machine.
-func addressesOf(view registry.View, who handler.Caller) []string {
+func addressesOf(view registry.View, who control.Caller) []string {
 	var had []string
 	for _, ip := range who.Cert.IPAddresses {
 		had = append(had, ip.String())
@@ -61,7 +62,7 @@ func addressesOf(view registry.View, who handler.Caller) []string {
 }
 
 // reissue makes a caller's certificate again.
-func (h handlers) reissue(ctx context.Context, who handler.Caller, role pki.Role, csr []byte) ([]byte, error) {
+func (h handlers) reissue(ctx context.Context, who control.Caller, role pki.Role, csr []byte) ([]byte, error) {
 	if h.Authority == nil {
 		return nil, api.Conflict("issue certificate: this machine doesn't have the cluster's CA key; ask another control machine")
 	}
@@ -88,7 +89,7 @@ func (h handlers) reissue(ctx context.Context, who handler.Caller, role pki.Role
 		return nil, err
 	}
 	if id.Role.IsPerson() { // only a listed certificate can be revoked alone, or announce its end
-		if err := operators.List(ctx, h.Writer, handler.Caller{ID: id, Cert: cert}, id.Name); err != nil {
+		if err := operators.List(ctx, h.Writer, control.Caller{ID: id, Cert: cert}, id.Name); err != nil {
 			return nil, err
 		}
 	}
@@ -146,18 +147,18 @@ func (h handlers) isChosen(ctx context.Context, m registry.MachineID) (bool, err
 
 // verifyFormerCertificate returns whom the certificate in a join request names, if it is of the request's
 // machine, and for the key that the caller has shown to hold. Without a token, the cluster must have issued it.
-func (h handlers) verifyFormerCertificate(request api.JoinRequest, key *ecdsa.PublicKey) (handler.Caller, error) {
+func (h handlers) verifyFormerCertificate(request api.JoinRequest, key *ecdsa.PublicKey) (control.Caller, error) {
 	cert, err := pki.ParseCertificate(request.Certificate)
 	if err != nil {
-		return handler.Caller{}, api.BadRequest("join: %v", err)
+		return control.Caller{}, api.BadRequest("join: %v", err)
 	}
 	id, err := pki.IdentityOf(cert)
 	ofMachine := err == nil && id.Cluster == h.Cluster && id.Name == string(request.Machine) && (id.Role == pki.Machine || id.Role == pki.Control)
 	isVouchedFor := request.Secret != "" || cert.CheckSignatureFrom(h.Authority.Certificate) == nil
 	if !ofMachine || !key.Equal(cert.PublicKey) || !isVouchedFor {
-		return handler.Caller{}, api.Refused("join: the certificate to renew is not one that this cluster issued to machine %s for this key", request.Machine)
+		return control.Caller{}, api.Refused("join: the certificate to renew is not one that this cluster issued to machine %s for this key", request.Machine)
 	}
-	return handler.Caller{ID: id, Cert: cert}, nil
+	return control.Caller{ID: id, Cert: cert}, nil
 }
 
 // renewByJoin gives a registered machine a new certificate, and changes nothing else about it.
@@ -215,7 +216,7 @@ func (h handlers) renewByJoin(ctx context.Context, request api.JoinRequest, key 
 
 // checkCurrentKey refuses a certificate from before its machine joined again with another key.
 // A record that names no key can't tell.
-func checkCurrentKey(record registry.Record, who handler.Caller) error {
+func checkCurrentKey(record registry.Record, who control.Caller) error {
 	machine, err := registry.Decode[registry.Machine](record)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/version"
@@ -120,7 +121,7 @@ func (c Checked) DryRun() *api.DryRun {
 
 // CheckRestored refuses a deployer's rollback if it may not give the units the digests and the
 // revisions of secrets of these earlier versions. They have the texts that were checked.
-func (c Checked) CheckRestored(view registry.View, caller handler.Caller, versions map[unit.Name]*registry.UnitVersion) error {
+func (c Checked) CheckRestored(view registry.View, caller control.Caller, versions map[unit.Name]*registry.UnitVersion) error {
 	if !caller.IsDeployer() || len(versions) == 0 {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit/bundle"
@@ -158,7 +159,7 @@ func (h Applier) Write(r *handler.Request, a api.Apply) (_ *api.Applied, err err
 			}
 			break
 		}
-		if !errors.Is(err, registry.ErrPrecondition) || !handler.MayRetry(ctx, try+1) {
+		if !errors.Is(err, registry.ErrPrecondition) || !control.MayRetry(ctx, try+1) {
 			return nil, &commitError{len(results), len(a.Changes), err}
 		}
 	}
@@ -197,7 +198,7 @@ func (h Applier) supersede(ctx context.Context, p *status.Snapshot, changes []ap
 
 // prepare makes every check of the changes, and plans them. It is all that a dry run does, so
 // a new check belongs here.
-func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapshot, caller handler.Caller) ([]step, error) {
+func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapshot, caller control.Caller) ([]step, error) {
 	if err := want.admit(p.View, caller); err != nil {
 		return nil, err
 	}
@@ -261,7 +262,7 @@ func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapsho
 }
 
 // planRest plans the changes of the units that are not among done.
-func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller handler.Caller, done map[unit.Name]*registry.Unit) ([]step, error) {
+func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller control.Caller, done map[unit.Name]*registry.Unit) ([]step, error) {
 	rest := *want
 	rest.Changes = slices.DeleteFunc(slices.Clone(want.Changes), func(change api.Change) bool { return done[change.Name] != nil })
 	if err := rest.admit(p.View, caller); err != nil { // again, since p is newer at each try
@@ -338,7 +339,7 @@ func (h Applier) commit(
 }
 
 // applied is the answer: the units as they are after the changes.
-func (h Applier) applied(ctx context.Context, want *changeSet, results map[unit.Name]*registry.Unit, revision registry.Revision, caller handler.Caller) *api.Applied {
+func (h Applier) applied(ctx context.Context, want *changeSet, results map[unit.Name]*registry.Unit, revision registry.Revision, caller control.Caller) *api.Applied {
 	if caller.IsDeployer() {
 		h.Env = h.Within(caller.Sets)
 	}

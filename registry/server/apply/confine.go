@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -19,7 +20,7 @@ import (
 // admit refuses a deployer's changes of units that are not, and would not be, in its sets. It
 // comes before all other checks, whose messages describe the unit. It gives a new instance the
 // set of its template.
-func (c *changeSet) admit(view registry.View, caller handler.Caller) error {
+func (c *changeSet) admit(view registry.View, caller control.Caller) error {
 	if !caller.IsDeployer() {
 		return nil
 	}
@@ -46,7 +47,7 @@ func (c *changeSet) admit(view registry.View, caller handler.Caller) error {
 
 // setOf returns the Set for a deployer's change. stray says that machines have a unit of that name
 // whose record is lost.
-func setOf(view registry.View, change api.Change, stray bool, caller handler.Caller) (string, error) {
+func setOf(view registry.View, change api.Change, stray bool, caller control.Caller) (string, error) {
 	_, stored := view.Get(registry.UnitKey(change.Name))
 	old := registry.Lookup[registry.Unit](view, registry.UnitKey(change.Name))
 	var template *registry.Unit
@@ -74,7 +75,7 @@ func setOf(view registry.View, change api.Change, stray bool, caller handler.Cal
 
 // bequeathImplicit adds the writes that record the owners of destroyed units' implicit volumes, and
 // choose those of new units.
-func (c *changeSet) bequeathImplicit(view registry.View, steps []step, caller handler.Caller) {
+func (c *changeSet) bequeathImplicit(view registry.View, steps []step, caller control.Caller) {
 	ledger := ownership.New(view, nil)
 	for i, s := range steps {
 		if s.record.GetTarget() == registry.Target_GONE {
@@ -89,7 +90,7 @@ func (c *changeSet) bequeathImplicit(view registry.View, steps []step, caller ha
 
 // confine refuses the steps that give a deployer's unit what it may not have. For any caller, it
 // adds the writes that record the owners of new volumes.
-func (c *changeSet) confine(view registry.View, steps []step, caller handler.Caller) error {
+func (c *changeSet) confine(view registry.View, steps []step, caller control.Caller) error {
 	if caller.IsDeployer() {
 		c.keepBackupSecrets(view, steps)
 		if err := checkRevisions(view, steps); err != nil {
@@ -160,7 +161,7 @@ func (c *changeSet) noteOnce(notes ...string) {
 }
 
 // mayDeploy refuses a deployer's new text for reasons that don't lie in the text.
-func mayDeploy(view registry.View, m ownership.Member, caller handler.Caller) error {
+func mayDeploy(view registry.View, m ownership.Member, caller control.Caller) error {
 	if !caller.Sees(m.Set) {
 		return api.Refused("%s: a deployer's unit must belong to one of its sets; run clusterctl apply", m.Name)
 	}
@@ -247,7 +248,7 @@ func (c *changeSet) members(view registry.View, steps []step) (all []ownership.M
 
 // judge adds what only the unit's record shows: a version that comes back may be from before its
 // secret was set, and would read the machine's.
-func (c *changeSet) judge(view registry.View, ledger *ownership.Ledger, m ownership.Member, record *registry.Unit, caller handler.Caller) []unit.SyntaxError {
+func (c *changeSet) judge(view registry.View, ledger *ownership.Ledger, m ownership.Member, record *registry.Unit, caller control.Caller) []unit.SyntaxError {
 	refused := ledger.Judge(m, func(h unit.Hash) []byte { return c.text(view, h) })
 	if len(refused) > 0 || m.Name.IsTemplate() {
 		return refused
@@ -280,7 +281,7 @@ func refusal(refused []unit.SyntaxError) error {
 
 // checkForm keeps a deployer's files from a machine's systemd unless they are confined: its
 // messages would say which paths and units the machine has.
-func checkForm(view registry.View, files []api.VerifyFile, caller handler.Caller) error {
+func checkForm(view registry.View, files []api.VerifyFile, caller control.Caller) error {
 	if !caller.IsDeployer() {
 		return nil
 	}
@@ -349,7 +350,7 @@ func (h Applier) verifyConfined(r *handler.Request, in api.ConfinedRequest) (*ap
 	return out, nil
 }
 
-func setToVerify(view registry.View, in api.ConfinedRequest, caller handler.Caller) (string, error) {
+func setToVerify(view registry.View, in api.ConfinedRequest, caller control.Caller) (string, error) {
 	set := in.Set
 	for _, f := range in.Files {
 		if parsed, err := unit.Parse(string(f.Name), f.File); err == nil {

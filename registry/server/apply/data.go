@@ -7,8 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/visibility"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
@@ -16,7 +16,7 @@ import (
 
 // noteData finds what the steps do to data, and notes the warnings. It refuses a new volume whose data docker has.
 func (c *changeSet) noteData(
-	ctx context.Context, p *status.Snapshot, steps []step, caller handler.Caller, h Applier,
+	ctx context.Context, p *status.Snapshot, steps []step, caller control.Caller, h Applier,
 ) error {
 	whole := p
 	files := c.dataSeenBy(caller, p)
@@ -70,7 +70,7 @@ func recordsAround(view registry.View, steps []step) (before, after unitRecords)
 }
 
 // dataSeenBy keeps the volumes of other sets from a deployer.
-func (c *changeSet) dataSeenBy(caller handler.Caller, p *status.Snapshot) dataFiles {
+func (c *changeSet) dataSeenBy(caller control.Caller, p *status.Snapshot) dataFiles {
 	if caller.IsDeployer() {
 		p = status.New(visibility.New(p.View, caller.Sets).View(), p.Files, status.Health{}, p.Now)
 	}

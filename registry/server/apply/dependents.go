@@ -7,14 +7,14 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // noteDependents notes which running units stop or restart along with those that the steps
 // stop or restart: systemd does that on their machine, and nobody asked for it.
-func (c *changeSet) noteDependents(p *status.Snapshot, steps []step, caller handler.Caller) {
+func (c *changeSet) noteDependents(p *status.Snapshot, steps []step, caller control.Caller) {
 	var stopping []unit.Name
 	changed, restarts := map[unit.Name]bool{}, map[unit.Name]bool{}
 	for _, s := range steps {

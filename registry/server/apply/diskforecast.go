@@ -10,9 +10,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/registry/volume/space"
@@ -42,12 +42,12 @@ func (h Applier) askSpace(ctx context.Context, p *status.Snapshot) func(string) 
 
 // seesDocker says whether all machines are asked for docker's volumes. Those are no business of a
 // viewer, and a rollback brings back units that have run here.
-func (c *changeSet) seesDocker(caller handler.Caller) bool {
+func (c *changeSet) seesDocker(caller control.Caller) bool {
 	return (caller.Operates() || caller.IsDeployer()) && !c.restoresRelease
 }
 
 // refuseInDocker refuses the new volumes whose data docker has. A deployer learns neither machine nor path.
-func refuseInDocker(effects []api.DataEffect, caller handler.Caller) error {
+func refuseInDocker(effects []api.DataEffect, caller control.Caller) error {
 	var lines []string
 	for _, e := range effects {
 		switch {

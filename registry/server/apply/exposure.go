@@ -7,16 +7,16 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // checkExposure notes the routes that the steps open, and refuses what would open one for a moment.
-func (c *changeSet) checkExposure(p *status.Snapshot, steps []step, caller handler.Caller) error {
+func (c *changeSet) checkExposure(p *status.Snapshot, steps []step, caller control.Caller) error {
 	before, after := routedUnits{want: c, p: p, done: map[claimedFile]bool{}}, routedUnits{want: c, p: p, done: map[claimedFile]bool{}}
 	changed := map[unit.Name]bool{}
 	for _, s := range steps {

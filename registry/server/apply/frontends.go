@@ -8,8 +8,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
@@ -21,7 +21,7 @@ import (
 type frontendCheck struct {
 	*changeSet
 	p      *status.Snapshot
-	caller handler.Caller
+	caller control.Caller
 	steps  []step
 	reader ownership.FrontendReader
 
@@ -37,7 +37,7 @@ type machineAddress struct {
 
 // checkFrontends refuses the steps whose hosts, certificates and addresses can't work, or are
 // taken. It adds the guards that make one of two concurrent claims fail.
-func (c *changeSet) checkFrontends(p *status.Snapshot, steps []step, caller handler.Caller) error {
+func (c *changeSet) checkFrontends(p *status.Snapshot, steps []step, caller control.Caller) error {
 	uses := map[unit.Hash]bool{}
 	var fresh []*step
 	for i := range steps {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
@@ -97,7 +97,7 @@ func (h Applier) askHandMade(ctx context.Context, p *status.Snapshot, m host, re
 		return fmt.Errorf("machine %s is %s", m.machine, info.State)
 	}
 	var said bytes.Buffer
-	_, err := h.Ask(p, m.id, func(at handler.Local) (int, error) { return at.Verify(ctx, request, &said) })
+	_, err := h.Ask(p, m.id, func(at control.Local) (int, error) { return at.Verify(ctx, request, &said) })
 	if err != nil {
 		return fmt.Errorf("machine %s did not answer", m.machine)
 	}

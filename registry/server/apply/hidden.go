@@ -3,8 +3,8 @@ package apply
 import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/visibility"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -32,7 +32,7 @@ func (c *changeSet) checkFilesSeen(within *visibility.Scope) error {
 }
 
 // noteDetached tells a deployer of the instances that a template's new text doesn't reach.
-func (c *changeSet) noteDetached(view registry.View, steps []step, caller handler.Caller) {
+func (c *changeSet) noteDetached(view registry.View, steps []step, caller control.Caller) {
 	within := visibility.New(view, caller.Sets)
 	for _, s := range steps {
 		if !s.name.IsTemplate() || s.record == nil {
@@ -49,7 +49,7 @@ func (c *changeSet) noteDetached(view registry.View, steps []step, caller handle
 }
 
 // masked is an error without the names of the units that are hidden from the caller.
-func masked(err error, whole registry.View, caller handler.Caller) error {
+func masked(err error, whole registry.View, caller control.Caller) error {
 	if err == nil || !caller.IsDeployer() {
 		return err
 	}

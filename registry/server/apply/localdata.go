@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
@@ -38,7 +38,7 @@ type localDataCheck struct {
 // data behind. It passes stored units that keep their text and their protection, and all rollbacks:
 // status reports those.
 func (h Applier) checkLocalData(
-	ctx context.Context, c *changeSet, p *status.Snapshot, steps []step, caller handler.Caller,
+	ctx context.Context, c *changeSet, p *status.Snapshot, steps []step, caller control.Caller,
 ) error {
 	files := dataFiles{c, p, map[string]deploy.File{}, map[string]bool{}}
 	goesBack := func(change api.Change) bool { return change.Version != 0 }
@@ -111,7 +111,7 @@ func (x localDataCheck) textOf(name unit.Name) []byte {
 
 // unprotected returns a refusal for each place outside the volumes of a unit with a standby or backups.
 // One instance stands for those of its template.
-func (x localDataCheck) unprotected(after []forecast.Unit, caller handler.Caller) (lines []string) {
+func (x localDataCheck) unprotected(after []forecast.Unit, caller control.Caller) (lines []string) {
 	protected := forecast.ProtectedUnits(after, x.stored)
 	if len(protected) == 0 {
 		return nil

@@ -5,8 +5,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
@@ -26,7 +26,7 @@ type protections struct {
 }
 
 // LossesOf returns the protections that the changes would end, without their other checks.
-func (h Applier) LossesOf(p *status.Snapshot, caller handler.Caller, changes []api.Change) (*api.Unprotection, error) {
+func (h Applier) LossesOf(p *status.Snapshot, caller control.Caller, changes []api.Change) (*api.Unprotection, error) {
 	if len(changes) == 0 {
 		return nil, nil
 	}
@@ -49,7 +49,7 @@ func (h Applier) LossesOf(p *status.Snapshot, caller handler.Caller, changes []a
 }
 
 // findLosses comes after checkConfirm and checkExposure.
-func (c *changeSet) findLosses(p *status.Snapshot, steps []step, caller handler.Caller) {
+func (c *changeSet) findLosses(p *status.Snapshot, steps []step, caller control.Caller) {
 	facts := c.protections.facts
 	facts.Intent = c.intentOf(p.View, steps)
 	facts.Texts = c.newTexts(p.View, steps)

@@ -6,13 +6,13 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 // checkOperations refuses to start a unit whose volumes an operation has locked. Nor may a release
 // replace one that it stops: the new version would pass untried.
-func (c *changeSet) checkOperations(p *status.Snapshot, caller handler.Caller) error {
+func (c *changeSet) checkOperations(p *status.Snapshot, caller control.Caller) error {
 	for _, o := range p.Operations() {
 		if !o.Exclusive() || o.Id == caller.Operation {
 			continue

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/app/composed"
@@ -33,7 +33,7 @@ type mountingFile struct {
 
 // checkOwners refuses the new texts that mount a volume of another set as their own, and those whose
 // external volume does not exist.
-func (c *changeSet) checkOwners(p *status.Snapshot, steps []step, caller handler.Caller) error {
+func (c *changeSet) checkOwners(p *status.Snapshot, steps []step, caller control.Caller) error {
 	getsText := func(s step) bool {
 		return s.record != nil && s.record.Target != registry.Target_GONE && !isFileOf(p.View, s.name, s.file)
 	}
@@ -155,7 +155,7 @@ func (m mounter) lineOf(volume string) int {
 	return m.file.Line(max(v.Line, 1))
 }
 
-func (m mounter) taken(volume string, rival status.Mount, caller handler.Caller) unit.SyntaxError {
+func (m mounter) taken(volume string, rival status.Mount, caller control.Caller) unit.SyntaxError {
 	subject := "the volume " + volume
 	if dir, isState := unit.StateDirectoryOf(volume); isState {
 		subject = "the state directory " + dir

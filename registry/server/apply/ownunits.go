@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
@@ -83,7 +83,7 @@ func askEach(ctx context.Context, p *status.Snapshot, machines []host, ask func(
 
 func (h Applier) askOwnUnits(ctx context.Context, p *status.Snapshot, m host, names []unit.Name) error {
 	var said bytes.Buffer
-	_, err := h.Ask(p, m.id, func(at handler.Local) (int, error) { return at.Verify(ctx, api.VerifyRequest{Names: names}, &said) })
+	_, err := h.Ask(p, m.id, func(at control.Local) (int, error) { return at.Verify(ctx, api.VerifyRequest{Names: names}, &said) })
 	switch own := strings.Fields(said.String()); {
 	case err != nil:
 		return api.NoAnswer("apply: ask whether a machine has a unit %s of its own: %v; nothing was changed, try again", names[0], err)

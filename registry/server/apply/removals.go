@@ -10,15 +10,15 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // CheckDestruction refuses a deployer's destruction of units whose protections it may not end.
-func CheckDestruction(p *status.Snapshot, caller handler.Caller, names []unit.Name) error {
+func CheckDestruction(p *status.Snapshot, caller control.Caller, names []unit.Name) error {
 	if !caller.IsDeployer() {
 		return nil
 	}
@@ -30,7 +30,7 @@ func CheckDestruction(p *status.Snapshot, caller handler.Caller, names []unit.Na
 }
 
 // checkRemovals refuses a deployer's steps that leave a volume or a route with less protection.
-func (c *changeSet) checkRemovals(p *status.Snapshot, steps []step, caller handler.Caller) error {
+func (c *changeSet) checkRemovals(p *status.Snapshot, steps []step, caller control.Caller) error {
 	for _, set := range caller.Sets {
 		var altering []*step
 		for i := range steps {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/app/scope"
 	"github.com/clusterd/clusterd/unit/container"
@@ -98,7 +98,7 @@ func (c *changeSet) appliedAs(view registry.View) func(unit.Name, unit.Hash) str
 
 // checkRenamed refuses new claims that collide with those of another set, if one of the two sets is
 // renamed. A claim that a unit has already is never refused, so its other settings can change.
-func (c *changeSet) checkRenamed(view registry.View, caller handler.Caller) error {
+func (c *changeSet) checkRenamed(view registry.View, caller control.Caller) error {
 	reader := claimReader{func(h unit.Hash) []byte { return c.text(view, h) }, map[claimedFile][]unit.Claim{}}
 	appliedAs := c.appliedAs(view)
 	wanted := newClaimIndex()
@@ -211,7 +211,7 @@ func (x *claimIndex) collision(other claimant) (claimant, bool) {
 	return claimant{}, false
 }
 
-func collisionError(mine, other claimant, caller handler.Caller) error {
+func collisionError(mine, other claimant, caller control.Caller) error {
 	owner := string(other.unit)
 	if caller.IsDeployer() && !slices.Contains(caller.Sets, other.set) {
 		owner = "a unit of another set"

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -17,9 +18,9 @@ import (
 
 // Applier changes units.
 type Applier struct {
-	*handler.Env
-	*handler.Writer
-	*handler.Remote
+	*control.Env
+	*control.Writer
+	*control.Remote
 	Names   Names
 	Passed  *Passed
 	Foresee Foresee // nil: there is no engine to ask

@@ -8,15 +8,15 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
 
 // markDry prepares the checks of secrets for a dry run.
-func (c *changeSet) markDry(caller handler.Caller) {
+func (c *changeSet) markDry(caller control.Caller) {
 	c.hidesSecrets, c.assumed = !caller.Operates(), toSet(c.AssumeSecrets)
 }
 

@@ -7,16 +7,16 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/policy/quota"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // checkSets judges what no single text shows: what a deployer's change removes, how much space it
 // takes, and what an operator's change entrusts to deployers.
-func (c *changeSet) checkSets(p *status.Snapshot, steps []step, caller handler.Caller) error {
+func (c *changeSet) checkSets(p *status.Snapshot, steps []step, caller control.Caller) error {
 	if !caller.IsDeployer() {
 		return c.checkEntrusted(p, steps)
 	}

@@ -6,15 +6,15 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // stoppedSites returns the routes whose last units the steps stop, for a plan.
-func (c *changeSet) stoppedSites(p *status.Snapshot, steps []step, caller handler.Caller) (effects []api.RouteEffect) {
+func (c *changeSet) stoppedSites(p *status.Snapshot, steps []step, caller control.Caller) (effects []api.RouteEffect) {
 	if _, isEnabled := p.View.Get(registry.IngressKey); !isEnabled || !c.isDry() {
 		return nil
 	}
@@ -43,7 +43,7 @@ func isLaunched(u *registry.Unit) bool { return u.GetTarget() == registry.Target
 
 // servedRoutes returns the routes that have a launched unit or socket, once some units have changed records.
 func (c *changeSet) servedRoutes(
-	p *status.Snapshot, changed map[unit.Name]*registry.Unit, caller handler.Caller,
+	p *status.Snapshot, changed map[unit.Name]*registry.Unit, caller control.Caller,
 ) map[string]bool {
 	records := map[unit.Name]*registry.Unit{}
 	for name, rec := range registry.Under[unit.Name](p.View, registry.UnitsPrefix) {

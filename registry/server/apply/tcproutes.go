@@ -7,9 +7,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress/tcpports"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -21,7 +21,7 @@ type IngressMachines func(context.Context, *status.Snapshot, []uint16) (_ []tcpp
 // checkTCPRoutes refuses a new TCP route whose port is taken, and a unit that newly needs the port of
 // such a route. A clash that is there already holds up no other change.
 func (h Applier) checkTCPRoutes(
-	ctx context.Context, want *changeSet, p *status.Snapshot, steps []step, caller handler.Caller,
+	ctx context.Context, want *changeSet, p *status.Snapshot, steps []step, caller control.Caller,
 ) error {
 	settings := registry.Lookup[registry.Ingress](p.View, registry.IngressKey)
 	if settings == nil {

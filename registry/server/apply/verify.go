@@ -12,6 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
@@ -89,7 +90,7 @@ func (h Applier) verify(r *handler.Request, in api.VerifyRequest) error {
 	} else if split := hosts.split(in, parsed, h.Machine); len(split) > 0 {
 		tasks = split
 	} else if h.Local == nil {
-		return handler.RunsNothing()
+		return control.RunsNothing()
 	}
 	known := func(name unit.Name) bool {
 		_, ok := p.View.Get(registry.UnitKey(name))
@@ -106,7 +107,7 @@ func (h Applier) verify(r *handler.Request, in api.VerifyRequest) error {
 		var first error
 		for _, m := range others {
 			var said bytes.Buffer
-			code, err := h.Ask(p, m.id, func(at handler.Local) (int, error) { return at.Verify(r.Context(), e.request, &said) })
+			code, err := h.Ask(p, m.id, func(at control.Local) (int, error) { return at.Verify(r.Context(), e.request, &said) })
 			if err != nil {
 				first = cmp.Or(first, err)
 				continue
@@ -152,7 +153,7 @@ func (h Applier) localVerify(r *handler.Request, in api.VerifyRequest) error {
 		}
 	}
 	if h.Local == nil {
-		return handler.RunsNothing()
+		return control.RunsNothing()
 	}
 	out := r.Open()
 	out.End(h.Local.Verify(r.Context(), in, out))
@@ -215,7 +216,7 @@ func (c *changeSet) ask(ctx context.Context, h Applier, p *status.Snapshot, m ho
 	defer cancel()
 	var out bytes.Buffer
 	if rest := h.Passed.without(m, r); len(rest.Files) > 0 {
-		if _, err := h.Ask(p, m.id, func(at handler.Local) (int, error) { return at.Verify(ctx, rest, &out) }); err != nil {
+		if _, err := h.Ask(p, m.id, func(at control.Local) (int, error) { return at.Verify(ctx, rest, &out) }); err != nil {
 			return nil, err
 		}
 		if out.Len() == 0 {

@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backupcalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -25,13 +26,13 @@ const (
 )
 
 type handlers struct {
-	*handler.Env
-	*handler.Writer
+	*control.Env
+	*control.Writer
 	authority *pki.Authority
 }
 
 // Routes are the calls about the schedule. e is what the caller sees, so a deployer finds none.
-func Routes(e *handler.Env, w *handler.Writer, authority *pki.Authority) []handler.Route {
+func Routes(e *control.Env, w *control.Writer, authority *pki.Authority) []handler.Route {
 	h := handlers{e, w, authority}
 	return []handler.Route{
 		handler.JSON(backupcalls.ShowScheduleCall, h.show),

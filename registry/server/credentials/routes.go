@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backupcalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -27,8 +28,8 @@ type Logins interface {
 
 // Handlers try credentials.
 type Handlers struct {
-	*handler.Env
-	Remote     *handler.Remote
+	*control.Env
+	Remote     *control.Remote
 	Authority  *pki.Authority // opens the secrets
 	Replicator *api.Client    // this machine's service for volumes; nil: it has none
 	Logins     Logins         // nil: this machine runs no units
@@ -47,7 +48,7 @@ func (h Handlers) tryRepositoryHere(
 	r *handler.Request, in backupcalls.Repository,
 ) (*backupcalls.CredentialResult, error) {
 	if h.Replicator == nil {
-		return nil, handler.RunsNothing()
+		return nil, control.RunsNothing()
 	}
 	result, err := rpc.Do(r.Context(), h.Replicator, backupcalls.LocalTryRepositoryCall, in)
 	return &result, err
@@ -99,7 +100,7 @@ func (h Handlers) writers(p *status.Snapshot, secret string) (machines []registr
 // tryLogin asks no other machine, since that gets a login only when it needs an image.
 func (h Handlers) tryLogin(r *handler.Request, in backupcalls.CredentialName) (*backupcalls.CredentialFindings, error) {
 	if h.Logins == nil {
-		return nil, handler.RunsNothing()
+		return nil, control.RunsNothing()
 	}
 	p, err := h.Fresh(r.Context())
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
@@ -29,13 +30,13 @@ type Executor interface {
 }
 
 type handlers struct {
-	*handler.Env
-	*handler.Remote
+	*control.Env
+	*control.Remote
 	executor Executor
 }
 
 // Routes are the calls that run something. The executor is nil on a machine without units.
-func Routes(e *handler.Env, remote *handler.Remote, executor Executor) []handler.Route {
+func Routes(e *control.Env, remote *control.Remote, executor Executor) []handler.Route {
 	h := handlers{e, remote, executor}
 	return []handler.Route{
 		handler.Stream(rpc.Of(api.LookCall), checkOrder(true, h.unitOrder)),
@@ -68,7 +69,7 @@ func (h handlers) localExec(r *handler.Request, e api.Exec) error {
 	var name unit.Name
 	if r.PathValue("unit") != "" {
 		var err error
-		if name, err = h.LocalUnit(r); err != nil {
+		if name, err = r.LocalUnit(h.Env); err != nil {
 			return err
 		}
 	}
@@ -85,7 +86,7 @@ func (h handlers) unitExec(r *handler.Request, e api.Exec) error {
 	if len(e.Argv) == 0 {
 		return api.BadRequest("no program given")
 	}
-	u, err := h.LocateOne(r, "exec")
+	u, err := r.LocateOne(h.Env, "exec")
 	if err != nil {
 		return err
 	}
@@ -166,7 +167,7 @@ func commandLine(argv []string) string {
 // runHere runs a program on this machine.
 func (h handlers) runHere(r *handler.Request, name unit.Name, e api.Exec) error {
 	if h.executor == nil {
-		return handler.RunsNothing()
+		return control.RunsNothing()
 	}
 	ctx, cancel := r.StreamContext()
 	defer cancel()
@@ -198,7 +199,7 @@ func checkOrder(readOnly bool, handle func(*handler.Request, api.Order) error) f
 }
 
 func (h handlers) localOrder(r *handler.Request, o api.Order) error {
-	name, err := h.LocalUnit(r)
+	name, err := r.LocalUnit(h.Env)
 	if err != nil {
 		return err
 	}
@@ -207,7 +208,7 @@ func (h handlers) localOrder(r *handler.Request, o api.Order) error {
 
 // unitOrder asks the unit's machine to carry out an order.
 func (h handlers) unitOrder(r *handler.Request, o api.Order) error {
-	u, err := h.LocateOne(r, o.Verb)
+	u, err := r.LocateOne(h.Env, o.Verb)
 	if err != nil {
 		return err
 	}
@@ -239,7 +240,7 @@ func (h handlers) unitOrder(r *handler.Request, o api.Order) error {
 // orderHere carries an order out on this machine.
 func (h handlers) orderHere(r *handler.Request, name unit.Name, o api.Order) error {
 	if h.executor == nil {
-		return handler.RunsNothing()
+		return control.RunsNothing()
 	}
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
 		exit, err := h.executor.Order(ctx, name, o, out)

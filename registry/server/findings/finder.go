@@ -7,14 +7,15 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status/attention"
 )
 
 // Finder lists problems.
 type Finder struct {
-	Whole    *handler.Env
-	Seen     *handler.Env    // what the caller sees of the cluster
+	Whole    *control.Env
+	Seen     *control.Env    // what the caller sees of the cluster
 	Subjects []handler.Route // the API's other routes, for that caller
 }
 
@@ -33,7 +34,7 @@ type Turn interface {
 }
 
 // Find returns the problems that a caller may see.
-func (f Finder) Find(ctx context.Context, who handler.Caller, turn Turn) (attention.Report, error) {
+func (f Finder) Find(ctx context.Context, who control.Caller, turn Turn) (attention.Report, error) {
 	whole, err := f.Whole.Recent(ctx)
 	if err != nil {
 		return attention.Report{}, err
@@ -60,7 +61,7 @@ func (f Finder) Find(ctx context.Context, who handler.Caller, turn Turn) (attent
 // subjects answers calls without parameters in their paths.
 type subjects struct {
 	routes []handler.Route
-	caller handler.Caller
+	caller control.Caller
 }
 
 // ServeHTTP implements http.Handler.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/fleetv1"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -21,14 +22,14 @@ import (
 type Apply func(*handler.Request, api.Apply) (*api.Applied, error)
 
 type handlers struct {
-	*handler.Env
-	*handler.Writer
+	*control.Env
+	*control.Writer
 	apply Apply
 }
 
 // Routes are fleet's calls, under its current and its earlier prefix. Errors have the form that
 // fleet's had.
-func Routes(e *handler.Env, w *handler.Writer, apply Apply) []handler.Route {
+func Routes(e *control.Env, w *control.Writer, apply Apply) []handler.Route {
 	h := handlers{e, w, apply}
 	put := handler.Raw(rpc.Call[fleetv1.Unit, api.None]{Method: "PUT", Path: "/units/{unit}", Allow: api.ForOperators,
 		Summary: "Make a unit (201), or change its state (204)", Audit: "unit changed"}, h.put)

@@ -8,18 +8,19 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/appcalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 type handlers struct {
-	*handler.Env
-	*handler.Writer
+	*control.Env
+	*control.Writer
 }
 
 // Routes are the calls about grants.
-func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
+func Routes(e *control.Env, w *control.Writer) []handler.Route {
 	h := handlers{e, w}
 	return []handler.Route{
 		handler.JSON(appcalls.ListGrantsCall, h.list),

@@ -1,8 +1,7 @@
 // Package handler is what a handler of the API is written against.
 //
 // A [Route] joins a declared [rpc.Call] with its handler. The handler gets a [Request], and
-// reads the cluster through an [Env]. A subject that changes the registry is also given a
-// [Writer], and one that asks other machines a [Remote].
+// reaches the cluster through the types of package registry/calls/control.
 //
 // A request that only reads, and may take much memory, waits for its turn in a [Queue].
 //

@@ -8,7 +8,7 @@ import (
 
 type snapshotKey struct{}
 
-// WithSnapshot returns a context in which each read of a [Registry] gets p without waiting. p is of the whole
+// WithSnapshot returns a context in which each read of a [control.Registry] gets p without waiting. p is of the whole
 // cluster. A snapshot is not safe for concurrent use, so the reads must follow each other.
 func WithSnapshot(ctx context.Context, p *status.Snapshot) context.Context {
 	return context.WithValue(ctx, snapshotKey{}, p)

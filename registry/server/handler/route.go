@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status"
 )
@@ -75,9 +76,9 @@ func example[T any]() any {
 }
 
 // Status is the route of a call that is answered from a recent snapshot.
-func Status[Out any](e *Env, call rpc.Call[api.None, Out], answer func(*status.Snapshot, *http.Request) (*Out, error)) Route {
+func Status[Out any](e *control.Env, call rpc.Call[api.None, Out], answer func(*status.Snapshot, *http.Request) (*Out, error)) Route {
 	return JSON(call, func(r *Request, _ api.None) (*Out, error) {
-		p, err := e.status(r)
+		p, err := recentSnapshot(e, r)
 		if err != nil {
 			return nil, err
 		}
@@ -85,7 +86,7 @@ func Status[Out any](e *Env, call rpc.Call[api.None, Out], answer func(*status.S
 	})
 }
 
-func (e *Env) status(r *Request) (*status.Snapshot, error) {
+func recentSnapshot(e *control.Env, r *Request) (*status.Snapshot, error) {
 	p, err := e.Recent(r.Context())
 	if err == nil && e.Notice != nil {
 		p.Notice = e.Notice()
@@ -94,9 +95,9 @@ func (e *Env) status(r *Request) (*status.Snapshot, error) {
 }
 
 // UnitList is Status for a list of units, which is sent while it is made.
-func UnitList(e *Env, call rpc.Call[api.None, api.Units], answer func(*status.Snapshot, *http.Request) (*status.UnitList, error)) Route {
+func UnitList(e *control.Env, call rpc.Call[api.None, api.Units], answer func(*status.Snapshot, *http.Request) (*status.UnitList, error)) Route {
 	return Raw(call, func(r *Request) error {
-		p, err := e.status(r)
+		p, err := recentSnapshot(e, r)
 		if names := r.URL.Query()["name"]; err == nil && (len(names) == 0 || len(names) > smallUnitsMax || slices.ContainsFunc(names, isPattern)) {
 			err = r.AwaitListTurn()
 		}

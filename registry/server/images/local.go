@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
 
@@ -56,7 +57,7 @@ func LocalRoutes(store Store) []handler.Route {
 	}
 	for i := range routes {
 		if store == nil {
-			routes[i].Handle = func(*handler.Request) error { return handler.RunsNothing() }
+			routes[i].Handle = func(*handler.Request) error { return control.RunsNothing() }
 		}
 	}
 	return routes

@@ -8,9 +8,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/images"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
@@ -18,7 +18,7 @@ import (
 type PublicAsker struct {
 	Here   registry.MachineID
 	Store  Store // nil: this machine runs no units
-	Remote *handler.Remote
+	Remote *control.Remote
 }
 
 // publicAskersMax is how many other machines are asked.

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -32,7 +33,7 @@ const (
 )
 
 // setOf returns the set in whose name a caller acts.
-func setOf(caller handler.Caller, asked string) (string, error) {
+func setOf(caller control.Caller, asked string) (string, error) {
 	switch {
 	case asked == "" && caller.IsDeployer() && len(caller.Sets) == 1:
 		return caller.Sets[0], nil
@@ -50,7 +51,7 @@ func setOf(caller handler.Caller, asked string) (string, error) {
 }
 
 // readPush returns the record that a push asks for, and the image's name with its digest.
-func readPush(caller handler.Caller, in api.ImagePush) (*registry.Image, run.Image, error) {
+func readPush(caller control.Caller, in api.ImagePush) (*registry.Image, run.Image, error) {
 	ref, err := parse(in.Name)
 	switch {
 	case err != nil:
@@ -123,7 +124,7 @@ func (h handlers) planPush(r *handler.Request, in api.ImagePush) (*api.ImagePush
 		}
 	}
 	if plan == nil {
-		return nil, handler.MachineError(p, asked[0], failures[0])
+		return nil, control.MachineError(p, asked[0], failures[0])
 	}
 	return plan, nil
 }
@@ -201,7 +202,7 @@ func awaitLoss(ctx context.Context, every time.Duration, reachable func() bool) 
 }
 
 // add writes a record, and the orders of the machines that already have the image.
-func (h handlers) add(ctx context.Context, caller handler.Caller, record *registry.Image, has ...registry.MachineID) error {
+func (h handlers) add(ctx context.Context, caller control.Caller, record *registry.Image, has ...registry.MachineID) error {
 	id := images.ID(record)
 	_, err := h.Update(ctx, func(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, _ error) {
 		if err := checkSpace(p, caller, record); err != nil {
@@ -228,7 +229,7 @@ func (h handlers) add(ctx context.Context, caller handler.Caller, record *regist
 }
 
 // spaceFor returns the space for a push. Only deployers are limited.
-func spaceFor(p *status.Snapshot, caller handler.Caller, record *registry.Image) quota.Push {
+func spaceFor(p *status.Snapshot, caller control.Caller, record *registry.Image) quota.Push {
 	if !caller.IsDeployer() || !record.IsPushed() {
 		return quota.Push{}
 	}
@@ -236,7 +237,7 @@ func spaceFor(p *status.Snapshot, caller handler.Caller, record *registry.Image)
 }
 
 // checkSpace refuses a new record beyond the set's limits. Another push may have ended since this one began.
-func checkSpace(p *status.Snapshot, caller handler.Caller, record *registry.Image) error {
+func checkSpace(p *status.Snapshot, caller control.Caller, record *registry.Image) error {
 	if _, known := p.View.Get(registry.ImageKey(images.ID(record))); known || !caller.IsDeployer() {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -31,15 +32,15 @@ type Store interface {
 }
 
 type handlers struct {
-	*handler.Env
-	*handler.Writer
-	*handler.Remote
+	*control.Env
+	*control.Writer
+	*control.Remote
 	authority *pki.Authority
 	spreads   *spreads
 }
 
 // Routes are the calls of control machines. seen is what the caller sees of the cluster e.
-func Routes(e, seen *handler.Env, w *handler.Writer, remote *handler.Remote, authority *pki.Authority) []handler.Route {
+func Routes(e, seen *control.Env, w *control.Writer, remote *control.Remote, authority *pki.Authority) []handler.Route {
 	h := handlers{e, w, remote, authority, &spreads{}}
 	return []handler.Route{
 		handler.Status(seen, rpc.Of(api.ImagesCall), func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -92,7 +93,7 @@ func (h handlers) recordTag(r *handler.Request, in api.ImageTag) error {
 		Who: r.Caller.Author(), KeepMs: api.ImageTagKeep.Milliseconds()})
 }
 
-func readTag(caller handler.Caller, in api.ImageTag) (run.Image, error) {
+func readTag(caller control.Caller, in api.ImageTag) (run.Image, error) {
 	if in.Set == "" || len(in.Set) > api.SetNameMax || api.CheckSetName(in.Set) != nil {
 		return run.Image{}, api.BadRequest("a tag is pulled for a set; give the name of one")
 	}

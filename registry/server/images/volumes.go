@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -29,7 +30,7 @@ func (h handlers) volumes(r *handler.Request, in api.ImageQuery) (*api.ImageVolu
 
 // Reader returns the answer to [api.ImageVolumesCall] as a function, for the server's own checks.
 func Reader(
-	e *handler.Env, remote *handler.Remote, authority *pki.Authority,
+	e *control.Env, remote *control.Remote, authority *pki.Authority,
 ) func(context.Context, *status.Snapshot, api.ImageQuery) (*api.ImageVolumes, error) {
 	return handlers{Env: e, Remote: remote, authority: authority}.readVolumes
 }

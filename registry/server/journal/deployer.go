@@ -12,8 +12,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/visibility"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -69,7 +69,7 @@ func (h handlers) ownEntries(p *status.Snapshot, m registry.MachineID, from sour
 // ownedSince knows since when a deployer has its units. It follows the registry, because a unit
 // may be destroyed and its name taken by another set while its journal is followed.
 type ownedSince struct {
-	*handler.Env
+	*control.Env
 	revision registry.Revision
 	since    map[unit.Name]time.Time // zero: the unit is not the deployer's
 }
@@ -122,7 +122,7 @@ func (f fields) units() (names []string) {
 type Tail func(ctx context.Context, p *status.Snapshot, m registry.MachineID, name unit.Name, o api.JournalOptions, w io.Writer) error
 
 // NewTail returns the Tail of a deployer's Env.
-func NewTail(e *handler.Env, remote *handler.Remote, reader Reader) Tail {
+func NewTail(e *control.Env, remote *control.Remote, reader Reader) Tail {
 	return handlers{Env: e, Remote: remote, reader: reader}.tail
 }
 
@@ -143,5 +143,5 @@ func (h handlers) tail(ctx context.Context, p *status.Snapshot, m registry.Machi
 				cmp.Or(f.text("SYSLOG_IDENTIFIER"), f.text("_COMM")), f.text("_PID"), strings.TrimSuffix(f.text("MESSAGE"), "\n"))
 		}
 	})
-	return handler.MachineError(p, m, err)
+	return control.MachineError(p, m, err)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -37,7 +38,7 @@ const (
 
 // CopyRoutes are the calls between machines for copies of journals. copies is nil if this machine
 // keeps none. Only control machines may see the lines of others.
-func CopyRoutes(e *handler.Env, copies Copies) []handler.Route {
+func CopyRoutes(e *control.Env, copies Copies) []handler.Route {
 	k := logHost{copies}
 	return []handler.Route{
 		handler.JSON(monitorcalls.LogHostsCall, func(r *handler.Request, _ api.None) (*monitorcalls.LogHosts, error) {
@@ -96,7 +97,7 @@ type logHost struct{ copies Copies }
 
 func (k logHost) keep(r *handler.Request, batch monitorcalls.JournalBatch) (*monitorcalls.JournalReceipt, error) {
 	if k.copies == nil {
-		return nil, handler.RunsNothing()
+		return nil, control.RunsNothing()
 	}
 	from := monitorcalls.StoredJournal{Machine: registry.MachineID(r.Caller.ID.Name), Hostname: batch.Hostname, Control: r.Caller.ID.Role == pki.Control}
 	receipt, err := k.copies.Keep(from, batch.Entries)
@@ -105,7 +106,7 @@ func (k logHost) keep(r *handler.Request, batch monitorcalls.JournalBatch) (*mon
 
 func (k logHost) list() (monitorcalls.StoredJournals, error) {
 	if k.copies == nil {
-		return monitorcalls.StoredJournals{}, handler.RunsNothing()
+		return monitorcalls.StoredJournals{}, control.RunsNothing()
 	}
 	all, err := k.copies.List()
 	return monitorcalls.StoredJournals{Copies: all}, err
@@ -114,7 +115,7 @@ func (k logHost) list() (monitorcalls.StoredJournals, error) {
 // read writes what m's own journal would answer, as far as the copy has it.
 func (k logHost) read(m registry.MachineID, r api.JournalRequest, w io.Writer) error {
 	if k.copies == nil {
-		return handler.RunsNothing()
+		return control.RunsNothing()
 	}
 	matches, err := copyMatcher(r)
 	if err != nil {

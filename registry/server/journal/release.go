@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -43,6 +44,6 @@ func (h handlers) failureJournal(r *handler.Request, _ api.None) error {
 				fmt.Fprintf(out, "%s\n", e.JSON)
 			}
 		})
-		return 0, handler.MachineError(p, m, err)
+		return 0, control.MachineError(p, m, err)
 	})
 }

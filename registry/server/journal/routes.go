@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -22,8 +23,8 @@ type Reader interface {
 }
 
 type handlers struct {
-	*handler.Env
-	*handler.Remote
+	*control.Env
+	*control.Remote
 	reader      Reader
 	logHost     logHost
 	memoryBytes int
@@ -31,7 +32,7 @@ type handlers struct {
 
 // Routes are the calls for journals. The reader is nil if this machine's can't be read.
 // memoryBytes limits the memory of one call for the last lines; 0 means lastBytesMax.
-func Routes(e *handler.Env, remote *handler.Remote, reader Reader, copies Copies, memoryBytes int) []handler.Route {
+func Routes(e *control.Env, remote *control.Remote, reader Reader, copies Copies, memoryBytes int) []handler.Route {
 	h := handlers{e, remote, reader, logHost{copies}, cmp.Or(memoryBytes, lastBytesMax)}
 	return []handler.Route{
 		handler.Stream(rpc.Of(api.ReadJournalCall), h.readJournals),
@@ -74,7 +75,7 @@ func (h handlers) wholeJournalOf(p *status.Snapshot, m registry.MachineID) sourc
 // localEntries answers for this machine's journal.
 func (h handlers) localEntries(r *handler.Request, request api.JournalRequest) error {
 	if h.reader == nil {
-		return handler.RunsNothing()
+		return control.RunsNothing()
 	}
 	return r.Stream(func(ctx context.Context, out io.Writer) (_ int, err error) {
 		if request.Lines < 0 || request.Follow || request.Grep != "" {
@@ -101,7 +102,7 @@ func journalOptions(r *handler.Request) (api.JournalOptions, error) {
 }
 
 func (h handlers) localJournal(r *handler.Request) error {
-	name, err := h.LocalUnit(r)
+	name, err := r.LocalUnit(h.Env)
 	if err != nil {
 		return err
 	}
@@ -119,7 +120,7 @@ func (h handlers) unitJournal(r *handler.Request) error {
 	if err != nil {
 		return err
 	}
-	u, err := h.LocateOne(r, "journal of")
+	u, err := r.LocateOne(h.Env, "journal of")
 	if err != nil {
 		return err
 	}
@@ -127,7 +128,7 @@ func (h handlers) unitJournal(r *handler.Request) error {
 		if r.Caller.IsDeployer() {
 			return 0, endOfFollowing(ctx, h.tail(ctx, u.Snapshot, u.On[0].Machine, u.Name, o, out))
 		}
-		_, err := h.Ask(u.Snapshot, u.On[0].Machine, func(from handler.Local) (int, error) { return 0, from.Journal(ctx, u.Name, o, out) })
+		_, err := h.Ask(u.Snapshot, u.On[0].Machine, func(from control.Local) (int, error) { return 0, from.Journal(ctx, u.Name, o, out) })
 		return 0, endOfFollowing(ctx, err)
 	})
 }

@@ -3,6 +3,7 @@ package machines
 import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -10,7 +11,7 @@ import (
 )
 
 // EndpointRoutes is the call that clients make after each command. It does not wait for the registry.
-func EndpointRoutes(e *handler.Env) []handler.Route {
+func EndpointRoutes(e *control.Env) []handler.Route {
 	return []handler.Route{handler.JSON(machinecalls.ListLoginsCall,
 		func(r *handler.Request, _ api.None) (*machinecalls.LoginList, error) {
 			view, isDeployer := e.Cached().View, r.Caller.IsDeployer()

@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/fleetv1"
 	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
@@ -25,12 +26,12 @@ type Meter interface {
 
 type handlers struct {
 	Remover
-	*handler.Remote
+	*control.Remote
 	meter Meter
 }
 
 // Routes are the calls about machines. The meter is nil on a machine without units.
-func Routes(remover Remover, remote *handler.Remote, meter Meter) []handler.Route {
+func Routes(remover Remover, remote *control.Remote, meter Meter) []handler.Route {
 	h := handlers{remover, remote, meter}
 	return []handler.Route{
 		handler.Status(h.Env, rpc.Of(api.MachinesCall), status.AnswerMachines),
@@ -147,7 +148,7 @@ func (h handlers) setMachine(r *handler.Request, change api.SettingsChange) erro
 
 // ChangeSettings changes all the machines, or none if one of them can't be changed. If they
 // don't fit in one transaction, they are changed in parts.
-func ChangeSettings(w *handler.Writer, r *handler.Request, changes []fleetv1.MachineChange) error {
+func ChangeSettings(w *control.Writer, r *handler.Request, changes []fleetv1.MachineChange) error {
 	for some := range slices.Chunk(changes, registry.OpsMin) {
 		if _, err := w.Update(r.Context(), func(p *status.Snapshot) (preconditions []registry.Precondition,
 			ops []registry.Op, err error) {

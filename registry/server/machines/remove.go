@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/rotation"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -18,8 +19,8 @@ const LeaveWait = 15 * time.Second
 
 // Remover takes machines out of the cluster.
 type Remover struct {
-	*handler.Env
-	*handler.Writer
+	*control.Env
+	*control.Writer
 	Credentials *pki.Credentials // this machine's; may be nil
 	Wait        time.Duration    // how long an answer waits for etcd to let a removed machine go
 }
@@ -36,7 +37,7 @@ func (h handlers) removeMachine(r *handler.Request, _ api.None) (*api.Removal, e
 
 // Remove takes a machine out of the cluster. amend, if not nil, adds to the transaction.
 func (h Remover) Remove(ctx context.Context, machine string, force bool, who string, amend func(*status.Snapshot, *Removal)) (*Removal, error) {
-	limited, cancel := context.WithTimeout(ctx, handler.WriteWait)
+	limited, cancel := context.WithTimeout(ctx, control.WriteWait)
 	defer cancel()
 	// The machine's certificate can't be taken from it, so it is remembered as
 	// removed for as long as one lasts.

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -22,7 +23,7 @@ const (
 
 func (h handlers) localUsage(r *handler.Request, _ api.None) (*api.Usage, error) {
 	if h.meter == nil {
-		return nil, handler.RunsNothing()
+		return nil, control.RunsNothing()
 	}
 	withUnits, err := wantsUnits(r)
 	if err != nil {

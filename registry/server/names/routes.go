@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -31,12 +32,12 @@ const (
 )
 
 type handlers struct {
-	*handler.Env
+	*control.Env
 	directory *Directory
 }
 
 // Routes are the calls for names.
-func Routes(e *handler.Env, d *Directory) []handler.Route {
+func Routes(e *control.Env, d *Directory) []handler.Route {
 	return []handler.Route{handler.Stream(rpc.Of(api.NamesCall), handlers{e, d}.names)}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -22,7 +23,7 @@ import (
 
 // gossiping is a registry with gossip, which may suspect machine "a".
 type gossiping struct {
-	handler.Registry
+	control.Registry
 	cache    *registry.Cache
 	suspects atomic.Bool
 }
@@ -77,7 +78,7 @@ func TestAFollowerGetsBurstsOnceAndGossipAtABeat(t *testing.T) {
 		defer cancel()
 		w := &timeline{ResponseRecorder: httptest.NewRecorder(), began: time.Now()}
 		r := &handler.Request{Request: httptest.NewRequestWithContext(ctx, "POST", "/", nil), Writer: w}
-		err := handlers{&handler.Env{Registry: g}, c.Directory}.names(r,
+		err := handlers{&control.Env{Registry: g}, c.Directory}.names(r,
 			api.NamesRequest{Names: []string{"api"}, Follow: true})
 		if problem := w.Header().Get(api.TrailerProblem); err != nil || problem != "" {
 			t.Errorf("the stream ends with %v, %s", err, problem)
@@ -105,7 +106,7 @@ func TestAFollowerIsAnsweredSoonWithoutQuorum(t *testing.T) {
 		defer cancel()
 		w := &timeline{ResponseRecorder: httptest.NewRecorder(), began: time.Now()}
 		r := &handler.Request{Request: httptest.NewRequestWithContext(ctx, "POST", "/", nil), Writer: w}
-		h := handlers{&handler.Env{Registry: withoutQuorum{&gossiping{cache: c.cache}}}, c.Directory}
+		h := handlers{&control.Env{Registry: withoutQuorum{&gossiping{cache: c.cache}}}, c.Directory}
 		err := h.names(r, api.NamesRequest{Names: []string{"api"}, Follow: true})
 		if got := strings.Join(w.lines, "; "); err != nil || got != "500ms: 0 usable" {
 			t.Errorf("got %q, %v", got, err)
@@ -114,10 +115,10 @@ func TestAFollowerIsAnsweredSoonWithoutQuorum(t *testing.T) {
 }
 
 func TestAMachineGetsOnlyItsOwnNearbyNames(t *testing.T) {
-	h := handlers{Env: &handler.Env{Machine: "here"}}
+	h := handlers{Env: &control.Env{Machine: "here"}}
 	for want, caller := range map[string]pki.Identity{"nearby:here": {}, "nearby:a": {Role: pki.Machine, Name: "a"}} {
 		names := []string{"db", api.NearbyName, "NEARBY:other"}
-		if h.bindNearby(&handler.Request{Caller: handler.Caller{ID: caller}}, names); !slices.Equal(names, []string{"db", want, want}) {
+		if h.bindNearby(&handler.Request{Caller: control.Caller{ID: caller}}, names); !slices.Equal(names, []string{"db", want, want}) {
 			t.Errorf("got %v, want %s", names, want)
 		}
 	}

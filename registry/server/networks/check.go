@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -120,7 +121,7 @@ func (h handlers) localCheck(r *handler.Request, _ api.None) (*overlay.Paths, er
 
 func (h handlers) probeHere(ctx context.Context, n unit.Network) ([]overlay.Path, error) {
 	if h.probe == nil {
-		return nil, handler.RunsNothing()
+		return nil, control.RunsNothing()
 	}
 	if !n.IsValid() { // it becomes a file's name
 		return nil, api.BadRequest("%q is not the name of a .network file; write it as shop.network", n)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -18,14 +19,14 @@ const (
 )
 
 type handlers struct {
-	*handler.Env
-	remote    *handler.Remote
+	*control.Env
+	remote    *control.Remote
 	directory *Directory
 	probe     Prober
 }
 
 // Routes are the calls for overlay networks. probe is nil on a machine that runs no units.
-func Routes(seen *handler.Env, remote *handler.Remote, d *Directory, probe Prober) []handler.Route {
+func Routes(seen *control.Env, remote *control.Remote, d *Directory, probe Prober) []handler.Route {
 	h := handlers{seen, remote, d, probe}
 	return []handler.Route{
 		handler.Stream(overlay.FollowCall, h.follow),

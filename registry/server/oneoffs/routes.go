@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -15,10 +16,10 @@ import (
 // leasesMax bounds the records that the clients of one set can make.
 const leasesMax = 100
 
-type handlers struct{ *handler.Writer }
+type handlers struct{ *control.Writer }
 
 // Routes are the calls about the leases.
-func Routes(w *handler.Writer) []handler.Route {
+func Routes(w *control.Writer) []handler.Route {
 	h := handlers{w}
 	return []handler.Route{handler.Action(unitcalls.RenewOneOffCall, h.renew),
 		handler.Action(unitcalls.EndOneOffCall, h.end)}
@@ -47,7 +48,7 @@ func (h handlers) renew(r *handler.Request, _ api.None) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), handler.WriteWait)
+	ctx, cancel := context.WithTimeout(r.Context(), control.WriteWait)
 	defer cancel()
 	if rec.Lease != 0 {
 		_, err = h.Store.KeepAlive(ctx, rec.Lease)

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/accesscalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
@@ -29,15 +30,15 @@ type Listeners struct {
 }
 
 type handlers struct {
-	*handler.Env
-	*handler.Writer
+	*control.Env
+	*control.Writer
 	credentials *pki.Credentials
 	revoked     Listeners
 }
 
 // Routes are the calls about people's certificates, which are checked with this machine's
 // credentials.
-func Routes(e *handler.Env, w *handler.Writer, credentials *pki.Credentials, revoked Listeners) []handler.Route {
+func Routes(e *control.Env, w *control.Writer, credentials *pki.Credentials, revoked Listeners) []handler.Route {
 	h := handlers{e, w, credentials, revoked}
 	return []handler.Route{
 		handler.Status(e, rpc.Of(api.OperatorsCall), status.AnswerOperators),
@@ -61,7 +62,7 @@ func (h handlers) noteOperator(r *handler.Request, made api.OperatorMade) error 
 		return api.BadRequest("note operator: the certificate is not that of a person who operates this cluster")
 	}
 	who := r.Caller
-	if err := List(r.Context(), h.Writer, handler.Caller{ID: id, Cert: cert}, who.ID.Name); err != nil {
+	if err := List(r.Context(), h.Writer, control.Caller{ID: id, Cert: cert}, who.ID.Name); err != nil {
 		return err
 	}
 	r.Audit.Add("operator", id.Name, "gets", id.Role, "until", cert.NotAfter.UTC().Format(time.RFC3339))
@@ -72,7 +73,7 @@ func (h handlers) noteOperator(r *handler.Request, made api.OperatorMade) error 
 }
 
 // List writes down that a person has a certificate.
-func List(ctx context.Context, w *handler.Writer, who handler.Caller, madeBy string) error {
+func List(ctx context.Context, w *control.Writer, who control.Caller, madeBy string) error {
 	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		return planCertificate(p.View, who, madeBy, p.Now)
 	})
@@ -80,15 +81,15 @@ func List(ctx context.Context, w *handler.Writer, who handler.Caller, madeBy str
 }
 
 // SerialOf is the serial number of a person's certificate, as it is listed.
-func SerialOf(who handler.Caller) string { return who.Cert.SerialNumber.Text(16) }
+func SerialOf(who control.Caller) string { return who.Cert.SerialNumber.Text(16) }
 
 // IsListed says whether a person's certificate is in the list.
-func IsListed(record *registry.Operator, who handler.Caller) bool {
+func IsListed(record *registry.Operator, who control.Caller) bool {
 	return Certificate(record, SerialOf(who)) != nil
 }
 
 func planCertificate(
-	view registry.View, who handler.Caller, madeBy string, now time.Time,
+	view registry.View, who control.Caller, madeBy string, now time.Time,
 ) ([]registry.Precondition, []registry.Op, error) {
 	record, precondition, err := Record(view, who.ID.Name)
 	if err != nil || IsListed(record, who) {

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/accesscalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -30,7 +31,7 @@ const (
 
 // SudoRoutes are the calls that list the sudo rules of clusterctl machine add. The machines are asked
 // each time, since the rules are files that root may delete.
-func SudoRoutes(e *handler.Env, remote *handler.Remote) []handler.Route {
+func SudoRoutes(e *control.Env, remote *control.Remote) []handler.Route {
 	return []handler.Route{
 		handler.JSON(accesscalls.LocalSudoRulesCall, func(*handler.Request, api.None) (*accesscalls.SudoRules, error) {
 			found, err := sudoRulesIn(sudoersDir)
@@ -59,7 +60,7 @@ func sudoRulesIn(dir string) (accesscalls.SudoRules, error) {
 }
 
 // askSudoRules asks all machines but workers, which get no rule.
-func askSudoRules(ctx context.Context, e *handler.Env, remote *handler.Remote) *accesscalls.SudoRules {
+func askSudoRules(ctx context.Context, e *control.Env, remote *control.Remote) *accesscalls.SudoRules {
 	ctx, cancel := context.WithTimeout(ctx, sudoWait)
 	defer cancel()
 	p := e.Cached()
@@ -99,7 +100,7 @@ func askSudoRules(ctx context.Context, e *handler.Env, remote *handler.Remote) *
 }
 
 func sudoRulesOf(
-	ctx context.Context, remote *handler.Remote, p *status.Snapshot, m registry.MachineID,
+	ctx context.Context, remote *control.Remote, p *status.Snapshot, m registry.MachineID,
 ) (accesscalls.SudoRules, error) {
 	client, err := remote.Peer(p, m)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -19,7 +20,7 @@ import (
 const changesPause = 50 * time.Millisecond
 
 // Routes are the calls of the web page. e is what the caller sees.
-func Routes(e *handler.Env) []handler.Route {
+func Routes(e *control.Env) []handler.Route {
 	return []handler.Route{
 		handler.JSON(overview.CallerCall, func(r *handler.Request, _ api.None) (*overview.Caller, error) {
 			who := &overview.Caller{Name: r.Caller.ID.Name, Role: r.Caller.ID.Role, Sets: r.Caller.Sets}
@@ -52,7 +53,7 @@ func Routes(e *handler.Env) []handler.Route {
 	}
 }
 
-func sendChanges(ctx context.Context, e *handler.Env, out io.Writer) error {
+func sendChanges(ctx context.Context, e *control.Env, out io.Writer) error {
 	beat := time.NewTicker(e.Heartbeat)
 	defer beat.Stop()
 	for stale := false; ; {

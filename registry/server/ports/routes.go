@@ -2,6 +2,7 @@ package ports
 
 import (
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -12,13 +13,13 @@ import (
 type Reader func(unit.Name) ([]unitcalls.PublishedPort, error)
 
 type handlers struct {
-	*handler.Env
-	*handler.Remote
+	*control.Env
+	*control.Remote
 	read Reader
 }
 
 // Routes are the calls for ports. The reader is nil on a machine without units.
-func Routes(e *handler.Env, remote *handler.Remote, read Reader) []handler.Route {
+func Routes(e *control.Env, remote *control.Remote, read Reader) []handler.Route {
 	h := handlers{e, remote, read}
 	return []handler.Route{handler.JSON(unitcalls.PortsCall, h.ofUnit), handler.JSON(unitcalls.LocalPortsCall, h.local)}
 }
@@ -29,14 +30,14 @@ func (h handlers) local(r *handler.Request, _ api.None) (*unitcalls.PublishedPor
 		return nil, err
 	}
 	if h.read == nil {
-		return nil, handler.RunsNothing()
+		return nil, control.RunsNothing()
 	}
 	found, err := h.read(name)
 	return &unitcalls.PublishedPorts{Ports: found}, err
 }
 
 func (h handlers) ofUnit(r *handler.Request, none api.None) (*unitcalls.PublishedPorts, error) {
-	u, err := h.LocateOne(r, "ports of")
+	u, err := r.LocateOne(h.Env, "ports of")
 	if err != nil {
 		return nil, err
 	}
@@ -49,5 +50,5 @@ func (h handlers) ofUnit(r *handler.Request, none api.None) (*unitcalls.Publishe
 		return nil, err
 	}
 	answer, err := rpc.Do(r.Context(), client, rpc.At(unitcalls.LocalPortsCall, string(u.Name)), none)
-	return &answer, handler.MachineError(u.Snapshot, m, err)
+	return &answer, control.MachineError(u.Snapshot, m, err)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/purge"
 	"github.com/clusterd/clusterd/registry/calls/appcalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
@@ -101,7 +102,7 @@ type proposal struct {
 const keptMax = 20
 
 func (h Purger) propose(
-	p *status.Snapshot, caller handler.Caller, set string, allowNoBackup bool,
+	p *status.Snapshot, caller control.Caller, set string, allowNoBackup bool,
 ) (out proposal, err error) {
 	record := registry.Lookup[registry.Purge](p.View, registry.PurgeKey(set))
 	lifetime := registry.Lookup[registry.Lifetime](p.View, registry.LifetimeKey(set))
@@ -162,7 +163,7 @@ func (out *proposal) noteVolumes(p *status.Snapshot, doomed *registry.SetContent
 }
 
 // losses returns the protections that end with a set's units and volumes; nil if none does.
-func (h Purger) losses(p *status.Snapshot, caller handler.Caller, out proposal) (*api.Unprotection, error) {
+func (h Purger) losses(p *status.Snapshot, caller control.Caller, out proposal) (*api.Unprotection, error) {
 	if len(out.ops) == 0 {
 		return nil, nil
 	}

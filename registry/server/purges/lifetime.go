@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/purge"
 	"github.com/clusterd/clusterd/registry/calls/appcalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/status"
@@ -48,7 +49,7 @@ func (h Purger) changeLifetime(r *handler.Request, set string, in appcalls.Lifet
 }
 
 func planLifetime(
-	p *status.Snapshot, caller handler.Caller, set string, in appcalls.LifetimeChange,
+	p *status.Snapshot, caller control.Caller, set string, in appcalls.LifetimeChange,
 ) (transaction, error) {
 	isValid := !in.Remove && appcalls.LifetimeMin <= in.Length && in.Length <= appcalls.LifetimeMax
 	if in.Length != 0 && !isValid {

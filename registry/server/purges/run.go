@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/apps/purge"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -172,11 +173,11 @@ func (h Purger) planStep(p *status.Snapshot, set string) (step lifetimeStep) {
 	return step
 }
 
-func authorOf(set string, l *registry.Lifetime) handler.Caller {
+func authorOf(set string, l *registry.Lifetime) control.Caller {
 	if l.ByDeployer {
-		return handler.Caller{ID: pki.Identity{Role: pki.Deployer, Name: l.Who}, Sets: []string{set}}
+		return control.Caller{ID: pki.Identity{Role: pki.Deployer, Name: l.Who}, Sets: []string{set}}
 	}
-	return handler.Caller{ID: pki.Identity{Role: pki.Operator, Name: l.Who}}
+	return control.Caller{ID: pki.Identity{Role: pki.Operator, Name: l.Who}}
 }
 
 // clip keeps a record small.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/delivery"
 	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -14,13 +15,13 @@ import (
 )
 
 type handlers struct {
-	*handler.Env
-	writer *handler.Writer
+	*control.Env
+	writer *control.Writer
 	sender monitorcalls.NotificationSender
 }
 
 // Routes are the calls about receivers. e is what the caller sees.
-func Routes(e *handler.Env, w *handler.Writer, s monitorcalls.NotificationSender) []handler.Route {
+func Routes(e *control.Env, w *control.Writer, s monitorcalls.NotificationSender) []handler.Route {
 	h := handlers{e, w, s}
 	return []handler.Route{
 		handler.Status(e, monitorcalls.ListReceiversCall, list),

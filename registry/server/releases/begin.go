@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/apply"
@@ -78,7 +79,7 @@ func (h handlers) carryOut(r *handler.Request, set string, makePlan func() (plan
 		if registry.Unanswered(err) {
 			return nil, fmt.Errorf("set %s: %w; it is not known whether the release has begun; it is safe to run the same command again", set, err)
 		}
-		if !errors.Is(err, registry.ErrPrecondition) || !handler.MayRetry(r.Context(), try) {
+		if !errors.Is(err, registry.ErrPrecondition) || !control.MayRetry(r.Context(), try) {
 			return nil, fmt.Errorf("set %s: %w; nothing was changed, try again", set, err)
 		}
 	}
@@ -274,7 +275,7 @@ func (h handlers) planDraft(r *handler.Request, d *draft, dry bool) (p plan, err
 }
 
 // wanted returns the states that the release gives to its units.
-func (p *plan) wanted(d *draft, caller handler.Caller) ([]apps.Wanted, error) {
+func (p *plan) wanted(d *draft, caller control.Caller) ([]apps.Wanted, error) {
 	wanted := make([]apps.Wanted, len(d.Units))
 	versions := map[unit.Name]*registry.UnitVersion{}
 	for i, u := range d.Units {

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/apply"
@@ -19,7 +20,7 @@ import (
 )
 
 // seenBy is the cluster as the caller sees it.
-func (h handlers) seenBy(r *handler.Request) *handler.Env {
+func (h handlers) seenBy(r *handler.Request) *control.Env {
 	if r.Caller.IsDeployer() {
 		return h.Within(r.Caller.Sets)
 	}
@@ -82,19 +83,19 @@ func (h handlers) checkDestroy(r *handler.Request, set string) (*status.Snapshot
 	return p, names, checkDestruction(whole, r.Caller, set, names)
 }
 
-func checkDestruction(whole *status.Snapshot, caller handler.Caller, set string, names []unit.Name) error {
+func checkDestruction(whole *status.Snapshot, caller control.Caller, set string, names []unit.Name) error {
 	return cmp.Or(checkDetached(whole, caller, set), checkNetworks(whole, caller, set, Destruction(names)),
 		apply.CheckDestruction(whole, caller, names))
 }
 
 // Destructible returns a set's units, sorted, unless the caller may not destroy them.
-func Destructible(whole *status.Snapshot, caller handler.Caller, set string) ([]unit.Name, error) {
+func Destructible(whole *status.Snapshot, caller control.Caller, set string) ([]unit.Name, error) {
 	names := whole.WithInstances(set)
 	return names, checkDestruction(whole, caller, set, names)
 }
 
 // checkDetached refuses a deployer's destruction of a set if it would leave instances running.
-func checkDetached(whole *status.Snapshot, caller handler.Caller, set string) error {
+func checkDetached(whole *status.Snapshot, caller control.Caller, set string) error {
 	if !caller.IsDeployer() {
 		return nil
 	}

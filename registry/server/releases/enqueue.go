@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -33,7 +33,7 @@ func (d *draft) mustWait() bool {
 func (p plan) waits() bool { return p.Release.GetTurn() != nil }
 
 // propose works out the records that queue the release, or begin it. It would remove some units now.
-func (p *plan) propose(d *draft, caller handler.Caller, r apps.Request, removes []unit.Name) (err error) {
+func (p *plan) propose(d *draft, caller control.Caller, r apps.Request, removes []unit.Name) (err error) {
 	if d.waits {
 		return p.enqueue(d, caller, r, removes)
 	}
@@ -49,7 +49,7 @@ func (p *plan) propose(d *draft, caller handler.Caller, r apps.Request, removes 
 	return err
 }
 
-func (p *plan) enqueue(d *draft, caller handler.Caller, r apps.Request, removes []unit.Name) (err error) {
+func (p *plan) enqueue(d *draft, caller control.Caller, r apps.Request, removes []unit.Name) (err error) {
 	turn := &registry.ReleaseTurn{
 		Epoch: epochOf(d.snapshot.View), Role: string(caller.ID.Role), Sets: caller.Sets, Local: caller.Local,
 		AllowUnknown: d.AllowUnknown, NeedsSnapshot: d.NeedsSnapshot, LeftOut: d.LeftOut,

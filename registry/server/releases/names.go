@@ -4,15 +4,15 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/shortnames"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // reserveNames returns the short names for the set's record, and notes where they won't lead.
 func (p *plan) reserveNames(
-	snapshot *status.Snapshot, caller handler.Caller, set string, in api.ReleaseRequest,
+	snapshot *status.Snapshot, caller control.Caller, set string, in api.ReleaseRequest,
 ) (_ []string, closed bool, _ error) {
 	release := shortnames.Release{Set: set, Units: make(map[unit.Name][]byte, len(in.Units)), LeftOut: in.LeftOut}
 	for _, u := range in.Units {

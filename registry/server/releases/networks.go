@@ -3,14 +3,14 @@ package releases
 import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // checkNetworks refuses changes of a set that destroy an overlay network on which units of other
 // sets run: they would stop with it.
-func checkNetworks(p *status.Snapshot, caller handler.Caller, set string, changes []api.Change) error {
+func checkNetworks(p *status.Snapshot, caller control.Caller, set string, changes []api.Change) error {
 	destroyed := map[unit.Network]bool{}
 	for _, change := range changes {
 		if network, is := change.Name.Network(); is && change.Target == api.TargetGone {

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -95,7 +96,7 @@ func (q Queues) isResponsible(p *status.Snapshot) bool {
 func (q Queues) begin(ctx context.Context, set string, due *registry.Release, mayRetry bool) error {
 	author := pki.Identity{Role: pki.Role(due.Turn.GetRole()), Name: due.Who}
 	r := &handler.Request{Request: new(http.Request).WithContext(ctx)}
-	r.Caller = handler.Caller{ID: author, Sets: due.Turn.GetSets()}
+	r.Caller = control.Caller{ID: author, Sets: due.Turn.GetSets()}
 	h := handlers(q)
 	_, err := h.carryOut(r, set, func() (plan, error) { return h.replan(r, set, due.Id) })
 	mayPass := api.ExitCode(err) == api.ExitNoAnswer || registry.Unanswered(err) ||

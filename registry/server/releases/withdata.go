@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/server/apply"
@@ -26,7 +27,7 @@ type Rollbacks struct{ Applier apply.Applier }
 
 // requestOf stands for the operator who has begun an operation; no lower role can.
 func requestOf(ctx context.Context, o *registry.Operation) (*handler.Request, api.ReleaseRequest) {
-	caller := handler.Caller{ID: pki.Identity{Role: pki.Operator, Name: o.Who}, Operation: o.Id}
+	caller := control.Caller{ID: pki.Identity{Role: pki.Operator, Name: o.Who}, Operation: o.Id}
 	r := &handler.Request{Request: new(http.Request).WithContext(ctx), Caller: caller}
 	r.Header = http.Header{api.HeaderUnprotect: {o.Unprotected}}
 	return r, api.ReleaseRequest{BackTo: o.BackTo, Why: o.Why}
@@ -75,7 +76,7 @@ func (h handlers) commitFor(r *handler.Request, set string, p plan) error {
 		return err
 	}
 	step, commit := operation.Record(now, o, task, operation.Result{Released: answer}), h.Commit
-	h.Writer = handler.NewWriter(h.Env, h.Store, func(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
+	h.Writer = control.NewWriter(h.Env, h.Store, func(ctx context.Context, preconditions []registry.Precondition, ops []registry.Op) (registry.Revision, error) {
 		last := len(ops) - 1
 		if ops[last].Key != p.Precondition.Key {
 			return commit(ctx, preconditions, ops)

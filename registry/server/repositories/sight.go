@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/repository"
@@ -17,7 +18,7 @@ import (
 const sightingForm = `^[0-9a-f]{64} ([0-9a-f]{64})? [\w.-]{0,64}$`
 
 // Routes are the calls about repositories.
-func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
+func Routes(e *control.Env, w *control.Writer) []handler.Route {
 	return []handler.Route{handler.JSON(repository.SightCall, func(r *handler.Request, s repository.Sighting) (*repository.Answer, error) {
 		s.Machine = r.Caller.ID.Name
 		answer, err := Sight(r.Context(), w, e.Now(), s)
@@ -26,7 +27,7 @@ func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
 }
 
 // Sight answers a sighting, and stores what follows from it.
-func Sight(ctx context.Context, w *handler.Writer, now time.Time, s repository.Sighting) (answer repository.Answer, err error) {
+func Sight(ctx context.Context, w *control.Writer, now time.Time, s repository.Sighting) (answer repository.Answer, err error) {
 	if !regexp.MustCompile(sightingForm).MatchString(s.Location + " " + s.ID + " " + s.Program) {
 		return answer, api.BadRequest("a repository's location and ID are 64 hexadecimal digits, and the program is one word")
 	}

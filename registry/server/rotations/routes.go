@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/accesscalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/rotation"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -17,8 +18,8 @@ import (
 
 // Handlers answer the calls, and lead a rotation.
 type Handlers struct {
-	*handler.Env
-	*handler.Writer
+	*control.Env
+	*control.Writer
 	Authority *pki.Authority // as this machine had it when its role began; may be nil
 }
 
@@ -163,7 +164,7 @@ func (h Handlers) undo(r *handler.Request, _ api.None) (*accesscalls.RotationBeg
 func (h Handlers) report(r *handler.Request, in accesscalls.RotationReport) (*accesscalls.RotationOrder, error) {
 	for try := 1; ; try++ {
 		order, err := h.noteReport(r, in)
-		if !isRace(err) || !handler.MayRetry(r.Context(), try) {
+		if !isRace(err) || !control.MayRetry(r.Context(), try) {
 			return order, err
 		}
 	}

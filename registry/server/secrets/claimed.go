@@ -6,9 +6,9 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	owners "github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/policy/quota"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -92,7 +92,7 @@ func (o ownership) checkNewName(name, set string, old *registry.Secret) (warning
 
 // checkRoom refuses a deployer's values beyond the limits of their sets. A value may always be
 // replaced by one of its size, since it may have leaked.
-func (t *transaction) checkRoom(view registry.View, caller handler.Caller, growth map[string]int) error {
+func (t *transaction) checkRoom(view registry.View, caller control.Caller, growth map[string]int) error {
 	limited := ""
 	for _, set := range caller.Sets {
 		if growth[set] <= 0 || registry.GrantOf(view, set).GetRecordBytes() == 0 {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/visibility"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -16,12 +16,12 @@ import (
 // ownership decides which set a secret belongs to, and whether a caller may set it.
 type ownership struct {
 	p      *status.Snapshot
-	caller handler.Caller
+	caller control.Caller
 	asked  string                 // the set that the caller named; empty: none
 	users  map[string][]unit.Name // by secret
 }
 
-func newOwnership(p *status.Snapshot, caller handler.Caller, asked string) ownership {
+func newOwnership(p *status.Snapshot, caller control.Caller, asked string) ownership {
 	return ownership{p, caller, asked, p.SecretUsers()}
 }
 
@@ -124,7 +124,7 @@ func (o ownership) notes(name, owner string) (notes []string) {
 }
 
 // seesAll reports whether all these units exist for a caller.
-func seesAll(p *status.Snapshot, caller handler.Caller, units ...unit.Name) bool {
+func seesAll(p *status.Snapshot, caller control.Caller, units ...unit.Name) bool {
 	if !caller.IsDeployer() {
 		return true
 	}
@@ -133,7 +133,7 @@ func seesAll(p *status.Snapshot, caller handler.Caller, units ...unit.Name) bool
 }
 
 // sharedError refuses a deployer's change of a secret that others depend on.
-func sharedError(p *status.Snapshot, caller handler.Caller, name string, users []unit.Name) error {
+func sharedError(p *status.Snapshot, caller control.Caller, name string, users []unit.Name) error {
 	if i := slices.IndexFunc(users, visibility.New(p.View, caller.Sets).Detached); i >= 0 {
 		return visibility.DetachedError(users[i])
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -25,15 +26,15 @@ import (
 type WriteUnits func(*handler.Request, api.Apply) (*api.Applied, error)
 
 type handlers struct {
-	*handler.Env
-	*handler.Writer
+	*control.Env
+	*control.Writer
 	authority  *pki.Authority
 	writeUnits WriteUnits
 }
 
 // Routes are the calls about secrets. They are sealed with a key from the authority, which is
 // nil if this machine does not hold it. seen is what the caller sees of the cluster e.
-func Routes(e, seen *handler.Env, w *handler.Writer, authority *pki.Authority, writeUnits WriteUnits) []handler.Route {
+func Routes(e, seen *control.Env, w *control.Writer, authority *pki.Authority, writeUnits WriteUnits) []handler.Route {
 	h := handlers{e, w, authority, writeUnits}
 	return []handler.Route{
 		handler.Status(seen, rpc.Of(api.SecretsCall), status.AnswerSecrets),
@@ -55,7 +56,7 @@ func (h handlers) box() (*secret.Box, error) {
 	return secret.BoxOf(h.authority)
 }
 
-func checkSecretName(caller handler.Caller, name string) error {
+func checkSecretName(caller control.Caller, name string) error {
 	if strings.HasPrefix(name, registry.LoginSecretPrefix) && caller.ID.Role != pki.Admin {
 		return api.Refused("secret %s: refused to %s; the cluster's logins require role admin", name, caller)
 	}

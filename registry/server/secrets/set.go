@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/secret"
@@ -70,7 +71,7 @@ func namesOf(given api.SecretValues) (names []string) {
 }
 
 // checkValues refuses what is wrong regardless of what the registry holds.
-func checkValues(caller handler.Caller, given api.SecretValues) error {
+func checkValues(caller control.Caller, given api.SecretValues) error {
 	if n := len(given.Secrets); n == 0 || n > api.SecretValuesMax {
 		return api.BadRequest("%d secrets are given; give 1 to %d at once", n, api.SecretValuesMax)
 	}
@@ -113,7 +114,7 @@ func (t transaction) checkConsent(r *handler.Request) error {
 // planValues says what has to be written to give secrets these values; nothing for those that
 // already have them. earlier is nil unless the values are for a release. A secret in it goes back to that
 // revision, which has the value.
-func planValues(p *status.Snapshot, box *secret.Box, caller handler.Caller, given api.SecretValues, earlier map[string]uint64) (t transaction, err error) {
+func planValues(p *status.Snapshot, box *secret.Box, caller control.Caller, given api.SecretValues, earlier map[string]uint64) (t transaction, err error) {
 	own := newOwnership(p, caller, given.Set)
 	growth := map[string]int{} // in bytes, by set
 	for _, v := range given.Secrets {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -45,7 +46,7 @@ func (h handlers) dryRunStoreSecrets(r *handler.Request, given api.SecretValues)
 }
 
 // planStore is planValues for values that a release is to give to units.
-func (h handlers) planStore(p *status.Snapshot, caller handler.Caller, given api.SecretValues) (t transaction, err error) {
+func (h handlers) planStore(p *status.Snapshot, caller control.Caller, given api.SecretValues) (t transaction, err error) {
 	if err := checkValues(caller, given); err != nil {
 		return t, err
 	}
@@ -88,7 +89,7 @@ func revisionsInUse(p *status.Snapshot, box *secret.Box, values []api.SecretValu
 }
 
 // backTo returns a secret's record with an earlier revision as the current one.
-func backTo(old *registry.Secret, revision uint64, caller handler.Caller) *registry.Secret {
+func backTo(old *registry.Secret, revision uint64, caller control.Caller) *registry.Secret {
 	next := proto.CloneOf(old)
 	next.Previous, next.Failure = revision, nil
 	next.TakenBack = fmt.Sprintf("%s applied the value of revision %d again", caller.Author(), revision)

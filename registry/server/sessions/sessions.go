@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/accesscalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/operators"
@@ -30,8 +31,8 @@ const (
 
 // Handlers work on the whole cluster, also for a deployer.
 type Handlers struct {
-	*handler.Env
-	*handler.Writer
+	*control.Env
+	*control.Writer
 }
 
 // Routes are the calls for people's own clients.
@@ -98,7 +99,7 @@ func (h Handlers) begin(r *handler.Request, _ api.None) (*accesscalls.Session, e
 
 // keep stores a login under the hash of a new secret, in exchange for the link under the key spent, if any.
 func (h Handlers) keep(ctx context.Context, prefix string, login *registry.Login, ttl time.Duration, spent string) (secret string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, handler.WriteWait)
+	ctx, cancel := context.WithTimeout(ctx, control.WriteWait)
 	defer cancel()
 	lease, err := h.Store.Grant(ctx, 0, ttl)
 	if err != nil {
@@ -158,7 +159,7 @@ func keyOf(prefix string, r *handler.Request) string {
 }
 
 // AsCaller calls answer with the person whose token a request presents. Its context ends when the session does.
-func (h Handlers) AsCaller(r *handler.Request, answer func(context.Context, handler.Caller)) error {
+func (h Handlers) AsCaller(r *handler.Request, answer func(context.Context, control.Caller)) error {
 	key, changed := keyOf(registry.WebSessionsPrefix, r), h.Cache.Changed()
 	p := h.Cached()
 	if _, there := p.View.Get(key); !there && r.Header.Get("Authorization") != "" { // another control machine may just have made it
@@ -178,7 +179,7 @@ func (h Handlers) AsCaller(r *handler.Request, answer func(context.Context, hand
 		defer close(watched)
 		end(h.awaitEnd(ctx, key, time.UnixMilli(login.GetExpiresUnixMs()), changed))
 	}()
-	answer(ctx, handler.Caller{ID: pki.Identity{Cluster: h.Cluster, Name: login.GetName(), Role: pki.Role(login.GetRole())}, Sets: login.GetSets(), From: "web", Web: true})
+	answer(ctx, control.Caller{ID: pki.Identity{Cluster: h.Cluster, Name: login.GetName(), Role: pki.Role(login.GetRole())}, Sets: login.GetSets(), From: "web", Web: true})
 	return nil
 }
 

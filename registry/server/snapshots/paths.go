@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -29,7 +30,7 @@ const (
 
 func (h Handlers) findLocal(_ *handler.Request, in volumecalls.PathSubjects) (*volumecalls.FoundPaths, error) {
 	if h.Find == nil {
-		return nil, handler.RunsNothing()
+		return nil, control.RunsNothing()
 	}
 	return &volumecalls.FoundPaths{Findings: h.Find(in.Subjects)}, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
@@ -20,8 +21,8 @@ import (
 
 // Handlers answer these calls.
 type Handlers struct {
-	*handler.Env
-	Remote    *handler.Remote
+	*control.Env
+	Remote    *control.Remote
 	Find      Finder // nil: this machine runs no units
 	Keys      admission.Keys
 	Version   string // of this software

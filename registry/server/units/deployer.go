@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
@@ -19,7 +20,7 @@ const statusLines = 10
 // journal lines at its end are replaced by those that the deployer may read.
 func (h handlers) statusOn(ctx context.Context, u *handler.Located, m registry.MachineID, out io.Writer) (exit int, err error) {
 	ask := func(w io.Writer) (int, error) {
-		return h.Ask(u.Snapshot, m, func(from handler.Local) (int, error) { return from.Status(ctx, u.Name, w) })
+		return h.Ask(u.Snapshot, m, func(from control.Local) (int, error) { return from.Status(ctx, u.Name, w) })
 	}
 	within := h.Scope()
 	if within == nil {

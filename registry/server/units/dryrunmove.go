@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit"
@@ -17,7 +18,7 @@ import (
 
 // MoveDryRun answers the dry run of a move.
 type MoveDryRun struct {
-	*handler.Env
+	*control.Env
 	// Foresee and Explain ask this machine's engine; nil: it has none.
 	Foresee func(context.Context, api.ForeseenMove) (api.Prospect, error)
 	Explain Explainer

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -27,16 +28,16 @@ import (
 type Explainer func(ctx context.Context, name unit.Name, src []byte, systemd int) (api.Explanation, error)
 
 type handlers struct {
-	*handler.Env
-	*handler.Writer
-	*handler.Remote
+	*control.Env
+	*control.Writer
+	*control.Remote
 	engine Explainer
 	newest calls.ImageAsker
 	tail   journal.Tail
 }
 
 // Routes are the calls about units. The engine and the source of the newest images may be nil.
-func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, engine Explainer, newest calls.ImageAsker, tail journal.Tail) []handler.Route {
+func Routes(e *control.Env, w *control.Writer, remote *control.Remote, engine Explainer, newest calls.ImageAsker, tail journal.Tail) []handler.Route {
 	h := handlers{e, w, remote, engine, newest, tail}
 	return []handler.Route{
 		handler.UnitList(e, rpc.Of(api.UnitsCall), status.AnswerUnits),
@@ -163,7 +164,7 @@ func planMove(p *status.Snapshot, name unit.Name, machine, who string) ([]regist
 }
 
 func (h handlers) localStatus(r *handler.Request) error {
-	name, err := h.LocalUnit(r)
+	name, err := r.LocalUnit(h.Env)
 	if err != nil {
 		return err
 	}
@@ -174,7 +175,7 @@ func (h handlers) localStatus(r *handler.Request) error {
 }
 
 func (h handlers) localText(r *handler.Request) error {
-	name, err := h.LocalUnit(r)
+	name, err := r.LocalUnit(h.Env)
 	if err != nil {
 		return err
 	}
@@ -183,18 +184,18 @@ func (h handlers) localText(r *handler.Request) error {
 
 // unitText sends a unit's file as a machine has it.
 func (h handlers) unitText(r *handler.Request) error {
-	u, err := h.Locate(r)
+	u, err := r.Locate(h.Env)
 	switch {
 	case err != nil:
 		return err
 	case len(u.On) == 0:
 		return api.Conflict("text of %s: %s", u.Name, handler.WhereIs(u.Unit))
 	}
-	_, err = h.Ask(u.Snapshot, u.On[0].Machine, func(from handler.Local) (int, error) { return 0, sendText(r, from, u.Name) })
+	_, err = h.Ask(u.Snapshot, u.On[0].Machine, func(from control.Local) (int, error) { return 0, sendText(r, from, u.Name) })
 	return err
 }
 
-func sendText(r *handler.Request, from handler.Local, name unit.Name) error {
+func sendText(r *handler.Request, from control.Local, name unit.Name) error {
 	var text bytes.Buffer
 	err := from.Text(r.Context(), name, &text)
 	if err == nil {
@@ -204,7 +205,7 @@ func sendText(r *handler.Request, from handler.Local, name unit.Name) error {
 }
 
 func (h handlers) unitStatus(r *handler.Request) error {
-	u, err := h.Locate(r)
+	u, err := r.Locate(h.Env)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -27,7 +28,7 @@ const (
 
 func (h handlers) localNewest(r *handler.Request, in api.VerifyFile) (*api.ImageAnswer, error) {
 	if h.newest == nil {
-		return nil, handler.RunsNothing()
+		return nil, control.RunsNothing()
 	}
 	found, err := h.newest(r.Context(), in.Name, in.File)
 	return &found, err
@@ -149,6 +150,6 @@ func (h handlers) asker(p *status.Snapshot, at api.UnitState, name unit.Name, fi
 		if err == nil {
 			found, err = rpc.Do(ctx, client, calls.LocalNewestCall, api.VerifyFile{Name: name, File: file})
 		}
-		return found, handler.MachineError(p, at.Machine, err)
+		return found, control.MachineError(p, at.Machine, err)
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"io"
 	"strings"
 
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
 
@@ -14,7 +14,7 @@ var processLine = lazy.Regexp("(?m)^([ │|]*(?:├─|└─|\\|-|`-) *[0-9]+ \
 
 // statusFor writes the output of systemctl status. A viewer gets it without the arguments of
 // processes, which may have secrets, values of environment files, or the arguments of an exec.
-func statusFor(caller handler.Caller, out io.Writer, status func(io.Writer) (int, error)) (exit int, err error) {
+func statusFor(caller control.Caller, out io.Writer, status func(io.Writer) (int, error)) (exit int, err error) {
 	if caller.Operates() || caller.IsDeployer() || caller.ID.Role == pki.Control { // the last asks for its own caller
 		return status(out)
 	}

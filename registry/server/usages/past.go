@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -42,14 +43,14 @@ type Recorder interface {
 }
 
 type handlers struct {
-	*handler.Env
-	*handler.Remote
+	*control.Env
+	*control.Remote
 	recorder Recorder
 }
 
 // Routes are the calls for the past of units. e is what the caller sees. The recorder is nil on a
 // machine without units.
-func Routes(e *handler.Env, remote *handler.Remote, recorder Recorder) []handler.Route {
+func Routes(e *control.Env, remote *control.Remote, recorder Recorder) []handler.Route {
 	h := handlers{e, remote, recorder}
 	return []handler.Route{handler.JSON(monitorcalls.UsageHistoryCall, h.past),
 		handler.JSON(monitorcalls.LocalUsageHistoryCall, h.localPast)}
@@ -58,7 +59,7 @@ func Routes(e *handler.Env, remote *handler.Remote, recorder Recorder) []handler
 func (h handlers) localPast(_ *handler.Request, q monitorcalls.UsageQuery) (*monitorcalls.UsageHistory, error) {
 	switch {
 	case h.recorder == nil:
-		return nil, handler.RunsNothing()
+		return nil, control.RunsNothing()
 	case q.SamplesEach < 1 || q.SamplesTotal < 1:
 		return nil, api.BadRequest("past usage: samplesEach and samplesTotal must be at least 1")
 	}

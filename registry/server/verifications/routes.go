@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -13,7 +14,7 @@ import (
 )
 
 // Routes are the calls about verification. replicator is this machine's service for volumes; nil: it has none.
-func Routes(e *handler.Env, w *handler.Writer, replicator *api.Client) []handler.Route {
+func Routes(e *control.Env, w *control.Writer, replicator *api.Client) []handler.Route {
 	list := func(r *handler.Request, _ api.None) (*verification.List, error) {
 		if r.Caller.IsDeployer() { // a repository has the volumes of all sets
 			return &verification.List{Repositories: []verification.Repository{}}, nil
@@ -30,7 +31,7 @@ func Routes(e *handler.Env, w *handler.Writer, replicator *api.Client) []handler
 	}
 	readHere := func(r *handler.Request, in verification.Order) (*verification.Result, error) {
 		if replicator == nil {
-			return nil, handler.RunsNothing()
+			return nil, control.RunsNothing()
 		}
 		result, err := rpc.Do(r.Context(), replicator, verification.LocalCall, in)
 		return &result, err

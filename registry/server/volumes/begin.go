@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -68,7 +69,7 @@ func (h handlers) beginAs(
 	return out, nil
 }
 
-func checkImporter(caller handler.Caller, in volumecalls.OperationRequest) error {
+func checkImporter(caller control.Caller, in volumecalls.OperationRequest) error {
 	if in.Import != nil && !api.ImportVolumeCall.Allow.Has(caller.ID.Role) {
 		return api.Refused("import: refused to %s; it needs the role admin", caller)
 	}

@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // answerDataProblems also tells a deployer, whose view has no datasets, that its answers lack a standby.
-func answerDataProblems(e *handler.Env) func(*status.Snapshot, *http.Request) (*api.DataProblems, error) {
+func answerDataProblems(e *control.Env) func(*status.Snapshot, *http.Request) (*api.DataProblems, error) {
 	return func(p *status.Snapshot, r *http.Request) (*api.DataProblems, error) {
 		list, err := status.AnswerDataProblems(p, r)
 		own := e.Scope()

@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -76,7 +77,7 @@ func (h handlers) sendArchive(ctx context.Context, client *api.Client, v api.Vol
 		return primaryError(v, err)
 	}
 	// A unit that is started next would otherwise be placed without regard to a new volume.
-	if !pooled && !h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), true, handler.WriteWait) {
+	if !pooled && !h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), true, control.WriteWait) {
 		return api.NoAnswer("the data is on %s, but that machine has not reported the volume yet; before you start a unit with it, see clusterctl volume list", v.Called())
 	}
 	return h.forgetLosses(ctx, v.Name)

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -67,7 +68,7 @@ func (o *offers) expire(now time.Time) {
 }
 
 // use calls f with the offer of a volume to a caller, and ends the offer if last is set.
-func (o *offers) use(name string, who handler.Caller, now time.Time, last bool, f func(*offer)) error {
+func (o *offers) use(name string, who control.Caller, now time.Time, last bool, f func(*offer)) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	made := o.made[name]
@@ -101,7 +102,7 @@ func (h handlers) haveVolume(r *handler.Request, in api.VolumeHave) error {
 func (h handlers) readVolume(r *handler.Request, in api.VolumeRead) error {
 	name := r.PathValue("volume")
 	if h.store == nil {
-		return handler.RunsNothing()
+		return control.RunsNothing()
 	}
 	if err := h.offers.use(name, r.Caller, h.Now(), true, func(o *offer) { in.Have = append(o.have, in.Have...) }); err != nil {
 		return err
@@ -113,7 +114,7 @@ func (h handlers) readVolume(r *handler.Request, in api.VolumeRead) error {
 func (h handlers) localVolume(r *handler.Request) (string, error) {
 	switch name := r.PathValue("volume"); {
 	case h.store == nil:
-		return "", handler.RunsNothing()
+		return "", control.RunsNothing()
 	case !run.IsName(name):
 		return "", api.BadRequest("volume %q: that is not the name of a volume", name)
 	default:
@@ -184,7 +185,7 @@ func (h handlers) receiveVolume(r *handler.Request, in api.VolumeTake) error {
 	case err != nil:
 		return err
 	case h.Peers == nil:
-		return handler.RunsNothing()
+		return control.RunsNothing()
 	}
 	from, err := h.Peers.Client(in.From, in.Address)
 	if err != nil {
@@ -227,7 +228,7 @@ func reportProgress(out io.Writer, arrived *atomic.Int64) (stop func()) {
 
 func (h handlers) dropVolume(r *handler.Request, _ api.None) error {
 	if h.store == nil {
-		return handler.RunsNothing()
+		return control.RunsNothing()
 	}
 	if err := h.store.Remove(r.PathValue("volume")); err != nil {
 		return api.Conflict("%v", err)
@@ -238,7 +239,7 @@ func (h handlers) dropVolume(r *handler.Request, _ api.None) error {
 
 func (h handlers) diskForecast(_ *handler.Request, in volumecalls.NewVolumes) (*volumecalls.DiskForecast, error) {
 	if h.store == nil {
-		return nil, handler.RunsNothing()
+		return nil, control.RunsNothing()
 	}
 	return new(h.store.Forecast(in.Names)), nil
 }

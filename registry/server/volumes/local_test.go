@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -29,7 +30,7 @@ func TestVolumeOffers(t *testing.T) {
 	made := offers{made: map[string]*offer{}}
 	now := time.Unix(1000, 0)
 	reads := func(name string, m registry.MachineID) bool {
-		return made.use(name, handler.Caller{ID: pki.Identity{Name: string(m)}}, now, true, func(*offer) {}) == nil
+		return made.use(name, control.Caller{ID: pki.Identity{Name: string(m)}}, now, true, func(*offer) {}) == nil
 	}
 	if reads("pgdata", machineB) {
 		t.Error("it was offered to nobody")
@@ -65,10 +66,10 @@ func (countingStore) Send(_ context.Context, _ string, read api.VolumeRead, w io
 func TestListOfArrivedFilesMayExceedARequest(t *testing.T) {
 	const bodyMax = 64 << 10
 	mux := http.NewServeMux()
-	for _, call := range Routes(nil, &handler.Env{Now: time.Now}, nil, &handler.Remote{}, countingStore{}, nil, nil, replica.Lister{}) {
+	for _, call := range Routes(nil, &control.Env{Now: time.Now}, nil, &control.Remote{}, countingStore{}, nil, nil, replica.Lister{}) {
 		mux.HandleFunc(call.Method+" "+api.PathPrefix+call.Path, func(w http.ResponseWriter, r *http.Request) {
 			r.Body = http.MaxBytesReader(w, r.Body, bodyMax)
-			if err := call.Handle(&handler.Request{Request: r, Writer: w, Caller: handler.Caller{ID: pki.Identity{Name: string(machineA)}}}); err != nil {
+			if err := call.Handle(&handler.Request{Request: r, Writer: w, Caller: control.Caller{ID: pki.Identity{Name: string(machineA)}}}); err != nil {
 				t.Errorf("%s: %v", call.Path, err)
 			}
 		})

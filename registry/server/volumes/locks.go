@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit/run"
@@ -20,7 +21,7 @@ type Locker interface {
 
 func (h handlers) checkLock(in volumecalls.Lock) error {
 	if h.store == nil {
-		return handler.RunsNothing()
+		return control.RunsNothing()
 	}
 	if len(in.Volumes) == 0 || slices.ContainsFunc(in.Volumes, func(name string) bool { return !run.IsName(name) }) {
 		return api.BadRequest("%q are not names of volumes", in.Volumes)

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backupcalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -22,7 +23,7 @@ import (
 
 func (h handlers) planRestore(r *handler.Request, in volumecalls.RestoreQuery) (*volumecalls.RestorePlan, error) {
 	// The API answers before its machine has registered, and a new site has no other to read the repository.
-	h.Await(r.Context(), registry.AliveKey(h.Machine), true, handler.WriteWait)
+	h.Await(r.Context(), registry.AliveKey(h.Machine), true, control.WriteWait)
 	p, err := h.Fresh(r.Context())
 	if err != nil {
 		return nil, err

@@ -8,9 +8,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
@@ -28,7 +28,7 @@ type Rollbacks interface {
 }
 
 // Controller returns the controller of operations on volumes.
-func Controller(e *handler.Env, w *handler.Writer, remote *handler.Remote, rollbacks Rollbacks, backups replica.Lister) operations.Controller {
+func Controller(e *control.Env, w *control.Writer, remote *control.Remote, rollbacks Rollbacks, backups replica.Lister) operations.Controller {
 	return operations.Controller{Env: e, Writer: w, Do: handlers{Env: e, Writer: w, Remote: remote, rollbacks: rollbacks, backups: backups}.do}
 }
 
@@ -121,7 +121,7 @@ func (j *job) copy(ctx context.Context, progress func(operation.Result)) error {
 			}
 		})
 	}
-	if err == nil && !j.Await(ctx, registry.VolumeKey(j.on, name), true, handler.WriteWait) { // a unit would start on an empty volume
+	if err == nil && !j.Await(ctx, registry.VolumeKey(j.on, name), true, control.WriteWait) { // a unit would start on an empty volume
 		err = api.NoAnswer("%s has not reported its copy of %s", t.target(), name)
 	}
 	return err
@@ -139,7 +139,7 @@ func (j *job) discard(ctx context.Context) error {
 		j.result.Notes = []string{fmt.Sprintf("volume %s has changed on %s since it was copied, so that copy stays; see clusterctl volume problems", volume, j.p.Called(j.on))}
 	}
 	for _, name := range names {
-		if answer.Deleted && !j.Await(ctx, registry.VolumeKey(j.on, name), false, handler.WriteWait) {
+		if answer.Deleted && !j.Await(ctx, registry.VolumeKey(j.on, name), false, control.WriteWait) {
 			return api.NoAnswer("it still reports %s", name)
 		}
 	}

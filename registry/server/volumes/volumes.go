@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
@@ -30,20 +31,20 @@ import (
 type MovePlanner func(ctx context.Context, m api.ForeseenMove) (api.Prospect, error)
 
 type handlers struct {
-	*handler.Env
-	*handler.Writer
-	*handler.Remote
+	*control.Env
+	*control.Writer
+	*control.Remote
 	store     Store
 	engine    MovePlanner
 	offers    *offers
 	rollbacks Rollbacks
 	backups   replica.Lister
-	whole     *handler.Env // with what a deployer does not see
+	whole     *control.Env // with what a deployer does not see
 }
 
 // Routes are the calls about volumes. The store is nil on a machine without volumes. Without
 // an engine, placement is not checked before a move.
-func Routes(whole, e *handler.Env, w *handler.Writer, remote *handler.Remote, store Store, engine MovePlanner, rollbacks Rollbacks, backups replica.Lister) []handler.Route {
+func Routes(whole, e *control.Env, w *control.Writer, remote *control.Remote, store Store, engine MovePlanner, rollbacks Rollbacks, backups replica.Lister) []handler.Route {
 	h := handlers{e, w, remote, store, engine, &offers{made: map[string]*offer{}}, rollbacks, backups, whole}
 	return []handler.Route{
 		handler.Status(e, rpc.Of(api.VolumesCall), status.AnswerVolumes),
@@ -188,7 +189,7 @@ func (h handlers) removeDataset(r *handler.Request, v api.Volume) error {
 		return err
 	}
 	if whole { // the order is stored; the waits only keep the next list current
-		h.Await(r.Context(), registry.DatasetKey(v.Replication.Dataset), false, handler.WriteWait)
+		h.Await(r.Context(), registry.DatasetKey(v.Replication.Dataset), false, control.WriteWait)
 	}
 	for _, name := range named {
 		r.Audit.Add("volume", name, "machine", v.Machine)
@@ -227,7 +228,7 @@ func (h handlers) removeFrom(ctx context.Context, p *status.Snapshot, v api.Volu
 	if err := h.acknowledge(ctx, missing); err != nil {
 		return err
 	}
-	h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), false, handler.WriteWait) // it is gone, even if the report is late
+	h.Await(ctx, registry.VolumeKey(v.Machine, v.Name), false, control.WriteWait) // it is gone, even if the report is late
 	return nil
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/clusterd/clusterd/functional/harness/pebble"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	serverroute "github.com/clusterd/clusterd/registry/server/handler"
@@ -86,8 +87,8 @@ func newRig(t *testing.T) *rig {
 	r.put(registry.IngressKey, &registry.Ingress{})
 	authority, err := pki.NewAuthority("c1", "cluster", time.Now())
 	r.must(err)
-	env := &serverroute.Env{Cluster: "c1", Log: quiet, Heartbeat: time.Second, Registry: r}
-	r.handlers = certificates.Handlers{Env: env, Writer: serverroute.NewWriter(env, r.store, r.store.Commit), Watcher: r.store, Authority: authority,
+	env := &control.Env{Cluster: "c1", Log: quiet, Heartbeat: time.Second, Registry: r}
+	r.handlers = certificates.Handlers{Env: env, Writer: control.NewWriter(env, r.store, r.store.Commit), Watcher: r.store, Authority: authority,
 		Table: func(context.Context) (*ingress.Table, error) { return r.table.Load(), nil }}
 	r.table.Store(&ingress.Table{})
 	r.operator = r.relay("ada", &proxy{})
@@ -132,7 +133,7 @@ func (r *rig) relay(caller string, p *proxy) *api.Client {
 			p.calls.Add(1)
 			err := api.NoAnswer("the relay is away")
 			if !p.away.Load() && !(p.passive.Load() && strings.Contains(call.Path, "locks")) {
-				err = call.Handle(&serverroute.Request{Request: req, Writer: w, Media: call.Media, Caller: serverroute.Caller{ID: pki.Identity{Name: caller}}})
+				err = call.Handle(&serverroute.Request{Request: req, Writer: w, Media: call.Media, Caller: control.Caller{ID: pki.Identity{Name: caller}}})
 			}
 			if err != nil {
 				w.WriteHeader(api.ProblemOf(err).Status)

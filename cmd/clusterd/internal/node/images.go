@@ -8,10 +8,10 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
-	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/calls/control"
 )
 
-func (d *daemon) newExchange(machines handler.Peers) (*peers.Exchange, error) {
+func (d *daemon) newExchange(machines control.Peers) (*peers.Exchange, error) {
 	store, err := image.Open(image.Dir)
 	return peers.New(peers.Config{
 		Machine: d.id.Machine, Cluster: d.id.Cluster, Store: store, Log: d.log, Peer: machines.Client, Tool: peers.NewTool(d.NsrunPath),

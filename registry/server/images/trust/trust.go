@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -24,14 +25,14 @@ const (
 )
 
 type handlers struct {
-	*handler.Env
-	writer *handler.Writer
-	remote *handler.Remote
+	*control.Env
+	writer *control.Writer
+	remote *control.Remote
 	try    calls.TrustTrier
 }
 
 // Routes returns the calls about rules for signatures. try is nil if this machine runs no units.
-func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, try calls.TrustTrier) []handler.Route {
+func Routes(e *control.Env, w *control.Writer, remote *control.Remote, try calls.TrustTrier) []handler.Route {
 	h := handlers{e, w, remote, try}
 	return []handler.Route{
 		handler.JSON(rpc.Of(api.TrustRulesCall), h.list),
@@ -150,7 +151,7 @@ func (h handlers) trier(p *status.Snapshot, m registry.MachineID) calls.TrustTri
 
 func (h handlers) tryHere(ctx context.Context, rules []run.TrustRule) ([]api.RefusedUnit, error) {
 	if h.try == nil {
-		return nil, handler.RunsNothing()
+		return nil, control.RunsNothing()
 	}
 	return h.try(ctx, rules)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	unitroute "github.com/clusterd/clusterd/unit/ingress/route"
@@ -15,7 +16,7 @@ import (
 const challengeMax = 1 << 10
 
 func (h Handlers) lock(r *handler.Request, held ingress.Lock) (*ingress.Lock, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), handler.WriteWait)
+	ctx, cancel := context.WithTimeout(r.Context(), control.WriteWait)
 	defer cancel()
 	name := r.PathValue("name")
 	if held.ID != 0 {
@@ -79,7 +80,7 @@ func (h Handlers) renew(r *handler.Request, name string, held ingress.Lock) (*in
 	if err != nil || int64(rec.Lease) != held.ID {
 		return &ingress.Lock{}, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), handler.WriteWait)
+	ctx, cancel := context.WithTimeout(r.Context(), control.WriteWait)
 	defer cancel()
 	if _, err = h.Store.KeepAlive(ctx, rec.Lease); errors.Is(err, registry.ErrLeaseGone) {
 		return &ingress.Lock{}, nil

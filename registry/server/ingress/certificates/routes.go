@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -20,8 +21,8 @@ import (
 
 // Handlers answer the calls about certificates.
 type Handlers struct {
-	*handler.Env
-	*handler.Writer
+	*control.Env
+	*control.Writer
 	Watcher registry.Watcher
 	// Authority is the one that admits machines. Only the sealing key is taken from it.
 	Authority *pki.Authority
@@ -87,7 +88,7 @@ func (h Handlers) update(ctx context.Context, p plan) error {
 			return err
 		}
 		_, err = h.Commit(ctx, preconditions, ops)
-		if !errors.Is(err, registry.ErrPrecondition) || !handler.MayRetry(ctx, try) {
+		if !errors.Is(err, registry.ErrPrecondition) || !control.MayRetry(ctx, try) {
 			return err
 		}
 	}

@@ -8,18 +8,19 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress/declare"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 type handlers struct {
-	*handler.Env
-	writer *handler.Writer
+	*control.Env
+	writer *control.Writer
 }
 
 // Routes returns the calls about declarations.
-func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
+func Routes(e *control.Env, w *control.Writer) []handler.Route {
 	h := handlers{e, w}
 	return []handler.Route{handler.JSON(declare.ListCall, h.list), handler.JSON(declare.ChangeCall, h.change)}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -18,13 +19,13 @@ import (
 )
 
 type handlers struct {
-	*handler.Env
-	remote *handler.Remote
+	*control.Env
+	remote *control.Remote
 	proxy  *api.Client
 }
 
 // Routes are the calls of a drain. proxy is this machine's; nil: it runs no units.
-func Routes(e *handler.Env, remote *handler.Remote, proxy *api.Client) []handler.Route {
+func Routes(e *control.Env, remote *control.Remote, proxy *api.Client) []handler.Route {
 	h := handlers{e, remote, proxy}
 	return []handler.Route{handler.Raw(ingress.DrainCall, h.drain), handler.Raw(ingress.LocalDrainCall, h.drainHere)}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -28,7 +29,7 @@ func (h handlers) drainHere(r *handler.Request) error {
 func askProxy(ctx context.Context, proxy *api.Client, c ingress.InstanceID) iter.Seq2[ingress.Draining, error] {
 	return func(yield func(ingress.Draining, error) bool) {
 		if proxy == nil {
-			yield(ingress.Draining{}, handler.RunsNothing())
+			yield(ingress.Draining{}, control.RunsNothing())
 			return
 		}
 		if err := rpc.Send(ctx, proxy, ingress.WithdrawnCall, c); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -179,7 +180,7 @@ func (d *Directory) editKept(ctx context.Context, commit committer, edit func(*s
 			return err
 		}
 		_, err = commit(ctx, []registry.Precondition{view.Unchanged(registry.KeptAccessRulesKey)}, []registry.Op{{Key: registry.KeptAccessRulesKey, Value: registry.Encode(k)}})
-		if !errors.Is(err, registry.ErrPrecondition) || !handler.MayRetry(ctx, try) {
+		if !errors.Is(err, registry.ErrPrecondition) || !control.MayRetry(ctx, try) {
 			return err
 		}
 	}

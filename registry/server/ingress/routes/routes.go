@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -13,13 +14,13 @@ import (
 )
 
 type handlers struct {
-	*handler.Env
-	seen         *handler.Env
+	*control.Env
+	seen         *control.Env
 	directory    *Directory
 	certificates Certificates
 	addresses    AddressProblems
 	gaps         AccessRuleGaps
-	writer       *handler.Writer
+	writer       *control.Writer
 }
 
 // AccessRuleGaps finds the ingress machines that don't follow the options of routes.
@@ -30,7 +31,7 @@ type AddressProblems func(context.Context, *status.Snapshot) []ingress.Problem
 
 // Routes are the calls that read the directory. e is the whole cluster, and seen is what the caller
 // sees of it.
-func Routes(e, seen *handler.Env, w *handler.Writer, d *Directory, certificates Certificates, addresses AddressProblems, gaps AccessRuleGaps) []handler.Route {
+func Routes(e, seen *control.Env, w *control.Writer, d *Directory, certificates Certificates, addresses AddressProblems, gaps AccessRuleGaps) []handler.Route {
 	h := handlers{e, seen, d, certificates, addresses, gaps, w}
 	return []handler.Route{
 		handler.Stream(ingress.FollowCall, h.follow), // the directory checks the caller, also later on
@@ -57,7 +58,7 @@ func (h handlers) follow(r *handler.Request, _ api.None) error {
 }
 
 // OnlyIngress makes routes refuse every caller that is not an ingress machine at that moment.
-func OnlyIngress(e *handler.Env, routes ...handler.Route) []handler.Route {
+func OnlyIngress(e *control.Env, routes ...handler.Route) []handler.Route {
 	checked := make([]handler.Route, len(routes))
 	for i, inner := range routes {
 		checked[i] = inner
@@ -81,7 +82,7 @@ func OnlyIngress(e *handler.Env, routes ...handler.Route) []handler.Route {
 // checkIngress refuses a machine that is not an ingress machine, or that can't read the table.
 func checkIngress(view registry.View, m registry.MachineID) error {
 	if _, removed := view.Get(registry.RemovedKey(m)); removed {
-		return handler.RemovedError(m)
+		return control.RemovedError(m)
 	}
 	settings := registry.Lookup[registry.Ingress](view, registry.IngressKey)
 	if settings == nil {

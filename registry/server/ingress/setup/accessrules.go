@@ -7,14 +7,16 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 // AccessRuleGaps returns a function that adds to [status.Snapshot.AccessRuleGaps] what only the proxies know:
 // one may get no tables although its machine is alive.
-func AccessRuleGaps(e *handler.Env, remote *handler.Remote, local ingress.Local) func(context.Context, *status.Snapshot) status.AccessRuleGaps {
+func AccessRuleGaps(
+	e *control.Env, remote *control.Remote, local ingress.Local,
+) func(context.Context, *status.Snapshot) status.AccessRuleGaps {
 	h := handlers{Env: e, remote: remote, local: local}
 	return func(ctx context.Context, p *status.Snapshot) status.AccessRuleGaps {
 		var asked []ingress.Machine
@@ -36,7 +38,9 @@ func AccessRuleGaps(e *handler.Env, remote *handler.Remote, local ingress.Local)
 }
 
 // Unconfirmed returns a function that asks each ingress machine, unless it is shut down, for its access rules.
-func Unconfirmed(e *handler.Env, remote *handler.Remote, local ingress.Local) func(context.Context, *status.Snapshot, ingress.AccessRuleSum) ([]string, bool) {
+func Unconfirmed(
+	e *control.Env, remote *control.Remote, local ingress.Local,
+) func(context.Context, *status.Snapshot, ingress.AccessRuleSum) ([]string, bool) {
 	h := handlers{Env: e, remote: remote, local: local}
 	return func(ctx context.Context, p *status.Snapshot, guards ingress.AccessRuleSum) (hosts []string, mayFollow bool) {
 		var asked []ingress.Machine
@@ -47,7 +51,8 @@ func Unconfirmed(e *handler.Env, remote *handler.Remote, local ingress.Local) fu
 		}
 		for i, a := range h.ask(ctx, p, asked) {
 			if id := asked[i].Machine; !a.confirms(guards) {
-				hosts, mayFollow = append(hosts, p.Called(id)), mayFollow || p.Machine(id).Reachable()
+				hosts = append(hosts, p.Called(id))
+				mayFollow = mayFollow || p.Machine(id).Reachable()
 			}
 		}
 		slices.Sort(hosts)

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -104,7 +105,7 @@ const holderWait = time.Second
 
 // AddressProblems returns a function that says why nothing answers at the addresses of the ingress.
 // It leaves out the problems that their unit and its machine have anyway.
-func AddressProblems(e *handler.Env, remote *handler.Remote, local ingress.Local) func(context.Context, *status.Snapshot) []ingress.Problem {
+func AddressProblems(e *control.Env, remote *control.Remote, local ingress.Local) func(context.Context, *status.Snapshot) []ingress.Problem {
 	h := handlers{Env: e, remote: remote, local: local}
 	problem := func(sentence string) []ingress.Problem {
 		text, fix, _ := strings.Cut(sentence, "; ")

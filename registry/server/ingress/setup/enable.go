@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -24,16 +25,16 @@ import (
 type Apply func(*handler.Request, api.Apply) (*api.Applied, error)
 
 type handlers struct {
-	*handler.Env
-	writer    *handler.Writer
-	remote    *handler.Remote
+	*control.Env
+	writer    *control.Writer
+	remote    *control.Remote
 	apply     Apply
 	local     ingress.Local
 	authority *pki.Authority
 }
 
 // Routes are the calls that enable, disable and describe the ingress.
-func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, apply Apply, local ingress.Local, authority *pki.Authority) []handler.Route {
+func Routes(e *control.Env, w *control.Writer, remote *control.Remote, apply Apply, local ingress.Local, authority *pki.Authority) []handler.Route {
 	h := handlers{e, w, remote, apply, local, authority}
 	return []handler.Route{
 		handler.JSON(ingress.EnableCall, h.enable),

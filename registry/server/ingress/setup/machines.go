@@ -10,6 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/records"
@@ -143,7 +144,7 @@ func (h handlers) askFor(
 
 func (h handlers) proxyHere(ctx context.Context, ports registry.IngressPorts) (out ingress.Proxy, err error) {
 	if h.local.Proxy == nil {
-		return out, handler.RunsNothing()
+		return out, control.RunsNothing()
 	}
 	return h.local.InspectFor(ctx, ports), nil
 }

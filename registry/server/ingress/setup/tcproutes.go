@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/tcpports"
@@ -20,7 +21,7 @@ import (
 type PortInspector struct {
 	Here   registry.MachineID
 	Local  ingress.Local
-	Remote *handler.Remote
+	Remote *control.Remote
 }
 
 // Machines is an apply.IngressMachines.
@@ -86,7 +87,7 @@ func (in PortInspector) ask(
 
 func (h handlers) localPorts(r *handler.Request, asked []uint16) (*ingress.MachinePorts, error) {
 	if h.local.Proxy == nil {
-		return nil, handler.RunsNothing()
+		return nil, control.RunsNothing()
 	}
 	return new(h.local.InspectPorts(r.Context(), asked)), nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress/traffic"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -21,14 +22,14 @@ const answerMax = 1500 * time.Millisecond
 type Names func(ctx context.Context, p *status.Snapshot, sees func(set string) bool) ([]string, error)
 
 type handlers struct {
-	*handler.Env
-	remote *handler.Remote
+	*control.Env
+	remote *control.Remote
 	proxy  *api.Client
 	names  Names
 }
 
 // Routes are the calls for traffic. proxy is this machine's; nil: it runs no units.
-func Routes(e *handler.Env, remote *handler.Remote, proxy *api.Client, names Names) []handler.Route {
+func Routes(e *control.Env, remote *control.Remote, proxy *api.Client, names Names) []handler.Route {
 	h := handlers{e, remote, proxy, names}
 	return []handler.Route{handler.JSON(traffic.Call, h.report), handler.JSON(traffic.LocalCall, h.countHere)}
 }
@@ -40,7 +41,7 @@ func (h handlers) countHere(r *handler.Request, _ api.None) (*traffic.Counted, e
 
 func (h handlers) askProxy(ctx context.Context) (traffic.Counted, error) {
 	if h.proxy == nil {
-		return traffic.Counted{}, handler.RunsNothing()
+		return traffic.Counted{}, control.RunsNothing()
 	}
 	return rpc.Do(ctx, h.proxy, traffic.ProxyCall, api.None{})
 }

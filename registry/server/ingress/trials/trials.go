@@ -11,6 +11,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/evidence"
@@ -26,13 +27,13 @@ const (
 )
 
 type handlers struct {
-	*handler.Env
-	remote *handler.Remote
+	*control.Env
+	remote *control.Remote
 	proxy  *api.Client
 }
 
 // Routes are the calls for evidence. proxy is this machine's; nil: it runs no units.
-func Routes(e *handler.Env, remote *handler.Remote, proxy *api.Client) []handler.Route {
+func Routes(e *control.Env, remote *control.Remote, proxy *api.Client) []handler.Route {
 	h := handlers{e, remote, proxy}
 	return []handler.Route{handler.JSON(evidence.Call, h.report), handler.JSON(evidence.LocalCall, h.findHere)}
 }
@@ -44,7 +45,7 @@ func (h handlers) findHere(r *handler.Request, q evidence.Query) (*evidence.Find
 
 func (h handlers) askProxy(ctx context.Context, q evidence.Query) (evidence.Findings, error) {
 	if h.proxy == nil {
-		return evidence.Findings{}, handler.RunsNothing()
+		return evidence.Findings{}, control.RunsNothing()
 	}
 	return rpc.Do(ctx, h.proxy, evidence.ProxyCall, q)
 }

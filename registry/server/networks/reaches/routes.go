@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/network/reach"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
@@ -24,14 +25,14 @@ func Routes(local Local, machineAt Locator) []handler.Route {
 	return []handler.Route{
 		handler.JSON(reach.MeasureCall, func(r *handler.Request, _ api.None) (*reach.Report, error) {
 			if local.Measure == nil {
-				return nil, handler.RunsNothing()
+				return nil, control.RunsNothing()
 			}
 			report, err := local.Measure(r.Context())
 			return &report, err
 		}),
 		handler.JSON(reach.CallbackCall, func(r *handler.Request, c reach.Callback) (*reach.Called, error) {
 			if local.CallBack == nil {
-				return nil, handler.RunsNothing()
+				return nil, control.RunsNothing()
 			}
 			from, _ := netip.ParseAddr(r.Caller.From) // a local caller has no address
 			if !c.Address.IsValid() {
@@ -47,7 +48,7 @@ func Routes(local Local, machineAt Locator) []handler.Route {
 }
 
 // check keeps a machine from scanning other hosts through this one.
-func check(c reach.Callback, caller handler.Caller, machineAt Locator) error {
+func check(c reach.Callback, caller control.Caller, machineAt Locator) error {
 	if n := len(c.TCP) + len(c.UDP); n > reach.PortsMax {
 		return api.BadRequest("call back at %d ports: the most is %d", n, reach.PortsMax)
 	}

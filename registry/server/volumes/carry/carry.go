@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -24,13 +25,13 @@ type Store interface {
 }
 
 type handlers struct {
-	*handler.Env
-	*handler.Remote
+	*control.Env
+	*control.Remote
 	store Store
 }
 
 // Routes are the calls of both machines. The store is nil on a machine without volumes.
-func Routes(e *handler.Env, remote *handler.Remote, store Store) []handler.Route {
+func Routes(e *control.Env, remote *control.Remote, store Store) []handler.Route {
 	h := handlers{e, remote, store}
 	return []handler.Route{handler.Stream(calls.CarryCall, h.relay), handler.Stream(calls.LocalCarryCall, h.give)}
 }
@@ -42,7 +43,7 @@ func (h handlers) relay(r *handler.Request, in calls.CarryRequest) error {
 		return err
 	}
 	if _, isRemoved := p.View.Get(registry.RemovedKey(caller)); isRemoved {
-		return handler.RemovedError(caller)
+		return control.RemovedError(caller)
 	}
 	if err := check(p, caller, in); err != nil {
 		return err
@@ -54,7 +55,7 @@ func (h handlers) relay(r *handler.Request, in calls.CarryRequest) error {
 	}
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
 		_, err := rpc.Copy(ctx, client, calls.LocalCarryCall, in, out)
-		return 0, handler.MachineError(p, in.From, err)
+		return 0, control.MachineError(p, in.From, err)
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -23,8 +23,8 @@ const (
 
 // Controller finishes or undoes the operations for which this machine is responsible.
 type Controller struct {
-	*handler.Env
-	*handler.Writer
+	*control.Env
+	*control.Writer
 	// Do carries out a task until ctx ends. It may report how far it is.
 	Do func(ctx context.Context, o *registry.Operation, t operation.Task, progress func(operation.Result)) operation.Result
 }
@@ -187,7 +187,7 @@ var ErrOutdated = errors.New("the operation has gone on meanwhile")
 var errUnchanged = errors.New("the record stays as it is")
 
 // Record stores a task's result, if the operation still wants it.
-func Record(ctx context.Context, w *handler.Writer, id string, t operation.Task, r operation.Result, wanted func(*status.Snapshot, *registry.Operation) bool) error {
+func Record(ctx context.Context, w *control.Writer, id string, t operation.Task, r operation.Result, wanted func(*status.Snapshot, *registry.Operation) bool) error {
 	return Update(ctx, w, func(p *status.Snapshot) (operation.Step, error) {
 		if o := p.Operation(id); o != nil && wanted(p, o) {
 			return operation.Record(p, o, t, r), nil
@@ -196,8 +196,8 @@ func Record(ctx context.Context, w *handler.Writer, id string, t operation.Task,
 	})
 }
 
-// Update is [handler.Writer.Update] for a step, which may be empty.
-func Update(ctx context.Context, w *handler.Writer, plan func(*status.Snapshot) (operation.Step, error)) error {
+// Update is [control.Writer.Update] for a step, which may be empty.
+func Update(ctx context.Context, w *control.Writer, plan func(*status.Snapshot) (operation.Step, error)) error {
 	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		step, err := plan(p)
 		if err == nil && len(step.Ops) == 0 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -17,12 +18,12 @@ import (
 const changeWait = 2 * time.Second
 
 type handlers struct {
-	*handler.Env
-	*handler.Writer
+	*control.Env
+	*control.Writer
 }
 
 // Routes are the calls about operations that have begun.
-func Routes(e *handler.Env, w *handler.Writer) []handler.Route {
+func Routes(e *control.Env, w *control.Writer) []handler.Route {
 	h := handlers{e, w}
 	return []handler.Route{
 		handler.JSON(volumecalls.ListOperationsCall, h.list),
@@ -40,7 +41,7 @@ func Find(p *status.Snapshot, id string) (*registry.Operation, error) {
 }
 
 // Describe returns an operation as it is now.
-func Describe(ctx context.Context, e *handler.Env, id string) (*volumecalls.Operation, error) {
+func Describe(ctx context.Context, e *control.Env, id string) (*volumecalls.Operation, error) {
 	p, err := e.Fresh(ctx)
 	if err != nil {
 		return nil, err
@@ -69,7 +70,7 @@ func (h handlers) get(r *handler.Request, _ api.None) (*volumecalls.Operation, e
 }
 
 // describeNext is [Describe], but first waits a while if the operation still has a revision.
-func describeNext(ctx context.Context, e *handler.Env, id, revision string) (*volumecalls.Operation, error) {
+func describeNext(ctx context.Context, e *control.Env, id, revision string) (*volumecalls.Operation, error) {
 	waiting, cancel := context.WithTimeout(ctx, changeWait)
 	defer cancel()
 	for waiting.Err() == nil {
@@ -87,7 +88,7 @@ func describeNext(ctx context.Context, e *handler.Env, id, revision string) (*vo
 
 // Await returns an operation once it has reached a state. It calls reached at each change, and every
 // few seconds.
-func Await(ctx context.Context, e *handler.Env, id string,
+func Await(ctx context.Context, e *control.Env, id string,
 	reached func(volumecalls.Operation) bool) (volumecalls.Operation, error) {
 	for revision := ""; ctx.Err() == nil; {
 		o, err := describeNext(ctx, e, id, revision)

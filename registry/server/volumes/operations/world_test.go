@@ -14,7 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/store/mem"
 	"github.com/clusterd/clusterd/registry/volume/operation"
@@ -35,7 +35,7 @@ type world struct {
 	store   *mem.Store
 	cache   *registry.Cache
 	running sync.WaitGroup
-	writer  *handler.Writer
+	writer  *control.Writer
 
 	mu       sync.Mutex
 	random   *rand.Rand
@@ -141,7 +141,7 @@ func (w *world) spawn(name string, run func(context.Context)) {
 }
 
 func (w *world) startController(name string) {
-	e := &handler.Env{Machine: registry.MachineID(name), Now: time.Now, Log: slog.New(slog.DiscardHandler), Registry: w, Cache: w.cache}
+	e := &control.Env{Machine: registry.MachineID(name), Now: time.Now, Log: slog.New(slog.DiscardHandler), Registry: w, Cache: w.cache}
 	w.spawn(name, Controller{Env: e, Writer: w.writer, Do: w.do}.Run)
 }
 
@@ -151,7 +151,7 @@ func newWorld(t *testing.T, s scenario, seed uint64, faults map[int]fault) *worl
 		machines: map[string]*machine{"a": {volumes: map[string]content{"rows": {origin: "old"}, "wal": {origin: "old"}}}, "b": {volumes: map[string]content{}}}}
 	t.Cleanup(w.running.Wait)
 	w.cache = registry.NewCache(w.store, []registry.Range{registry.Everything()}, slog.New(slog.DiscardHandler))
-	w.writer = handler.NewWriter(&handler.Env{Registry: w}, w.store, w.commit)
+	w.writer = control.NewWriter(&control.Env{Registry: w}, w.store, w.commit)
 	w.put(registry.ClusterKey, &registry.Cluster{Id: "c", Epoch: 1})
 	w.put(registry.LeaderKey, &registry.Leader{Machine: "c1"})
 	w.put(registry.UnitKey(db), &registry.Unit{Target: registry.Target_LAUNCHED, Generation: 1, Set: "shop"})

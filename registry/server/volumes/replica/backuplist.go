@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backupcalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -32,7 +33,7 @@ const (
 
 // Lister lists backups, whether or not their volumes have a primary.
 type Lister struct {
-	Remote    *handler.Remote
+	Remote    *control.Remote
 	Authority *pki.Authority // opens the secrets
 }
 
@@ -44,7 +45,7 @@ type ListQuery struct {
 }
 
 // Routes are the calls that list backups. replicator is this machine's service; nil: it has none.
-func (l Lister) Routes(e *handler.Env, replicator *api.Client) []handler.Route {
+func (l Lister) Routes(e *control.Env, replicator *api.Client) []handler.Route {
 	complete := func(r *handler.Request, in setbackup.Question) (*setbackup.CompleteBackups, error) {
 		p, d, err := findHeld(r, e, in.Volume)
 		if err != nil {
@@ -64,7 +65,7 @@ func (l Lister) Routes(e *handler.Env, replicator *api.Client) []handler.Route {
 		handler.JSON(backupcalls.LocalListCall,
 			func(r *handler.Request, in backupcalls.Repository) (*backupcalls.List, error) {
 				if replicator == nil {
-					return nil, handler.RunsNothing()
+					return nil, control.RunsNothing()
 				}
 				list, err := rpc.Do(r.Context(), replicator, backupcalls.LocalListCall, in)
 				return &list, err
@@ -94,7 +95,7 @@ func (l Lister) List(ctx context.Context, p *status.Snapshot, q ListQuery) ([]ba
 			causes = append(causes, fmt.Sprintf("machine %s: no answer in %v; check its address, and try again", p.Called(m), repositoryWait))
 			break
 		}
-		causes = append(causes, handler.MachineError(p, m, err).Error())
+		causes = append(causes, control.MachineError(p, m, err).Error())
 	}
 	return nil, api.Conflict("read the repository of the secret %s: %s", q.Secret, cmp.Or(strings.Join(causes, "; "), "no machine to ask is alive"))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -16,13 +17,13 @@ import (
 )
 
 type handlers struct {
-	*handler.Env
-	*handler.Writer
-	*handler.Remote
+	*control.Env
+	*control.Writer
+	*control.Remote
 }
 
 // Routes are the calls about replicated volumes. replicator is this machine's service; nil: it has none.
-func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, replicator *api.Client) []handler.Route {
+func Routes(e *control.Env, w *control.Writer, remote *control.Remote, replicator *api.Client) []handler.Route {
 	h := handlers{e, w, remote}
 	return []handler.Route{
 		handler.Action(rpc.Of(api.PromoteVolumeCall), h.promote),
@@ -45,7 +46,7 @@ func Routes(e *handler.Env, w *handler.Writer, remote *handler.Remote, replicato
 func Relay[In, Out any](replicator *api.Client, call rpc.Call[In, Out]) handler.Route {
 	return handler.JSON(call, func(r *handler.Request, in In) (*Out, error) {
 		if replicator == nil {
-			return nil, handler.RunsNothing()
+			return nil, control.RunsNothing()
 		}
 		out, err := rpc.Do(r.Context(), replicator, rpc.At(call, r.PathValue("dataset")), in)
 		return &out, err
@@ -74,7 +75,7 @@ func FindToChange(p *status.Snapshot, volume string) (status.Dataset, error) {
 }
 
 // AskPrimary makes a call about a {dataset} on the machine that holds it.
-func AskPrimary[In, Out any](ctx context.Context, remote *handler.Remote, p *status.Snapshot, d status.Dataset, call rpc.Call[In, Out], in In) (*Out, error) {
+func AskPrimary[In, Out any](ctx context.Context, remote *control.Remote, p *status.Snapshot, d status.Dataset, call rpc.Call[In, Out], in In) (*Out, error) {
 	primary := registry.MachineID(d.Primary)
 	if m := p.Machine(primary); !m.Reachable() {
 		return nil, api.Conflict("volume %s: it is on %s, which is %s; try again once it has a holder", d.Volumes[0], p.Called(primary), m.State)
@@ -91,7 +92,7 @@ func AskPrimary[In, Out any](ctx context.Context, remote *handler.Remote, p *sta
 }
 
 // Change writes a wish into the record of a volume's dataset, and into its machines' orders.
-func Change(ctx context.Context, w *handler.Writer, volume string, change func(*status.Snapshot, status.Dataset) error) error {
+func Change(ctx context.Context, w *control.Writer, volume string, change func(*status.Snapshot, status.Dataset) error) error {
 	_, err := w.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		d, err := FindToChange(p, volume)
 		if err == nil {

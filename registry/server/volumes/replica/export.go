@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
@@ -38,6 +39,6 @@ func (h handlers) exportSnapshot(r *handler.Request, _ api.None) error {
 	return r.Stream(func(ctx context.Context, out io.Writer) (int, error) {
 		_, err := rpc.Copy(ctx, client, rpc.At(calls.LocalExportSnapshotCall, d.Name, volume),
 			calls.SnapshotName{Name: s.Name}, out)
-		return 0, handler.MachineError(p, m, err)
+		return 0, control.MachineError(p, m, err)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -19,7 +20,7 @@ import (
 )
 
 // HistoryRoutes are the calls about snapshots. replicator is as in Routes.
-func HistoryRoutes(e *handler.Env, remote *handler.Remote, replicator *api.Client) []handler.Route {
+func HistoryRoutes(e *control.Env, remote *control.Remote, replicator *api.Client) []handler.Route {
 	h := handlers{Env: e, Remote: remote}
 	return []handler.Route{
 		handler.JSON(rpc.Of(api.VolumeSnapshotsCall), ofVolume(h, h.listSnapshots)),
@@ -58,7 +59,7 @@ func ofVolume[In, Out any](h handlers, handle func(*handler.Request, *status.Sna
 }
 
 // askMachine is AskPrimary for any machine of a dataset.
-func askMachine[In, Out any](ctx context.Context, remote *handler.Remote, p *status.Snapshot, d status.Dataset, m registry.MachineID, call rpc.Call[In, Out], in In) (out Out, err error) {
+func askMachine[In, Out any](ctx context.Context, remote *control.Remote, p *status.Snapshot, d status.Dataset, m registry.MachineID, call rpc.Call[In, Out], in In) (out Out, err error) {
 	if info := p.Machine(m); !info.Reachable() {
 		return out, api.Conflict("machine %s is %s", p.Called(m), info.State)
 	}
@@ -66,7 +67,7 @@ func askMachine[In, Out any](ctx context.Context, remote *handler.Remote, p *sta
 	if err == nil {
 		out, err = rpc.Do(ctx, client, rpc.At(call, d.Name), in)
 	}
-	return out, handler.MachineError(p, m, err)
+	return out, control.MachineError(p, m, err)
 }
 
 // findSnapshot returns the snapshot of a name, if it has all the volumes.
@@ -134,7 +135,7 @@ func volumesToRestore(volume string, p *status.Snapshot, d status.Dataset, in ap
 }
 
 // CheckRestore returns the volumes of a restore, if their primary has the snapshot.
-func CheckRestore(ctx context.Context, remote *handler.Remote, p *status.Snapshot, volume string, in api.VolumeRestore) ([]api.Volume, error) {
+func CheckRestore(ctx context.Context, remote *control.Remote, p *status.Snapshot, volume string, in api.VolumeRestore) ([]api.Volume, error) {
 	h := handlers{Remote: remote}
 	d, err := Find(p, volume)
 	if err != nil {

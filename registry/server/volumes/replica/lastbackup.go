@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -19,12 +20,12 @@ import (
 
 // LastBackups backs up volumes before they are deleted; see package lastbackup.
 type LastBackups struct {
-	Remote    *handler.Remote
+	Remote    *control.Remote
 	Authority *pki.Authority // opens the secrets
 }
 
 // Routes are the calls of package lastbackup. replicator is this machine's service; nil: it has none.
-func (l LastBackups) Routes(e *handler.Env, replicator *api.Client) []handler.Route {
+func (l LastBackups) Routes(e *control.Env, replicator *api.Client) []handler.Route {
 	take := func(r *handler.Request, in volumecalls.LastBackupRequest) (*api.VolumeBackups, error) {
 		p, err := e.Fresh(r.Context())
 		if err != nil {

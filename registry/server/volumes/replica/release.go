@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/history"
@@ -85,7 +86,7 @@ func eachDataset(ctx context.Context, all []*setDataset, f func(context.Context,
 // No machine takes a snapshot while a dataset is handed over, so it waits for that. After moveWait it
 // returns [api.VolumeMoving], and the caller asks again. current returns the cluster as it is now.
 func (r Release) Snapshot(
-	call *handler.Request, remote *handler.Remote, current func() *status.Snapshot,
+	call *handler.Request, remote *control.Remote, current func() *status.Snapshot,
 ) (notes []string, err error) {
 	ctx := call.Context()
 	moveEnd := time.Now().Add(moveWait)
@@ -129,7 +130,7 @@ func (d *setDataset) movingError(p *status.Snapshot, set string) error {
 	return api.VolumeMoving.Errorf(format, set, strings.Join(d.used, ", "), p.Called(registry.MachineID(d.Successor)))
 }
 
-func (r Release) take(ctx context.Context, remote *handler.Remote, p *status.Snapshot, all []*setDataset) {
+func (r Release) take(ctx context.Context, remote *control.Remote, p *status.Snapshot, all []*setDataset) {
 	eachDataset(ctx, all, func(ctx context.Context, d *setDataset) {
 		request := api.SnapshotRequest{Release: r.ID}
 		primary := registry.MachineID(d.Primary)
@@ -139,7 +140,7 @@ func (r Release) take(ctx context.Context, remote *handler.Remote, p *status.Sna
 
 // discard deletes the snapshots that were taken. Repeated attempts would otherwise displace those of
 // earlier releases. One that stays expires.
-func discard(ctx context.Context, remote *handler.Remote, p *status.Snapshot, all []*setDataset) {
+func discard(ctx context.Context, remote *control.Remote, p *status.Snapshot, all []*setDataset) {
 	eachDataset(ctx, all, func(ctx context.Context, d *setDataset) {
 		if d.err == nil {
 			_, _ = askMachine(ctx, remote, p, d.Dataset, registry.MachineID(d.Primary), calls.LocalDeleteSnapshotCall, d.taken)
@@ -149,7 +150,7 @@ func discard(ctx context.Context, remote *handler.Remote, p *status.Snapshot, al
 
 // conclude turns the failed snapshots into notes, or into the release's refusal.
 func (r Release) conclude(
-	call *handler.Request, remote *handler.Remote, p *status.Snapshot, all []*setDataset,
+	call *handler.Request, remote *control.Remote, p *status.Snapshot, all []*setDataset,
 ) (notes []string, err error) {
 	var failures []string
 	for _, d := range all {

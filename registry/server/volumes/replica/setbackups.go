@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/backupcalls"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/setbackup"
@@ -120,7 +121,7 @@ func (h handlers) backUpWithSet(
 }
 
 // findHeld returns the dataset of a volume with Backup= that the calling machine holds.
-func findHeld(r *handler.Request, e *handler.Env, volume string) (*status.Snapshot, status.Dataset, error) {
+func findHeld(r *handler.Request, e *control.Env, volume string) (*status.Snapshot, status.Dataset, error) {
 	p, err := e.Recent(r.Context())
 	if err != nil {
 		return nil, status.Dataset{}, err

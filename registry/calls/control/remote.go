@@ -1,12 +1,10 @@
-package handler
+package control
 
 import (
 	"context"
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
-	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
@@ -61,14 +59,6 @@ func RunsNothing() error {
 	return &api.Problem{Status: http.StatusNotImplemented, Exit: api.ExitFailed, Message: "this clusterd runs no units"}
 }
 
-// LocalUnit is the name of the unit in the path of a call about this machine's units.
-func (e *Env) LocalUnit(r *Request) (unit.Name, error) {
-	if e.Local == nil {
-		return "", RunsNothing()
-	}
-	return r.UnitName()
-}
-
 // Remote asks other machines.
 type Remote struct {
 	Peers Peers // nil: none can be reached
@@ -114,77 +104,4 @@ func MachineError(p *status.Snapshot, m registry.MachineID, err error) error {
 		return fmt.Errorf("machine %s: %w", p.CalledUniquely(m), err)
 	}
 	return fmt.Errorf("machine %s, which is %s: %w", p.CalledUniquely(m), info.State, err)
-}
-
-// Located is the unit in a call's path, with the machines to ask about it.
-type Located struct {
-	api.Unit
-	Snapshot *status.Snapshot
-	// On is the machine that the caller chose, else all that the unit is assigned to, else all
-	// that report it.
-	On []api.UnitState
-}
-
-// Locate finds the unit that a call is about.
-func (e *Env) Locate(r *Request) (*Located, error) {
-	p, err := e.Recent(r.Context())
-	if err != nil {
-		return nil, err
-	}
-	name := unit.Name(r.PathValue("unit"))
-	u, ok := p.Unit(name)
-	if !ok {
-		return nil, status.UnknownUnit(name)
-	}
-	on := u.States
-	if text := r.URL.Query().Get("machine"); text != "" {
-		chosen, err := p.Find(text)
-		if err != nil {
-			return nil, err
-		}
-		if on = slices.DeleteFunc(slices.Clone(on), func(s api.UnitState) bool { return s.Machine != chosen }); len(on) == 0 {
-			return nil, api.NotFound("%s: it is not on machine %s; %s", name, p.CalledUniquely(chosen), WhereIs(u))
-		}
-	}
-	unassigned := func(s api.UnitState) bool { return s.Assigned != api.TargetLoaded && s.Assigned != api.TargetLaunched }
-	if assigned := slices.DeleteFunc(slices.Clone(on), unassigned); len(assigned) > 0 {
-		on = assigned
-	}
-	return &Located{Unit: u, Snapshot: p, On: on}, nil
-}
-
-// LocateOne is Locate for a call that needs exactly one machine. Its errors begin with verb.
-func (e *Env) LocateOne(r *Request, verb string) (*Located, error) {
-	u, err := e.Locate(r)
-	switch {
-	case err != nil:
-		return nil, err
-	case len(u.On) == 0:
-		return nil, api.Conflict("%s %s: %s", verb, u.Name, WhereIs(u.Unit))
-	case len(u.On) > 1:
-		return nil, api.BadRequest("%s %s: %s; choose one with --machine", verb, u.Name, WhereIs(u.Unit))
-	}
-	return u, nil
-}
-
-// WhereIs says which machines a unit is on.
-func WhereIs(u api.Unit) string {
-	if len(u.States) == 0 {
-		text := "it is on no machine"
-		if u.Target != "" {
-			text += ", its target is " + u.Target
-		}
-		if u.Overlay {
-			text += ": it is an overlay network, and no member is placed"
-		}
-		if u.Pending != nil {
-			text += ": " + u.Pending.Text
-		}
-		return text
-	}
-	words := make([]string, len(u.States))
-	for i, s := range u.States {
-		words[i] = s.Called()
-	}
-	return "it is on " + strings.Join(words, ", ")
 }
