@@ -11,7 +11,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -61,8 +61,8 @@ func (p *project) network(key string) network {
 		p.fail(at, fmt.Sprintf("%q can't be the name of a network", c.Name), "use letters, digits, - and _")
 	} else if !shared {
 		p.add(n.name, "", t)
-	} else if !slices.ContainsFunc(p.out.Needs.Networks, func(other provision.Network) bool { return other.Unit == name }) {
-		p.out.Needs.Networks = append(p.out.Needs.Networks, provision.Network{Unit: name, Text: t.unit("", "").Text})
+	} else if !slices.ContainsFunc(p.out.Needs.Networks, func(other compose.Network) bool { return other.Unit == name }) {
+		p.out.Needs.Networks = append(p.out.Needs.Networks, compose.Network{Unit: name, Text: t.unit("", "").Text})
 	}
 	p.networks[key] = n
 	return n

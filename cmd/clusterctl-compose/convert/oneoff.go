@@ -12,7 +12,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/model"
-	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/app/composed"
@@ -134,8 +133,8 @@ func (p *project) keepOnlyOneOff() {
 	}
 	out := &p.out
 	out.Units = slices.DeleteFunc(out.Units, func(u compose.Unit) bool { return !strings.Contains(string(u.Text), "\nImageTag="+image+"\n") })
-	out.Needs.Secrets = slices.DeleteFunc(out.Needs.Secrets, func(s provision.Secret) bool { return !named[s.Name] })
-	out.Needs.Seeds = slices.DeleteFunc(out.Needs.Seeds, func(s provision.Seed) bool { return !named[s.Volume] })
+	out.Needs.Secrets = slices.DeleteFunc(out.Needs.Secrets, func(s compose.Secret) bool { return !named[s.Name] })
+	out.Needs.Seeds = slices.DeleteFunc(out.Needs.Seeds, func(s compose.Seed) bool { return !named[s.Volume] })
 	out.Plan = slices.DeleteFunc(out.Plan, func(d compose.Decision) bool { return d.Kind != oneOffKind })
 	p.add(s.stem+"-run-"+o.ID+container.Suffix, s.Name, t)
 }

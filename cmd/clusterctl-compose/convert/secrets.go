@@ -13,7 +13,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
-	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/unit/container/envfile"
 	"github.com/clusterd/clusterd/unit/lib/suggest"
@@ -72,8 +71,8 @@ func (p *project) disputedVariables() map[string]bool {
 // secret adds a secret to the project, and returns its name in the cluster.
 func (p *project) secret(at compose.Place, short string, text []byte) string {
 	name, all := p.Name+"-"+short, &p.out.Needs.Secrets
-	if i := slices.IndexFunc(*all, func(s provision.Secret) bool { return s.Name == name }); i < 0 {
-		*all = append(*all, provision.Secret{Name: name, Text: text})
+	if i := slices.IndexFunc(*all, func(s compose.Secret) bool { return s.Name == name }); i < 0 {
+		*all = append(*all, compose.Secret{Name: name, Text: text})
 	} else if !bytes.Equal((*all)[i].Text, text) {
 		p.fail(at, "two different values would be the secret "+name, "rename one of them")
 	}

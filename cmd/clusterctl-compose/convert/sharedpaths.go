@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
-	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 )
 
@@ -83,6 +82,6 @@ func (p *project) describeCopies(at compose.Place, name string, d *paths.Path, u
 		if !d.IsData {
 			fix = fmt.Sprintf("to deploy them, add %s to Files of x-cluster; if it is the service's data, add it to Volumes there", shown)
 		}
-		p.out.Needs.Sent = append(p.out.Needs.Sent, provision.Sent{Seed: *d.Sent, Fix: fix, IsGuessed: !d.IsData})
+		p.out.Needs.Sent = append(p.out.Needs.Sent, compose.Sent{Seed: *d.Sent, Fix: fix, IsGuessed: !d.IsData})
 	}
 }

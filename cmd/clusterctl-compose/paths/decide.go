@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
@@ -64,7 +63,7 @@ type Path struct {
 	// IsData says that x-cluster or its name calls it data, so nobody expects local edits to be deployed.
 	IsData bool
 	// Sent is what was the seed of a volume that exists.
-	Sent *provision.Seed
+	Sent *compose.Seed
 	// Unshared are volumes of other projects that may have the same path.
 	Unshared []string
 
@@ -73,7 +72,7 @@ type Path struct {
 }
 
 // Decide returns the decision for each path, and the first content of the volumes.
-func Decide(p Project) (decided map[string]*Path, seeds []provision.Seed) {
+func Decide(p Project) (decided map[string]*Path, seeds []compose.Seed) {
 	decided = map[string]*Path{}
 	names := slices.Sorted(maps.Keys(p.Uses))
 	slices.SortStableFunc(names, func(a, b string) int { return len(p.abs(a)) - len(p.abs(b)) })
@@ -253,8 +252,8 @@ func (p Project) rootOf(name string, decided map[string]*Path) string {
 	}
 }
 
-func (p Project) seed(name string, decided map[string]*Path) provision.Seed {
-	seed := provision.Seed{Volume: decided[name].Volume, Dir: p.abs(name), Shown: Shown(name)}
+func (p Project) seed(name string, decided map[string]*Path) compose.Seed {
+	seed := compose.Seed{Volume: decided[name].Volume, Dir: p.abs(name), Shown: Shown(name)}
 	if decided[name].IsFile {
 		seed.Dir, seed.Only = filepath.Dir(seed.Dir), path.Base(name)
 		return seed
@@ -279,7 +278,7 @@ func (p Project) seed(name string, decided map[string]*Path) provision.Seed {
 }
 
 // sent is seed without the files whose changes arrive in another way.
-func (p Project) sent(name string, decided map[string]*Path) *provision.Seed {
+func (p Project) sent(name string, decided map[string]*Path) *compose.Seed {
 	seed := p.seed(name, decided)
 	decided[name].LeftOut = nil // nothing travels now
 	others := slices.Clone(p.Sources)

@@ -3,8 +3,6 @@ package compose
 import (
 	"slices"
 	"strings"
-
-	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 )
 
 // Limit takes out the units of the services that are not chosen, and the builds, secrets and seeds
@@ -28,6 +26,6 @@ func (p *Project) Limit(chosen map[string]bool) {
 		}
 		return u.Service != "" && !chosen[u.Service]
 	})
-	p.Needs.Secrets = slices.DeleteFunc(p.Needs.Secrets, func(s provision.Secret) bool { return !named[s.Name] })
-	p.Needs.Seeds = slices.DeleteFunc(p.Needs.Seeds, func(s provision.Seed) bool { return !named[s.Volume] })
+	p.Needs.Secrets = slices.DeleteFunc(p.Needs.Secrets, func(s Secret) bool { return !named[s.Name] })
+	p.Needs.Seeds = slices.DeleteFunc(p.Needs.Seeds, func(s Seed) bool { return !named[s.Volume] })
 }

@@ -3,8 +3,6 @@ package compose
 import (
 	"strings"
 	"testing"
-
-	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 )
 
 func TestLimitKeepsWhatTheChosenServicesNeed(t *testing.T) {
@@ -22,9 +20,9 @@ func TestLimitKeepsWhatTheChosenServicesNeed(t *testing.T) {
 				{File: "p-worker.container", Service: "worker", Text: []byte("Image=app:1\nSecret=p-env.KEY2\nVolume=p_path.queue:/q\n")},
 				{File: "p-db.container", Service: "db", Text: []byte("Image=app:12\nMount=type=volume,source=p_path.data,target=/d\n")},
 			},
-			Needs: provision.Needs{
-				Secrets: []provision.Secret{{Name: "p-env.KEY"}, {Name: "p-env.KEY2"}},
-				Seeds:   []provision.Seed{{Volume: "p_path.data"}, {Volume: "p_path.queue"}},
+			Needs: Needs{
+				Secrets: []Secret{{Name: "p-env.KEY"}, {Name: "p-env.KEY2"}},
+				Seeds:   []Seed{{Volume: "p_path.data"}, {Volume: "p_path.queue"}},
 			},
 		}
 		p.Limit(map[string]bool{chosen: true})

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress/declare"
 	"github.com/clusterd/clusterd/unit/volume/imagemount"
@@ -67,7 +66,7 @@ type Project struct {
 	Name  string
 	Units []Unit
 	Files []File // that the units bundle
-	Needs provision.Needs
+	Needs Needs
 	// ExternalVolumes and ExternalSecrets have external: true, also those that no unit uses.
 	ExternalVolumes []string `json:",omitempty"`
 	ExternalSecrets []string `json:",omitempty"`

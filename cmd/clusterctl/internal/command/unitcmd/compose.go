@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/provision"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
-	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"

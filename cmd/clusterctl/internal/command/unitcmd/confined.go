@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
-	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/confine"
@@ -39,7 +39,7 @@ func verifyConfinedAlone(files []unitfile.Source, results []*verified) {
 
 // verifyConfined asks the cluster which lines a deployer of a set may not use. Without a set, the
 // cluster checks only if the caller is a deployer.
-func verifyConfined(ctx context.Context, client *api.Client, set string, provided provision.Needs, files []unitfile.Source, results []*verified) error {
+func verifyConfined(ctx context.Context, client *api.Client, set string, provided compose.Needs, files []unitfile.Source, results []*verified) error {
 	request := api.ConfinedRequest{Set: set}
 	for _, s := range provided.Secrets {
 		request.AssumeSecrets = append(request.AssumeSecrets, s.Name)

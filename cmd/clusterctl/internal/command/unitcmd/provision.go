@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/provision"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
-	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
@@ -154,7 +154,7 @@ func verifyOrder(sources []unitfile.Source, results []*verified) {
 }
 
 // verifyInCluster adds what only the cluster and its machines can find.
-func verifyInCluster(ctx context.Context, p *cli.Program, request api.VerifyRequest, set string, provided provision.Needs, files []unitfile.Source, results []*verified) error {
+func verifyInCluster(ctx context.Context, p *cli.Program, request api.VerifyRequest, set string, provided compose.Needs, files []unitfile.Source, results []*verified) error {
 	client, err := p.Client()
 	if err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/provision"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
@@ -24,7 +23,7 @@ import (
 type Environment struct {
 	As      string
 	Images  map[string]string // by unit, as the user named it; set by Check
-	Needs   provision.Needs   // what the units need besides their files; set by List
+	Needs   compose.Needs     // what the units need besides their files; set by List
 	LeftOut []string          // the DNS names of the units that this copy omits; set by List
 	Compose Compose
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/unit"
@@ -16,9 +17,10 @@ func (p *Plan) Secrets() []string {
 	return output.Map(p.secrets, func(v api.SecretValue) string { return v.Name })
 }
 
-func (p *Plan) planSecrets(ctx context.Context, secrets []Secret, cluster deploy.Cluster) error {
+func (p *Plan) planSecrets(ctx context.Context, secrets []compose.Secret, cluster deploy.Cluster) error {
 	lacking := map[unit.Name][]string{}
-	for _, batch := range batches(output.Map(secrets, func(s Secret) api.SecretValue { return api.SecretValue(s) })) {
+	values := output.Map(secrets, func(s compose.Secret) api.SecretValue { return api.SecretValue(s) })
+	for _, batch := range batches(values) {
 		answer, err := api.DryRunStoreSecretsCall.Do(ctx, p.client, api.SecretValues{Secrets: batch, Set: p.set})
 		if err != nil {
 			return fmt.Errorf("compare the secrets of the set %s: %w", p.set, err)

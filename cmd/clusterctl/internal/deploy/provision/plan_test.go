@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
@@ -60,9 +61,11 @@ func printed(p Plan) string {
 
 func TestASecondPlanIsEmpty(t *testing.T) {
 	client := serve(t, nil)
-	needs := Needs{Networks: []Network{{"proxy-network.service", []byte("[Network]\nDriver=overlay\n")}}}
+	needs := compose.Needs{Networks: []compose.Network{{Unit: "proxy-network.service",
+		Text: []byte("[Network]\nDriver=overlay\n")}}}
 	for i := range 40 {
-		needs.Secrets = append(needs.Secrets, Secret{fmt.Sprint("shop-", i), bytes.Repeat([]byte("hidden"), api.SecretMax/6)})
+		needs.Secrets = append(needs.Secrets, compose.Secret{Name: fmt.Sprint("shop-", i),
+			Text: bytes.Repeat([]byte("hidden"), api.SecretMax/6)})
 	}
 	plan := func() Plan {
 		p, err := NewPlan(t.Context(), client, needs, deploy.Set{Name: "shop"}, deploy.Cluster{})
@@ -84,7 +87,8 @@ func TestUnitsLackAValueThatIsNotStoredYet(t *testing.T) {
 	client := serve(t, nil)
 	plan := func(value string, old ...string) (Plan, string) {
 		cluster := deploy.Cluster{Units: map[unit.Name]api.Unit{"web.service": {Name: "web.service", OldSecrets: old}}}
-		p, err := NewPlan(t.Context(), client, Needs{Secrets: []Secret{{"db", []byte(value)}}}, deploy.Set{Name: "shop"}, cluster)
+		p, err := NewPlan(t.Context(), client, compose.Needs{Secrets: []compose.Secret{{Name: "db", Text: []byte(value)}}},
+			deploy.Set{Name: "shop"}, cluster)
 		must(t, err, p.Do(t.Context(), "", io.Discard))
 		return p, fmt.Sprint(cluster.Units["web.service"].OldSecrets)
 	}
@@ -111,14 +115,14 @@ func TestOnlyUnknownVolumesAreSeeded(t *testing.T) {
 	_, err := p.client.Apply(t.Context(), api.Apply{Files: map[unit.Hash][]byte{unit.HashOf(text): text}, Changes: []api.Change{{Name: "web.service", File: unit.HashOf(text), Target: api.TargetLaunched}}})
 	must(t, err)
 	dir := t.TempDir()
-	seeds := []Seed{{Volume: "no-directory", Dir: filepath.Join(dir, "missing")}}
+	seeds := []compose.Seed{{Volume: "no-directory", Dir: filepath.Join(dir, "missing")}}
 	for _, name := range []string{"away", "moving", "lost", "new", "new"} {
-		seeds = append(seeds, Seed{Volume: name, Dir: dir})
+		seeds = append(seeds, compose.Seed{Volume: name, Dir: dir})
 	}
 	if due, err := p.dueSeeds(t.Context(), seeds); err != nil || len(due) != 1 || due[0].Volume != "new" {
 		t.Errorf("got %v, %v", due, err)
 	}
-	if _, err := p.dueSeeds(t.Context(), []Seed{{Volume: "new", Dir: dir, Only: "missing"}}); err == nil {
+	if _, err := p.dueSeeds(t.Context(), []compose.Seed{{Volume: "new", Dir: dir, Only: "missing"}}); err == nil {
 		t.Error("a file that can't be read is no error")
 	}
 }
@@ -129,7 +133,7 @@ func TestUnitsThatShareASeedAreSimulatedTogether(t *testing.T) {
 		name, volume, _ := strings.Cut(pair, " ")
 		steps = append(steps, deploy.Step{File: deploy.NewFile(unit.Name(name+".service"), "", []byte("[Container]\nImage=app\nVolume="+volume+":/data\n"))})
 	}
-	scenario, users := scenarioOf([]placedSeed{{Seed: Seed{Volume: "data"}}}, steps)
+	scenario, users := scenarioOf([]placedSeed{{Seed: compose.Seed{Volume: "data"}}}, steps)
 	if len(scenario.Add) != 2 || !bytes.Contains(scenario.Files[scenario.Add[1].File], []byte("Requires=a.service")) {
 		t.Fatalf("got %q", scenario.Files)
 	}

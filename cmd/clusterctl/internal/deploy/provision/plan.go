@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 )
@@ -21,17 +22,14 @@ type Plan struct {
 
 	client   *api.Client
 	set      string
-	networks []Network
+	networks []compose.Network
 	seeds    []placedSeed
 	secrets  []api.SecretValue
 }
 
-// IsEmpty reports whether nothing is needed.
-func (n Needs) IsEmpty() bool { return len(n.Secrets)+len(n.Seeds)+len(n.Networks) == 0 }
-
 // NewPlan finds the networks and secrets that the cluster lacks; seeds follow with [Plan.AddSeeds].
 // It notes in cluster which units will lack the secrets' values, and changes nothing else.
-func NewPlan(ctx context.Context, client *api.Client, needs Needs, set deploy.Set, cluster deploy.Cluster) (Plan, error) {
+func NewPlan(ctx context.Context, client *api.Client, needs compose.Needs, set deploy.Set, cluster deploy.Cluster) (Plan, error) {
 	p := Plan{client: client, set: set.Name}
 	if err := p.planNetworks(ctx, needs.Networks, set.Files); err != nil {
 		return p, err
@@ -89,7 +87,7 @@ func (p *Plan) Do(ctx context.Context, why string, w io.Writer) error {
 	}
 	for _, s := range p.seeds {
 		if err := p.fill(ctx, s, w); err != nil {
-			return s.failed(err)
+			return seedError(s.Seed, err)
 		}
 	}
 	return p.storeSecrets(ctx, why)

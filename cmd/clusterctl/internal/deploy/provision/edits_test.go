@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry/volume/edits"
 )
 
@@ -28,9 +29,9 @@ func datedTree(t *testing.T, files string) string {
 	return dir
 }
 
-func editsOf(t *testing.T, s Seed, volume string) string {
+func editsOf(t *testing.T, s compose.Seed, volume string) string {
 	compare := func(q edits.Query) (edits.Answer, error) { return edits.Compare(volume, q) }
-	certain, possible := Sent{Seed: s}.edits(t.Context(), compare)
+	certain, possible := findEdits(t.Context(), compose.Sent{Seed: s}, compare)
 	return strings.Join(append(certain, possible...), "\n")
 }
 
@@ -45,7 +46,8 @@ func TestEditsThatAVolumeLacks(t *testing.T) {
 		{"or deleted", "d/a=x@1", "d/b=x@1 d@2 .@1", "", ""},
 		{"files that never travel", ".env=x@2 .git/a=x@2", ".@1", "", ""},
 	} {
-		got := editsOf(t, Seed{Dir: datedTree(t, c.here), Only: c.only, Except: []string{".env"}}, datedTree(t, c.there))
+		got := editsOf(t, compose.Seed{Dir: datedTree(t, c.here), Only: c.only, Except: []string{".env"}},
+			datedTree(t, c.there))
 		if _, names, _ := strings.Cut(got, "get: "); strings.TrimSuffix(names, "; ") != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
@@ -68,11 +70,11 @@ func TestIncompleteComparisonIsReported(t *testing.T) {
 	for i := range edits.FilesMax + 1 {
 		fmt.Fprintf(&files, "%d=@1 ", i)
 	}
-	s := Sent{Seed: Seed{Dir: datedTree(t, files.String())}}
+	s := compose.Sent{Seed: compose.Seed{Dir: datedTree(t, files.String())}}
 	if got := editsOf(t, s.Seed, s.Dir); !strings.Contains(got, "only its first 2000 files") {
 		t.Errorf("with many files: %q", got)
 	}
-	_, got := s.edits(t.Context(), func(edits.Query) (edits.Answer, error) { return edits.Answer{}, errors.New("m2 is dead") })
+	_, got := findEdits(t.Context(), s, func(edits.Query) (edits.Answer, error) { return edits.Answer{}, errors.New("m2 is dead") })
 	if !strings.Contains(fmt.Sprint(got), "m2 is dead") {
 		t.Errorf("without an answer: %q", got)
 	}

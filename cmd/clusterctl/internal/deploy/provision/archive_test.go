@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -29,17 +31,17 @@ func TestPack(t *testing.T) {
 		os.WriteFile(in("data/a"), []byte("text"), 0o600), os.WriteFile(in("data/cache/x"), nil, 0o600),
 		os.Link(in("data/a"), in("data/hard")), os.Symlink("a", in("data/soft")))
 	for name, tt := range map[string]struct {
-		seed Seed
+		seed compose.Seed
 		want string
 	}{
-		"all but the exceptions": {Seed{Dir: in("link"), Except: []string{"./cache/"}}, "./ 750; a 600 text; hard 600 a; soft 777 a"},
-		"only one file":          {Seed{Dir: in("data"), Only: "soft"}, "./ 750; soft 600 text"},
-		"nothing is left":        {Seed{Dir: in("data/cache"), Except: []string{"x"}}, "./ 700"},
+		"all but the exceptions": {compose.Seed{Dir: in("link"), Except: []string{"./cache/"}}, "./ 750; a 600 text; hard 600 a; soft 777 a"},
+		"only one file":          {compose.Seed{Dir: in("data"), Only: "soft"}, "./ 750; soft 600 text"},
+		"nothing is left":        {compose.Seed{Dir: in("data/cache"), Except: []string{"x"}}, "./ 700"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var packed bytes.Buffer
-			c, err := tt.seed.survey(t.Context())
-			must(t, err, tt.seed.pack(t.Context(), &packed))
+			c, err := surveySeed(t.Context(), tt.seed)
+			must(t, err, packSeed(t.Context(), tt.seed, &packed))
 			var got []string
 			for archive := tar.NewReader(&packed); ; {
 				h, err := archive.Next()
@@ -67,7 +69,7 @@ func TestPackLeavesTheArchiveOfAChangingFileIncomplete(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, "db"), bytes.Repeat([]byte("x"), 1<<20), 0o600))
 	var packed bytes.Buffer
-	err := Seed{Dir: dir}.pack(t.Context(), writerFunc(func(p []byte) (int, error) {
+	err := packSeed(t.Context(), compose.Seed{Dir: dir}, writerFunc(func(p []byte) (int, error) {
 		must(t, os.Truncate(filepath.Join(dir, "db"), 2<<20))
 		return packed.Write(p)
 	}))
@@ -79,7 +81,7 @@ func TestPackLeavesTheArchiveOfAChangingFileIncomplete(t *testing.T) {
 func TestPackKeepsAttributes(t *testing.T) {
 	dir := t.TempDir()
 	var packed bytes.Buffer
-	must(t, unix.Setxattr(dir, "user.colour", []byte("red"), 0), Seed{Dir: dir}.pack(t.Context(), &packed))
+	must(t, unix.Setxattr(dir, "user.colour", []byte("red"), 0), packSeed(t.Context(), compose.Seed{Dir: dir}, &packed))
 	h, err := tar.NewReader(&packed).Next()
 	must(t, err)
 	if h.PAXRecords["SCHILY.xattr.user.colour"] != "red" {

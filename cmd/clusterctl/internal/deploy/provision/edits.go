@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/linux/filetree"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
@@ -21,25 +22,17 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
-// Sent is a seed whose volume exists.
-type Sent struct {
-	Seed
-	Fix string // how a change gets there
-	// IsGuessed says that no line of the file calls the path data. Its author may expect edits to be deployed.
-	IsGuessed bool
-}
-
 // compareWait is how long a plan waits for all comparisons.
 const compareWait = 15 * time.Second
 
 var errTooMany = fmt.Errorf("only its first %d files are compared", edits.FilesMax)
 
 // Edits names the local edits that the volumes have not got. Those of a guessed volume are errors.
-func Edits(ctx context.Context, client *api.Client, all []Sent) (warnings, errs []string) {
+func Edits(ctx context.Context, client *api.Client, all []compose.Sent) (warnings, errs []string) {
 	ctx, cancel := context.WithTimeout(ctx, compareWait)
 	defer cancel()
 	for _, s := range all {
-		certain, possible := s.edits(ctx, func(q edits.Query) (edits.Answer, error) {
+		certain, possible := findEdits(ctx, s, func(q edits.Query) (edits.Answer, error) {
 			return rpc.Do(ctx, client, rpc.At(volumecalls.CompareCall, s.Volume), q)
 		})
 		if s.IsGuessed {
@@ -51,8 +44,11 @@ func Edits(ctx context.Context, client *api.Client, all []Sent) (warnings, errs 
 	return warnings, errs
 }
 
-func (s Sent) edits(ctx context.Context, compare func(edits.Query) (edits.Answer, error)) (certain, possible []string) {
-	query, failure := s.query(ctx)
+// findEdits compares one seed with its volume, and describes the differences.
+func findEdits(
+	ctx context.Context, s compose.Sent, compare func(edits.Query) (edits.Answer, error),
+) (certain, possible []string) {
+	query, failure := listFiles(ctx, s.Seed)
 	var edited []string
 	if len(query.Files) > 0 {
 		answer, err := compare(query)
@@ -74,9 +70,9 @@ func (s Sent) edits(ctx context.Context, compare func(edits.Query) (edits.Answer
 	return certain, possible
 }
 
-// query lists the files of a seed; after an error, those that it has seen.
-func (s Seed) query(ctx context.Context) (q edits.Query, err error) {
-	err = s.walk(ctx, func(e filetree.Entry) error {
+// listFiles lists the files of a seed; after an error, those that it has seen.
+func listFiles(ctx context.Context, s compose.Seed) (q edits.Query, err error) {
+	err = walkSeed(ctx, s, func(e filetree.Entry) error {
 		switch {
 		case s.Only == "" && unitdir.IsToolFile(filepath.Base(e.Name)):
 			return fs.SkipDir

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/linux/filetree"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 )
 
 // content is what a seed has, besides the directory itself.
@@ -22,9 +23,9 @@ type content struct {
 	sockets []string // left out: they are useless without their programs
 }
 
-// walk visits the directory, and then all that the volume gets of it. Dir and Only may be symbolic
+// walkSeed visits the directory, and then all that the volume gets of it. Dir and Only may be symbolic
 // links, as the source of a bind mount may; links below are not followed.
-func (s Seed) walk(ctx context.Context, visit func(filetree.Entry) error) error {
+func walkSeed(ctx context.Context, s compose.Seed, visit func(filetree.Entry) error) error {
 	root, err := filepath.EvalSymlinks(s.Dir)
 	if err != nil {
 		return err
@@ -48,9 +49,9 @@ func (s Seed) walk(ctx context.Context, visit func(filetree.Entry) error) error 
 	})
 }
 
-// survey measures a seed, and returns an error if a file of it can't be read.
-func (s Seed) survey(ctx context.Context) (c content, err error) {
-	err = s.walk(ctx, func(e filetree.Entry) error {
+// surveySeed measures a seed, and returns an error if a file of it can't be read.
+func surveySeed(ctx context.Context, s compose.Seed) (c content, err error) {
+	err = walkSeed(ctx, s, func(e filetree.Entry) error {
 		if e.Kind() == unix.S_IFSOCK {
 			c.sockets = append(c.sockets, e.Name)
 		} else if e.Name != "." {
@@ -69,11 +70,11 @@ func (s Seed) survey(ctx context.Context) (c content, err error) {
 	return c, err
 }
 
-// pack writes a seed as a tar archive. After an error the archive has no end marker, so that no
+// packSeed writes a seed as a tar archive. After an error the archive has no end marker, so that no
 // machine takes it for complete.
-func (s Seed) pack(ctx context.Context, w io.Writer) error {
+func packSeed(ctx context.Context, s compose.Seed, w io.Writer) error {
 	p := filetree.NewPacker(w)
-	err := s.walk(ctx, func(e filetree.Entry) error {
+	err := walkSeed(ctx, s, func(e filetree.Entry) error {
 		if e.Kind() == unix.S_IFSOCK {
 			return nil
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
@@ -20,7 +21,7 @@ import (
 
 // placedSeed is a seed whose volume the cluster lacks.
 type placedSeed struct {
-	Seed
+	compose.Seed
 	content
 	machine  registry.MachineID
 	hostname string
@@ -33,13 +34,13 @@ func (s placedSeed) origin() string {
 	return fmt.Sprintf("filled once from %s: %s, %s", s.Shown, output.Plural(s.files, "file", "files"), phrase.Size(s.bytes))
 }
 
-func (s Seed) failed(err error) error {
+func seedError(s compose.Seed, err error) error {
 	return fmt.Errorf("fill the volume %s from %s: %w", s.Volume, s.Shown, err)
 }
 
 // AddSeeds adds the seeds whose volumes the cluster doesn't know, each for the machine that its
 // units would have after the steps.
-func (p *Plan) AddSeeds(ctx context.Context, seeds []Seed, steps deploy.Plan, cluster deploy.Cluster) error {
+func (p *Plan) AddSeeds(ctx context.Context, seeds []compose.Seed, steps deploy.Plan, cluster deploy.Cluster) error {
 	due, err := p.dueSeeds(ctx, seeds)
 	if err != nil || len(due) == 0 {
 		return err
@@ -60,7 +61,7 @@ func (p *Plan) AddSeeds(ctx context.Context, seeds []Seed, steps deploy.Plan, cl
 // leaveOut goes on without a seed that can't be imported, unless it has content.
 func (p *Plan) leaveOut(s placedSeed, why error) error {
 	if s.files > 0 {
-		return s.failed(why)
+		return seedError(s.Seed, why)
 	}
 	cause, _, _ := strings.Cut(why.Error(), ";")
 	p.Notes = append(p.Notes, fmt.Sprintf("the volume %s does not get the owner and mode of %s: %s", s.Volume, s.Shown, cause))
@@ -68,7 +69,7 @@ func (p *Plan) leaveOut(s placedSeed, why error) error {
 }
 
 // dueSeeds returns the seeds of unknown volumes, after a check that all their files can be read.
-func (p *Plan) dueSeeds(ctx context.Context, seeds []Seed) (due []placedSeed, err error) {
+func (p *Plan) dueSeeds(ctx context.Context, seeds []compose.Seed) (due []placedSeed, err error) {
 	if len(seeds) == 0 {
 		return nil, nil
 	}
@@ -80,12 +81,12 @@ func (p *Plan) dueSeeds(ctx context.Context, seeds []Seed) (due []placedSeed, er
 		if _, err := os.Lstat(s.Dir); known[s.Volume] || errors.Is(err, fs.ErrNotExist) && s.Only == "" {
 			continue
 		}
-		c, err := s.survey(ctx)
+		c, err := surveySeed(ctx, s)
 		if errors.Is(err, fs.ErrPermission) {
 			err = fmt.Errorf("%w; run the command as a user who can read all of it", err)
 		}
 		if err != nil {
-			return nil, s.failed(err)
+			return nil, seedError(s, err)
 		}
 		if len(c.sockets) > 0 {
 			p.Notes = append(p.Notes, fmt.Sprintf("the volume %s does not get the sockets in %s: %s", s.Volume, s.Shown, phrase.SomeOf(c.sockets)))
@@ -131,7 +132,7 @@ func (p *Plan) fill(ctx context.Context, s placedSeed, w io.Writer) error {
 	packed := make(chan struct{})
 	go func() {
 		defer close(packed)
-		to.CloseWithError(s.pack(ctx, to))
+		to.CloseWithError(packSeed(ctx, s.Seed, to))
 	}()
 	// A disk without attributes must not fail the import: apply has no --drop-attributes.
 	request := api.VolumeImport{Machine: string(s.machine), DropAttributes: true}
