@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/unitcmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -45,7 +45,7 @@ func TestCutOffSaysHowFarItCame(t *testing.T) {
 		{"nothing was sent", t.Context(), api.Unreached("m1", &net.OpError{Op: "dial", Err: io.EOF}), api.ExitNoAnswer, "is clusterd running"},
 		{"it was refused", t.Context(), api.BadRequest("no"), api.ExitUsage, "no"},
 	} {
-		got := unitcmd.ExplainCutOff(test.ctx, client, request, test.err)
+		got := update.ExplainCutOff(test.ctx, client, request, test.err)
 		if api.ExitCode(got) != test.exit || !strings.Contains(got.Error(), test.want) || strings.Contains(got.Error(), "units") != strings.Contains(test.want, "units") {
 			t.Errorf("%s: exit code %d, %v", test.name, api.ExitCode(got), got)
 		}

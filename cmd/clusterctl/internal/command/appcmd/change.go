@@ -64,7 +64,7 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 	if err != nil {
 		return fmt.Errorf("rollback: %w", err)
 	}
-	c.shown, text = checked, DataLines(checked.Data)+RouteLines(checked.Routes)+text
+	c.shown, text = checked, unitreport.DataLines(checked.Data)+unitreport.RouteLines(checked.Routes)+text
 	protections := c.ProtectionLines(checked)
 	if text != "" {
 		text += protections
@@ -104,7 +104,7 @@ func (c Change) awaitRelease(ctx context.Context, released api.Released) error {
 	if pulled := imagetags.Pulled(ctx, c.Client, c.Set); len(pulled) > 0 {
 		undone = "jobs are not run or undone; the next clusterctl apply undoes this rollback, except for pulled images, which stay until the next pull: " + strings.Join(pulled, ", ")
 	}
-	for _, note := range append(OtherNotes(released.Notes, c.shown), undone) {
+	for _, note := range append(unitreport.OtherNotes(released.Notes, c.shown), undone) {
 		c.Note("clusterctl: note: %s", note)
 	}
 	if released.Tightens {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
@@ -181,15 +180,6 @@ func (c Change) noteLifetime(ctx context.Context) {
 	}
 }
 
-// Span writes a lifetime as --lifetime takes it.
-func Span(d time.Duration) string {
-	const day = 24 * time.Hour
-	if d%day == 0 {
-		return fmt.Sprintf("%dd", d/day)
-	}
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
-}
-
 func lifetimeCell(s api.Set) string {
 	switch l := s.Lifetime; {
 	case s.Purge != nil:
@@ -197,10 +187,10 @@ func lifetimeCell(s api.Set) string {
 	case l == nil:
 		return ""
 	case l.Suspended:
-		return Span(l.Length) + ", suspended"
+		return output.Lifetime(l.Length) + ", suspended"
 	case time.Until(l.Ends) <= 0:
-		return Span(l.Length) + ", over"
+		return output.Lifetime(l.Length) + ", over"
 	default:
-		return fmt.Sprintf("%s, %s left", Span(l.Length), phrase.Age(time.Until(l.Ends)))
+		return fmt.Sprintf("%s, %s left", output.Lifetime(l.Length), phrase.Age(time.Until(l.Ends)))
 	}
 }

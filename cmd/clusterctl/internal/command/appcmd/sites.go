@@ -24,6 +24,6 @@ func (c Change) planSitesDown(ctx context.Context) {
 	}
 	if len(effects) > 0 {
 		unitreport.PlanOf(c.Program).AddEffects(api.DryRun{Routes: effects})
-		fmt.Fprint(c.Stdout, RouteLines(effects))
+		fmt.Fprint(c.Stdout, unitreport.RouteLines(effects))
 	}
 }

@@ -10,22 +10,14 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/imagepush"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
-// few joins the first words of a list.
-func few(words []string) string {
-	const most = 5
-	if len(words) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(words[:most], ","), len(words)-most)
-	}
-	return cmp.Or(strings.Join(words, ","), "-")
-}
-
 func columns(full bool) []output.Column[api.Image] {
-	join := few
+	join := output.Few
 	if full {
 		join = func(words []string) string { return cmp.Or(strings.Join(words, ","), "-") }
 	}
@@ -111,7 +103,7 @@ func newRemove(p *cli.Program) *cobra.Command {
 				return fmt.Errorf("image rm %s: %w", name, err)
 			}
 			for _, i := range removed.Images {
-				reportImage(p, "remove", i, nil)
+				imagepush.Report(p, "remove", i, nil)
 				fmt.Fprintf(p.Stdout, "Image %s removed\n", strings.TrimSpace(fmt.Sprintf("%s %.19s", i.Name, i.Digest)))
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/imagepush"
 	"github.com/clusterd/clusterd/registry/api"
 )
 
@@ -41,7 +42,7 @@ these are the machines whose units have an image of the same repository, or all 
 		image, err := api.PullImageCall.Do(cmd.Context(), client, request)
 		if err == nil {
 			image.Copies = len(image.Machines)
-			err = AwaitCopies(cmd.Context(), p, client, image, *timeout)
+			err = imagepush.AwaitCopies(cmd.Context(), p, client, image, *timeout)
 		}
 		if err != nil {
 			return fmt.Errorf("image pull %s: %w", args[0], err)

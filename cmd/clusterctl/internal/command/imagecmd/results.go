@@ -5,19 +5,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-type imageDetails struct {
-	cli.Facts
-	Digest   string   `json:"digest,omitempty"`
-	Set      string   `json:"set,omitempty"`
-	Machines []string `json:"machines,omitempty"` // the host names of those that keep it
-}
-
 type trustResult struct {
 	cli.Facts
 	Rule api.TrustResult `json:"rule"`
-}
-
-func reportImage(p *cli.Program, action string, image api.Image, imageHosts []string) {
-	details := imageDetails{Digest: image.Digest, Set: image.Set, Machines: imageHosts}
-	p.Report.Changed(cli.Change{Kind: "image", Name: image.Name, Action: action, Details: details})
 }

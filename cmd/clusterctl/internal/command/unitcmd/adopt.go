@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/unit"
@@ -100,7 +101,7 @@ func adopt(ctx context.Context, p *cli.Program, client *api.Client, found []stra
 	if err != nil {
 		return fmt.Errorf("adopt: %w", err)
 	}
-	noteApplied(p, applied, nil)
+	update.NoteApplied(p, applied, nil)
 	for _, s := range found {
 		p.Report.Changed(cli.Change{
 			Kind: "unit", Name: string(s.unit), Action: "adopt", Machine: output.MachineOf(s.state),

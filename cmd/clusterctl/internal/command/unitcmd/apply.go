@@ -15,12 +15,12 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/appcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/program"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/provision"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
@@ -305,7 +305,7 @@ func (a *application) prepare(ctx context.Context, set deploy.Set, args []string
 	a.programs = unitfile.ProgramsOf(sources)
 	a.sources = map[*deploy.Text]unitfile.Source{}
 	for _, d := range sources {
-		f := planFile(d)
+		f := d.PlanFile()
 		set.Files, a.sources[f.Text] = append(set.Files, f), d
 	}
 	if set.Files, err = deploy.WithInstances(set.Files); err != nil {
@@ -359,13 +359,6 @@ func (a *application) foresee(ctx context.Context) {
 			a.plan.Foresee(nil)
 		}
 	}
-}
-
-// planFile returns a local file as package deploy takes it.
-func planFile(d unitfile.Source) deploy.File {
-	f := deploy.NewFile(d.Name, d.File, d.Text)
-	f.Locate = d.Position
-	return f
 }
 
 // readCluster asks for what the cluster has of the files' units.
@@ -511,7 +504,7 @@ func (a *application) confirm(ctx context.Context, yes, dry bool) (done bool, er
 // print prints the steps that do something, and the totals.
 func (a *application) print() {
 	out := bufio.NewWriter(a.p.Stdout)
-	printDecisions(a.p, out, a.env.Compose.Project)
+	a.env.Compose.PrintDecisions(a.p, out)
 	a.printRestartNote(out)
 	for _, b := range a.due {
 		fmt.Fprintf(out, "%-9s %s (%s, for %s, with %s)\n", "build", b.Path, strings.Join(append([]string{b.Tag}, b.Aliases...), ", "), b.architecture, b.Builder)
@@ -521,9 +514,9 @@ func (a *application) print() {
 	}
 	a.lifetime.print(out)
 	a.provision.Print(out)
-	fmt.Fprint(out, a.plan.SecretLines(), appcmd.DataLines(a.dataEffects()))
+	fmt.Fprint(out, a.plan.SecretLines(), unitreport.DataLines(a.dataEffects()))
 	if a.checked != nil {
-		fmt.Fprint(out, appcmd.RouteLines(a.checked.Routes), a.p.ProtectionLines(*a.checked))
+		fmt.Fprint(out, unitreport.RouteLines(a.checked.Routes), a.p.ProtectionLines(*a.checked))
 	}
 	counts := map[deploy.Action]int{}
 	for _, s := range a.plan {
@@ -563,7 +556,7 @@ func (a *application) print() {
 // warnOfUnsetSecrets names the secrets that affected units need and nobody has set, once for
 // all instances of a template. The cluster is asked only if the units name any.
 func (a *application) warnOfUnsetSecrets(ctx context.Context) {
-	has := sync.OnceValues(func() (needs, error) { return a.lookUpProvided(ctx) })
+	has := sync.OnceValues(func() (provision.Inventory, error) { return a.lookUpProvided(ctx) })
 	var warnings []string
 	for _, s := range a.plan {
 		if s.Text == nil || s.Action == deploy.Keep && s.Effect == deploy.NoEffect || len(a.source(s).Secrets()) == 0 {
@@ -573,7 +566,7 @@ func (a *application) warnOfUnsetSecrets(ctx context.Context) {
 		if err != nil {
 			return // this is only advice, and a viewer may not list secrets
 		}
-		warnings = append(warnings, n.unset(a.source(s))...)
+		warnings = append(warnings, n.UnsetSecrets(a.source(s))...)
 	}
 	a.p.WarnEach(warnings)
 }
@@ -588,13 +581,13 @@ func (a *application) noteUnplanned(applied api.Applied) {
 	}
 	applied.Notes = slices.DeleteFunc(applied.Notes, func(note string) bool { return shown[note] })
 	if a.checked != nil {
-		applied.Notes = appcmd.OtherNotes(applied.Notes, *a.checked)
+		applied.Notes = unitreport.OtherNotes(applied.Notes, *a.checked)
 	}
 	if a.env.Compose.IsFound() {
 		sources := a.sourcesByName()
 		applied.Notes = cli.Unique(output.Map(applied.Notes, func(note string) string { return a.env.LocateLine(note, sources) }), strings.Clone)
 	}
-	noteApplied(a.p, applied, nil)
+	update.NoteApplied(a.p, applied, nil)
 }
 
 // send sends the changes and waits until the cluster is as the files say.
@@ -603,30 +596,30 @@ func (a *application) send(ctx context.Context, wait *await.Flags) error {
 		return a.release(ctx, wait)
 	}
 	u := a.update(wait)
-	u.watches = a.watchStarts()
+	u.Watches = a.watchStarts()
 	var suspects []deploy.Goal
 	if len(a.request.Changes) == 0 {
-		suspects, u.watches = a.watchSuspects(time.Now())
+		suspects, u.Watches = a.watchSuspects(time.Now())
 	}
-	u.accepted = func(applied api.Applied) []deploy.Goal {
+	u.Accepted = func(applied api.Applied) []deploy.Goal {
 		if len(a.request.Changes) == 0 {
 			return suspects
 		}
 		a.noteUnplanned(applied)
 		return a.plan.Goals(applied)
 	}
-	return u.send(ctx, a.request)
+	return u.Send(ctx, a.request)
 }
 
 // update returns the update that carries out the plan.
-func (a *application) update(wait *await.Flags) update {
-	u := update{p: a.p, client: a.client, verb: "apply", wait: wait, replaced: map[unit.Name]unit.Hash{}}
-	u.routed = a.routedUnits()
-	u.confirming = a.confirmingUnits()
-	u.secrets = a.provision.Changed
+func (a *application) update(wait *await.Flags) update.Update {
+	u := update.Update{Program: a.p, Client: a.client, Verb: "apply", Wait: wait, Replaced: map[unit.Name]unit.Hash{}}
+	u.Routed = a.routedUnits()
+	u.Confirming = a.confirmingUnits()
+	u.Secrets = a.provision.Changed
 	for _, s := range a.plan {
 		if s.Change.Replace {
-			u.replaced[s.Name] = s.Before
+			u.Replaced[s.Name] = s.Before
 		}
 	}
 	return u

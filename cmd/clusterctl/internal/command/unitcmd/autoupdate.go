@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/unit"
@@ -62,7 +63,7 @@ Each night, by a unit of the cluster, on the control machine m1:
 		}
 		pending := slices.ContainsFunc(rows, updateRow.isDue)
 		if pending && *dry {
-			err = showDryRun(cmd.Context(), p, client, "auto-update", updateRequest(rows))
+			err = update.ShowDryRun(cmd.Context(), p, client, "auto-update", updateRequest(rows))
 		} else if pending {
 			err = updateImages(cmd.Context(), p, client, rows, wait)
 		}
@@ -194,7 +195,7 @@ func updateImages(ctx context.Context, p *cli.Program, client *api.Client, rows 
 	if err != nil {
 		return fmt.Errorf("auto-update: %w", err)
 	}
-	noteApplied(p, applied, nil)
+	update.NoteApplied(p, applied, nil)
 	if wait.NoBlock {
 		return nil
 	}

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/imagecmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/builder"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/imagepush"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/imagetags"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/precheck"
 	"github.com/clusterd/clusterd/registry"
@@ -51,7 +51,7 @@ func (a *application) planBuilds(ctx context.Context, builds []*builder.Build, s
 	has, err := api.ImagesCall.Do(ctx, a.client, api.None{})
 	var usual string
 	if err == nil {
-		usual, err = imagecmd.Architecture(ctx, a.client)
+		usual, err = imagepush.Architecture(ctx, a.client)
 	}
 	if err != nil {
 		return fmt.Errorf("apply %s: %w", builds[0].Path, err)
@@ -149,7 +149,7 @@ func Build(ctx context.Context, p *cli.Program, client *api.Client, set deploy.S
 		return err
 	}
 	for _, image := range a.pushed {
-		if err := imagecmd.AwaitCopies(ctx, p, client, image, imagecmd.CopiesTimeout); err != nil {
+		if err := imagepush.AwaitCopies(ctx, p, client, image, imagepush.CopiesTimeout); err != nil {
 			return fmt.Errorf("build %s: %w", image.Name, err)
 		}
 	}
@@ -162,8 +162,8 @@ func (a *application) build(ctx context.Context) error {
 		var pushed []api.Image
 		archive, err := a.runBuilder(ctx, b)
 		if err == nil {
-			pushed, err = imagecmd.Push{Program: a.p, Client: a.client, Name: b.Tag, Aliases: b.Aliases, Set: a.setName, Build: b.hash, Architecture: b.architecture,
-				Copies: api.ImageCopiesDefault, Keep: api.ImageKeepDefault, Timeout: imagecmd.CopiesTimeout}.File(ctx, archive)
+			pushed, err = imagepush.Push{Program: a.p, Client: a.client, Name: b.Tag, Aliases: b.Aliases, Set: a.setName, Build: b.hash, Architecture: b.architecture,
+				Copies: api.ImageCopiesDefault, Keep: api.ImageKeepDefault, Timeout: imagepush.CopiesTimeout}.File(ctx, archive)
 		}
 		if err != nil {
 			return fmt.Errorf("build %s: %w; no unit was changed", b.Path, err)
@@ -220,7 +220,7 @@ func (a *application) sendWhileCopying(ctx context.Context, wait *await.Flags) e
 func (a *application) awaitCopies(ctx context.Context, timeout time.Duration) {
 	end := time.Now().Add(timeout)
 	for _, image := range a.pushed {
-		err := imagecmd.AwaitCopies(ctx, a.p, a.client, image, max(0, time.Until(end).Round(time.Second)))
+		err := imagepush.AwaitCopies(ctx, a.p, a.client, image, max(0, time.Until(end).Round(time.Second)))
 		if err != nil && ctx.Err() == nil { // also with --quiet
 			fmt.Fprintf(a.p.Stderr, "clusterctl: warning: image %s may not survive the loss of a machine yet: %v\n", image.Name, err)
 		}

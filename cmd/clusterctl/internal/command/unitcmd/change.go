@@ -1,29 +1,23 @@
 package unitcmd
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/appcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/remote"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
-	"github.com/clusterd/clusterd/cmd/release"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
 // NewStop builds the command stop.
@@ -200,12 +194,12 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 			names = append(names, u.Name)
 		}
 		if *dry {
-			return plan(cmd.Context(), p, client, verb, request)
+			return update.ShowPlan(cmd.Context(), p, client, verb, request)
 		}
 		if err := asks(cmd.Context(), verb, args, units); err != nil {
 			return err
 		}
-		return Apply(cmd.Context(), p, client, verb, request, names, nil, wait)
+		return update.Apply(cmd.Context(), p, client, verb, request, names, nil, wait)
 	}))
 	if verb == "destroy" {
 		interrupt := await.AddInterruptFlag(cmd)
@@ -239,152 +233,4 @@ func isNamed(args []string, name unit.Name) bool {
 		named, err := cli.ParseName(filepath.Base(arg))
 		return !cli.IsGlob(arg) && err == nil && named == name
 	})
-}
-
-// Apply sends a request and, unless wait says otherwise, waits until the units of
-// the names have reached what the verb promises; those without a name in names
-// are submitted only. Notes about a unit's text name its file, if it has one in
-// files.
-func Apply(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply, names []unit.Name, files map[unit.Name]string, wait *await.Flags) error {
-	if len(request.Changes) == 0 {
-		unitreport.ConcludeUnchanged(p)
-		return nil
-	}
-	u, err := newUpdate(ctx, p, client, verb, request, wait)
-	if err != nil {
-		return err
-	}
-	u.accepted = func(applied api.Applied) []deploy.Goal {
-		noteApplied(p, applied, files)
-		if verb == "start" {
-			noteOutdated(p, applied.Units, false)
-		}
-		for _, c := range request.Changes {
-			if c.Name.IsTemplate() && c.File != "" && c.Replace {
-				noteInstances(ctx, p, client, verb, c, files[c.Name])
-			}
-		}
-		return u.goalsOf(request.Changes, names, applied)
-	}
-	return u.send(ctx, request)
-}
-
-// goalsOf returns the goals for [Apply], and prints the units that are not waited for.
-func (u update) goalsOf(changes []api.Change, names []unit.Name, applied api.Applied) (goals []deploy.Goal) {
-	for i, name := range names {
-		g := deploy.Goal{Verb: deploy.Verb(u.verb), Name: changes[i].Name}
-		target := api.TargetInactive
-		isUpdated := false
-		if i < len(applied.Units) {
-			after := applied.Units[i]
-			g.Generation = after.Generation
-			target = cmp.Or(after.Target, target)
-			isUpdated = u.replaced[g.Name] != "" && after.Rollout != nil
-		}
-		switch {
-		case u.wait != nil && isUpdated: // whatever the verb promises, the new version may be rolled back
-			g.Verb = deploy.VerbStart
-			g.Typed = u.verb
-			goals = append(goals, g)
-		case name == "":
-			fmt.Fprintf(u.p.Stdout, "Unit %s submitted\n", g.Name)
-		case u.wait == nil:
-			fmt.Fprintf(u.p.Stdout, "Unit %s %s\n", name, target)
-		default:
-			goals = append(goals, g)
-		}
-	}
-	return goals
-}
-
-// noteApplied prints the notes about units' texts.
-func noteApplied(p *cli.Program, applied api.Applied, files map[unit.Name]string) {
-	for _, n := range applied.Notes {
-		name, rest, _ := strings.Cut(n, ":")
-		if file, ok := files[unit.Name(name)]; ok {
-			n = file + ":" + rest
-		}
-		p.Note("clusterctl: note: %s", n)
-	}
-}
-
-// explainVersionSkew adds the likely cause when a half-upgraded cluster refuses texts that
-// passed the checks here.
-func explainVersionSkew(ctx context.Context, client *api.Client, err error) error {
-	if api.ExitCode(err) != api.ExitUsage {
-		return err
-	}
-	list, unknown := client.MachinesUncounted(ctx)
-	if unknown != nil {
-		return err
-	}
-	return errors.Join(err, otherRelease(list.Machines, release.Version()))
-}
-
-// otherRelease says that the leading control machine has a different release from this
-// program.
-func otherRelease(machines []api.Machine, here string) error {
-	for _, m := range machines {
-		if m.Leader && m.Software != "" && m.Software != here {
-			return cli.Failure(api.ExitUsage, "%s has clusterd %s, and this is clusterctl %s: if clusterd is older, upgrade the control machines first", output.MachineName(m), m.Software, here)
-		}
-	}
-	return nil
-}
-
-// How long the cluster may take to say how far a request got: a person who interrupts a
-// command wants it to end, and a clusterd that was killed is back after some seconds.
-const (
-	interruptedMax = 2 * time.Second
-	restartedMax   = 10 * time.Second
-)
-
-// ExplainCutOff says how far the changes got when their answer is lost, because the command
-// was interrupted or clusterd ended. Other errors are returned unchanged.
-func ExplainCutOff(ctx context.Context, client *api.Client, request api.Apply, err error) error {
-	interrupted := ctx.Err() != nil
-	var dial *net.OpError
-	unsent := errors.As(err, &dial) && dial.Op == "dial"
-	if len(request.Changes) < 2 || unsent || !interrupted && api.IDOf(err) != api.NotReached {
-		return err
-	}
-	limit := restartedMax
-	if interrupted {
-		limit = interruptedMax
-		cli.AllowCleanup(ctx)
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
-	defer cancel()
-	far := fmt.Sprintf("some of %d units may be changed", len(request.Changes))
-	countable := !slices.ContainsFunc(request.Changes, func(c api.Change) bool { return c.Restart }) // a restart leaves no visible change to count
-	for countable && ctx.Err() == nil {
-		if n, err := countApplied(ctx, client, request.Changes); err == nil {
-			far = fmt.Sprintf("at least %d of %d units are changed", n, len(request.Changes))
-			break
-		}
-		backoff.Sleep(ctx, time.Second/2)
-	}
-	if interrupted {
-		return cli.Failure(api.ExitCanceled, "interrupted; %s; run the same command again to finish", far)
-	}
-	return cli.Failure(api.ExitNoAnswer, "%v\n%s; run the same command again to finish", err, far)
-}
-
-// countApplied counts the changes that the cluster has.
-func countApplied(ctx context.Context, client *api.Client, changes []api.Change) (n int, err error) {
-	found, err := cli.Lookup(ctx, client, changedNames(changes))
-	if err != nil {
-		return 0, err
-	}
-	for _, c := range changes {
-		u, gone := found[c.Name], c.Target == api.TargetGone
-		if gone == !u.Known && (gone || (c.File == "" || u.Hash == c.File) && (c.Target == "" || u.Target == c.Target)) {
-			n++
-		}
-	}
-	return n, nil
-}
-
-func changedNames(changes []api.Change) []unit.Name {
-	return output.Map(changes, func(c api.Change) unit.Name { return c.Name })
 }

@@ -1,7 +1,6 @@
 package unitcmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -10,19 +9,17 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/provision"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
-	"github.com/clusterd/clusterd/cmd/internal/compose"
-	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 )
 
 // readProject converts the compose files among apply's arguments, and returns their set.
 func (a *application) readProject(ctx context.Context) (deploy.Set, error) {
 	c := &a.env.Compose
-	if err := addVolumes(ctx, a.client, c); err != nil {
+	if err := c.AddVolumes(ctx, a.client); err != nil {
 		return deploy.Set{}, fmt.Errorf("apply: %w", err)
 	}
 	c.Request.ImageVolumes = nil
-	err := readWithDeployed(ctx, a.client, c)
+	err := c.ReadWithDeployed(ctx, a.client)
 	if err == nil && len(c.Project.Errors) == 0 {
 		err = a.addImageVolumes(ctx)
 	}
@@ -34,34 +31,6 @@ func (a *application) readProject(ctx context.Context) (deploy.Set, error) {
 	c.Project.Errors = append(c.Project.Errors, errs...)
 	isNamed := a.isSetNamed || a.env.As == "" && c.Request.Name != ""
 	return deploy.Set{Name: c.Project.Name, Renamed: a.env.As != "", Named: isNamed}, c.Report(a.p)
-}
-
-// addVolumes tells a conversion which volumes the cluster has.
-func addVolumes(ctx context.Context, client *api.Client, c *unitfile.Compose) error {
-	list, err := client.Volumes(ctx)
-	c.Request.Volumes, c.Request.VolumePlaces = []string{}, map[string]compose.VolumePlace{}
-	for _, v := range list.Volumes {
-		if v.SetAside { // a service of that name must not go on with it
-			continue
-		}
-		c.Request.Volumes = append(c.Request.Volumes, v.Name)
-		place := compose.VolumePlace{Machine: api.NameOfMachine(v.Machine, v.Hostname)}
-		for _, name := range v.Units {
-			place.Units = append(place.Units, string(name))
-		}
-		c.Request.VolumePlaces[v.Name] = place
-	}
-	return err
-}
-
-// printDecisions prints what has become of a project's paths, labels and variables.
-func printDecisions(p *cli.Program, out io.Writer, project *compose.Project) {
-	if project == nil {
-		return
-	}
-	for _, d := range slices.SortedStableFunc(slices.Values(project.Plan), func(a, b compose.Decision) int { return cmp.Compare(a.Kind, b.Kind) }) {
-		fmt.Fprintf(out, "%-9s %s\n", d.Kind, p.Project.AddToHints(d.Text))
-	}
 }
 
 // printRestartNote names a difference from docker that all services have, when one is created.
@@ -80,8 +49,8 @@ func readToVerify(ctx context.Context, p *cli.Program, c *unitfile.Compose, offl
 		if err != nil {
 			return err
 		}
-		_ = addVolumes(ctx, client, c) // the checks in the cluster report that it does not answer
-		if readWithDeployed(ctx, client, c) == nil {
+		_ = c.AddVolumes(ctx, client) // the checks in the cluster report that it does not answer
+		if c.ReadWithDeployed(ctx, client) == nil {
 			return nil
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
@@ -94,7 +95,7 @@ Flags before the image are docker's. What follows the image belongs to the comma
 		if err := checkNameFree(cmd.Context(), client, request.Changes[0]); err != nil {
 			return err
 		}
-		return Apply(cmd.Context(), p, client, "start", request, []unit.Name{n}, nil, wait)
+		return update.Apply(cmd.Context(), p, client, "start", request, []unit.Name{n}, nil, wait)
 	}
 	return cmd
 }
@@ -123,7 +124,7 @@ func dryRunContainer(ctx context.Context, p *cli.Program, request api.Apply, tim
 	connected := err == nil
 	if connected {
 		if err = checkNameFree(limited, client, request.Changes[0]); err == nil {
-			_, err = dryRun(limited, client, "run", request)
+			_, err = update.DryRun(limited, client, "run", request)
 		}
 	}
 	switch exit := api.ExitCode(err); {

@@ -95,7 +95,7 @@ func convertProject(ctx context.Context, p *cli.Program, c *unitfile.Compose, ar
 	if err := cli.JoinDistinct(errs); err != nil {
 		return err
 	}
-	printDecisions(p, p.Stderr, c.Project)
+	c.PrintDecisions(p, p.Stderr)
 	if dir == "" {
 		for _, u := range c.Project.Units {
 			fmt.Fprintf(p.Stdout, "# %s\n%s\n", u.File, u.Text)

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,13 +12,13 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/imagevolumes"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/ineffective"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/program"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // NewSubmit builds the command submit.
@@ -123,9 +121,9 @@ func newDeploy(p *cli.Program, cmd *cobra.Command, target string) *cobra.Command
 		defer upload.AwaitCopies(cmd.Context())
 		request.Why = *why
 		if *dry {
-			return plan(cmd.Context(), p, client, cmd.Name(), request)
+			return update.ShowPlan(cmd.Context(), p, client, cmd.Name(), request)
 		}
-		return Apply(cmd.Context(), p, client, cmd.Name(), request, names, files, wait)
+		return update.Apply(cmd.Context(), p, client, cmd.Name(), request, names, files, wait)
 	})
 	return cmd
 }
@@ -171,7 +169,7 @@ func deployRequest(
 			files[d.Name] = d.File
 		}
 		if change.File != "" && !d.Implied {
-			sent = append(sent, planFile(d))
+			sent = append(sent, d.PlanFile())
 		}
 		change.Target = target
 		if target != "" && (d.InDirectory && byOthers[d.Name] || d.Name.IsTemplate()) {
@@ -183,7 +181,7 @@ func deployRequest(
 		}
 		request.Changes = append(request.Changes, change)
 	}
-	warnOfIneffective(ctx, p, client, sent, namesOf(deployments))
+	ineffective.Warn(ctx, p, client, sent, namesOf(deployments))
 	return request, names, files, cli.JoinDistinct(errs)
 }
 
@@ -303,54 +301,6 @@ func differs(ctx context.Context, p *cli.Program, client *api.Client, verb strin
 	return cli.Failure(api.ExitFailed, "%s", text)
 }
 
-// noteOutdated says which of these units have an earlier text of their template on
-// machines, and what to type. all says that their template has no other instances.
-func noteOutdated(p *cli.Program, units []api.Unit, all bool) {
-	var names []string
-	for _, u := range units {
-		if u.Behind && deploy.Wanted(u) {
-			names = append(names, string(u.Name))
-		}
-		all = all && u.Behind && u.Target == "launched"
-	}
-	if len(names) == 0 {
-		return
-	}
-	slices.Sort(names)
-	restart := strings.Join(names, " ")
-	if template, _ := unit.Name(names[0]).Template(); all && len(names) > 1 {
-		restart = "'" + string(template.InstanceOf("*")) + "'"
-	}
-	if len(names) == 1 {
-		p.Note("clusterctl: note: 1 instance is behind: %s keeps its old text; to restart it with the new one: clusterctl restart %s", names[0], restart)
-		return
-	}
-	p.Note("clusterctl: note: %d instances are behind: %s keep their old text; to restart them with the new one: clusterctl restart %s",
-		len(names), phrase.SomeOf(names), restart)
-}
-
-// noteInstances says which instances keep the text they have, though their template got
-// a new one. Without an answer it says nothing.
-func noteInstances(ctx context.Context, p *cli.Program, client *api.Client, verb string, template api.Change, file string) {
-	list, err := client.Units(ctx, cli.QuoteGlob(template.Name.InstanceOf("?*")))
-	if err != nil {
-		return
-	}
-	list.Units = slices.DeleteFunc(list.Units, func(u api.Unit) bool { return !u.Known || u.Target == "gone" })
-	noteOutdated(p, list.Units, true)
-	var own []string
-	for _, u := range list.Units {
-		if !u.Behind && u.Hash != template.File {
-			own = append(own, string(u.Name))
-		}
-	}
-	if len(own) == 0 {
-		return
-	}
-	first := filepath.Join(filepath.Dir(file), own[0])
-	if suffix := filepath.Ext(file); container.IsQuadlet(file) {
-		instance, _ := unit.Name(own[0]).Instance()
-		first = strings.TrimSuffix(file, suffix) + instance + suffix
-	}
-	p.Note("clusterctl: note: %s keep their old text; to update them, too: clusterctl %s --replace %s", phrase.SomeOf(own), verb, first)
+func addPlan(cmd *cobra.Command) *bool {
+	return cmd.Flags().Bool("dry-run", false, "show what would be done and which units would move, and change nothing")
 }

@@ -13,8 +13,10 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/ineffective"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/unit"
@@ -110,7 +112,7 @@ func replaceText(ctx context.Context, p *cli.Program, client *api.Client, u api.
 	hash := unit.HashOf(text)
 	request.Files = map[unit.Hash][]byte{hash: text}
 	request.Changes = []api.Change{{Name: u.Name, File: hash, Replace: true, Existing: true}}
-	warnOfIneffective(ctx, p, client, []deploy.File{deploy.NewFile(u.Name, string(u.Name), text)}, []unit.Name{u.Name})
+	ineffective.Warn(ctx, p, client, []deploy.File{deploy.NewFile(u.Name, string(u.Name), text)}, []unit.Name{u.Name})
 	verb, name := "submit", unit.Name("")
 	switch u.Target {
 	case api.TargetLaunched:
@@ -118,5 +120,5 @@ func replaceText(ctx context.Context, p *cli.Program, client *api.Client, u api.
 	case api.TargetLoaded:
 		verb, name = "load", u.Name
 	}
-	return Apply(ctx, p, client, verb, request, []unit.Name{name}, nil, wait)
+	return update.Apply(ctx, p, client, verb, request, []unit.Name{name}, nil, wait)
 }

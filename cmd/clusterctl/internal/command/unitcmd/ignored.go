@@ -21,17 +21,6 @@ import (
 
 // This file has the warnings of input that a command accepts, but that has no effect.
 
-// warnOfIneffective warns of the lines without effect in the files that a command sends. given are all its units.
-func warnOfIneffective(ctx context.Context, p *cli.Program, client *api.Client, sent []deploy.File, given []unit.Name) {
-	sent = cli.Unique(sent, func(f deploy.File) string { return f.Path + string(f.Hash) }) // instances share a text
-	known := ineffective.Ask(ctx, client, sent, given)
-	var warnings []string
-	for _, f := range sent {
-		warnings = append(warnings, ineffective.Find(f, known)...)
-	}
-	p.WarnEach(warnings)
-}
-
 func (a *application) warnOfIneffective(ctx context.Context) {
 	var sent []deploy.File
 	var given []unit.Name
@@ -43,7 +32,7 @@ func (a *application) warnOfIneffective(ctx context.Context) {
 			given = append(given, s.Name)
 		}
 	}
-	warnOfIneffective(ctx, a.p, a.client, sent, given)
+	ineffective.Warn(ctx, a.p, a.client, sent, given)
 }
 
 // verifyEffects adds the lines without effect to the results of verify.
@@ -52,7 +41,7 @@ func verifyEffects(ctx context.Context, p *cli.Program, offline bool, sources []
 	if !offline {
 		client, _ = p.Client() // the checks in the cluster report the error
 	}
-	files := output.Map(sources, planFile)
+	files := output.Map(sources, unitfile.Source.PlanFile)
 	known := ineffective.Ask(ctx, client, files, namesOf(sources))
 	for i, f := range files {
 		for _, text := range ineffective.Find(f, known) {

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/calls/fleetv1"
@@ -77,7 +78,7 @@ to a file with --save, stop fleet, and import the file.`,
 		}
 		if *dry {
 			noteHeldBack(p, waiting)
-			return plan(cmd.Context(), p, client, "import", request)
+			return update.ShowPlan(cmd.Context(), p, client, "import", request)
 		}
 		return importUnits(cmd.Context(), p, client, request, wait, waiting)
 	})
@@ -200,9 +201,9 @@ func importUnits(
 	}
 	applied, err := client.Apply(ctx, request)
 	if err != nil {
-		return fmt.Errorf("import: %w", explainVersionSkew(ctx, client, err))
+		return fmt.Errorf("import: %w", update.ExplainVersionSkew(ctx, client, err))
 	}
-	noteApplied(p, applied, nil)
+	update.NoteApplied(p, applied, nil)
 	var goals []deploy.Goal
 	for i, change := range request.Changes {
 		p.Report.Changed(cli.Change{Kind: "unit", Name: string(change.Name), Action: "import"})

@@ -26,7 +26,7 @@ func withInstances(p *cli.Program, verb string, sources []unitfile.Source) ([]un
 		if !d.Name.IsTemplate() || d.Text == nil {
 			continue
 		}
-		template := planFile(d)
+		template := d.PlanFile()
 		files, err := deploy.WithInstances([]deploy.File{template})
 		if err != nil {
 			return nil, err

@@ -10,7 +10,6 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/appcmd"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
@@ -71,7 +70,7 @@ func (l *lifetimePlan) decide(set api.Set, isCopy bool, now time.Time) {
 		length = has.Length
 	}
 	l.line = fmt.Sprintf("%s: without another apply, %s is purged with its data after %s",
-		appcmd.Span(length), set.Name, output.LocalTime(now.Add(length), time.DateTime))
+		output.Lifetime(length), set.Name, output.LocalTime(now.Add(length), time.DateTime))
 }
 
 func (l lifetimePlan) print(out io.Writer) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
@@ -67,10 +68,11 @@ func (o *OneOff) Provide(ctx context.Context, copied compose.OneOff, pull bool) 
 		return api.Apply{}, cli.Failure(api.ExitUnplaced, "compose run %s: no machine can run the copy: %s", copied.Service, s.Reason)
 	}
 	a.request.Changes[0].OneOff = true
-	if _, err := dryRun(ctx, a.client, "compose run", a.request); err != nil { // what is provided would outlast a refusal
+	// What is provided would outlast a refusal.
+	if _, err := update.DryRun(ctx, a.client, "compose run", a.request); err != nil {
 		return api.Apply{}, a.locate(err)
 	}
-	printDecisions(a.p, a.p.Stdout, a.env.Compose.Project)
+	a.env.Compose.PrintDecisions(a.p, a.p.Stdout)
 	a.provision.Print(a.p.Stdout)
 	a.p.NoteAll(a.provision.Notes)
 	if err := a.build(ctx); err != nil {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/provision"
-	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 )
 
@@ -43,11 +42,11 @@ func (a *application) provide(ctx context.Context) error {
 	return nil
 }
 
-// lookUpProvided is lookUpNeeds with the secrets that this apply sets.
-func (a *application) lookUpProvided(ctx context.Context) (needs, error) {
-	n, err := lookUpNeeds(ctx, a.client)
+// lookUpProvided returns the cluster's inventory, with the secrets that this apply sets.
+func (a *application) lookUpProvided(ctx context.Context) (provision.Inventory, error) {
+	n, err := provision.ReadInventory(ctx, a.client)
 	for _, name := range a.provision.Secrets() {
-		n.secrets = append(n.secrets, api.Secret{Name: name})
+		n.AssumeSecret(name)
 	}
 	return n, err
 }

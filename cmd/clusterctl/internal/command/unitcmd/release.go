@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 )
@@ -110,11 +111,11 @@ func (a *application) check(ctx context.Context) (api.DryRun, error) {
 	}
 	request := a.releaseRequest()
 	if a.set == nil || len(request.Split()) > 0 { // a dry run stores no files
-		return dryRun(ctx, a.client, "apply", a.request)
+		return update.DryRun(ctx, a.client, "apply", a.request)
 	}
 	result, err := api.DryRunReleaseCall.At(a.set.Name).Do(ctx, a.client, request)
 	if err != nil {
-		return result, fmt.Errorf("apply: %w", explainVersionSkew(ctx, a.client, err))
+		return result, fmt.Errorf("apply: %w", update.ExplainVersionSkew(ctx, a.client, err))
 	}
 	return result, nil
 }
@@ -125,12 +126,12 @@ func (a *application) release(ctx context.Context, wait *await.Flags) error {
 	request.ComposeFile = a.composeFile()
 	hasBegun := false
 	u := a.update(wait)
-	u.accepted = func(applied api.Applied) []deploy.Goal {
+	u.Accepted = func(applied api.Applied) []deploy.Goal {
 		hasBegun = true
 		a.noteUnplanned(applied)
 		return a.plan.Awaited()
 	}
-	err := u.release(ctx, request, await.Release{Set: a.set.Name})
+	err := u.Release(ctx, request, await.Release{Set: a.set.Name})
 	if exit := cli.ExitCode(err); hasBegun && (exit == api.ExitFailed || exit == api.ExitWentBack) {
 		a.noteKeptPulls(ctx, exit == api.ExitWentBack)
 	}

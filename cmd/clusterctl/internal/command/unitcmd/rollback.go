@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/appcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
@@ -221,10 +222,10 @@ func planRollback(ctx context.Context, p *cli.Program, client *api.Client, reque
 	if len(request.Changes) == 0 {
 		return nil
 	}
-	if err := showDryRun(ctx, p, client, "rollback", request); err != nil {
+	if err := update.ShowDryRun(ctx, p, client, "rollback", request); err != nil {
 		return err
 	}
-	err := reportDryRun(ctx, p, client, "rollback", kept.inEffect(request))
+	err := update.ReportDryRun(ctx, p, client, "rollback", kept.inEffect(request))
 	return cmp.Or(err, error(cli.ExitStatus(api.ExitChanges)))
 }
 
@@ -237,17 +238,17 @@ func rollBack(
 		unitreport.ConcludeUnchanged(p)
 		return nil
 	}
-	u, err := newUpdate(ctx, p, client, "rollback", kept.inEffect(request), wait)
+	u, err := update.New(ctx, p, client, "rollback", kept.inEffect(request), wait)
 	if err != nil {
 		return err
 	}
-	u.accepted = func(applied api.Applied) []deploy.Goal { return rollbackGoals(p, applied, texts) }
-	return u.send(ctx, request)
+	u.Accepted = func(applied api.Applied) []deploy.Goal { return rollbackGoals(p, applied, texts) }
+	return u.Send(ctx, request)
 }
 
 // rollbackGoals prints the answer to a rollback, and returns what to wait for.
 func rollbackGoals(p *cli.Program, applied api.Applied, texts []unit.Name) (goals []deploy.Goal) {
-	noteApplied(p, applied, nil)
+	update.NoteApplied(p, applied, nil)
 	for _, u := range applied.Units {
 		if u.Set != "" && slices.Contains(texts, u.Name) {
 			p.Note("clusterctl: note: %s belongs to the set %s: the next clusterctl apply of that directory undoes this rollback; change the file there, too", u.Name, u.Set)

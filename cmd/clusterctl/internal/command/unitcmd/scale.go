@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/whatif"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
@@ -178,27 +179,27 @@ func scale(ctx context.Context, p *cli.Program, client *api.Client, s *scaling, 
 	if dry {
 		return planScale(ctx, p, client, "scale "+string(s.template.Name), request, start, destroy)
 	}
-	u, err := newUpdate(ctx, p, client, "scale", request, wait)
+	u, err := update.New(ctx, p, client, "scale", request, wait)
 	if err != nil {
 		return err
 	}
-	u.subject = string(s.template.Name)
-	u.accepted = func(applied api.Applied) []deploy.Goal {
-		noteApplied(p, applied, nil)
+	u.Subject = string(s.template.Name)
+	u.Accepted = func(applied api.Applied) []deploy.Goal {
+		update.NoteApplied(p, applied, nil)
 		for i := range goals {
 			goals[i].Generation = applied.Units[i].Generation
 		}
 		return goals
 	}
-	return u.send(ctx, request)
+	return u.Send(ctx, request)
 }
 
 // planScale says what scaling would do, and which new instances would find no machine.
 func planScale(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply, start, destroy []unit.Name) error {
-	if err := showDryRun(ctx, p, client, verb, request); err != nil {
+	if err := update.ShowDryRun(ctx, p, client, verb, request); err != nil {
 		return err
 	}
-	if err := reportDryRun(ctx, p, client, verb, request); err != nil {
+	if err := update.ReportDryRun(ctx, p, client, verb, request); err != nil {
 		return err
 	}
 	scenario := api.Scenario{Remove: destroy}
@@ -237,7 +238,7 @@ func (s *scaling) note(p *cli.Program, to int) {
 			old++
 		}
 	}
-	noteOutdated(p, stay, len(stay) == len(s.numbered)+len(s.others))
+	update.NoteOutdated(p, stay, len(stay) == len(s.numbered)+len(s.others))
 	if old > 0 {
 		p.Note("clusterctl: note: %s an older text than %s has now; to update them: clusterctl start --replace, with their names in the directory of its file",
 			output.Plural(old, "instance keeps", "instances keep"), s.template.Name)

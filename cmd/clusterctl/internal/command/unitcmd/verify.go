@@ -9,22 +9,18 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/provision"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/calls/appcalls"
-	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/container"
-	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // finding is one thing that verify has to say.
@@ -134,7 +130,7 @@ With -, files come from standard input, as with submit.`,
 		if env.Compose.IsFound() {
 			results = asProject(&env.Compose, results)
 			if *format == "" && results[0].OK {
-				printDecisions(p, p.Stderr, env.Compose.Project)
+				env.Compose.PrintDecisions(p, p.Stderr)
 			}
 		}
 		return showVerified(p, results, *format == "json")
@@ -144,7 +140,7 @@ With -, files come from standard input, as with submit.`,
 
 // verifyOrder adds the cycles in After= among the files to the first result.
 func verifyOrder(sources []unitfile.Source, results []*verified) {
-	warnings, err := deploy.Cycles(output.Map(sources, planFile))
+	warnings, err := deploy.Cycles(output.Map(sources, unitfile.Source.PlanFile))
 	if err != nil {
 		results[0].add(finding{Text: err.Error()})
 	}
@@ -174,15 +170,15 @@ func verifyInCluster(ctx context.Context, p *cli.Program, request api.VerifyRequ
 	if err := verifyThere(ctx, client, request, files, results); err != nil {
 		return err
 	}
-	if has, err := lookUpNeeds(ctx, client); err == nil { // a viewer may not list secrets
+	if has, err := provision.ReadInventory(ctx, client); err == nil { // a viewer may not list secrets
 		for _, s := range provided.Secrets {
-			has.secrets = append(has.secrets, api.Secret{Name: s.Name})
+			has.AssumeSecret(s.Name)
 		}
 		for i, d := range files {
 			if slices.ContainsFunc(results[i].Findings, func(f finding) bool { return f.Refused }) {
 				continue // the advice is for operators
 			}
-			for _, text := range has.of(d) {
+			for _, text := range has.Warnings(d) {
 				results[i].add(finding{Text: text, Warning: true})
 			}
 		}
@@ -319,76 +315,4 @@ func showVerified(p *cli.Program, results []*verified, asJSON bool) error {
 		return cli.ExitStatus(exit)
 	}
 	return nil
-}
-
-// needs holds the cluster's secrets and volumes. It is used to say what units that
-// aren't submitted yet would lack, or would be bound to.
-type needs struct {
-	secrets    []api.Secret
-	volumes    []api.Volume
-	isDeployer func() bool
-}
-
-// lookUpNeeds asks the cluster. A cluster that has neither secrets nor volumes reports none.
-func lookUpNeeds(ctx context.Context, client *api.Client) (needs, error) {
-	secrets, err := client.Secrets(ctx)
-	if err != nil {
-		return needs{}, err
-	}
-	volumes, err := client.Volumes(ctx)
-	return needs{secrets.Secrets, volumes.Volumes, sync.OnceValue(func() bool { return isDeployer(ctx, client) })}, err
-}
-
-// isDeployer is false if the cluster doesn't tell, or if the caller's sets have no grant and no volume.
-func isDeployer(ctx context.Context, client *api.Client) bool {
-	list, err := rpc.Do(ctx, client, appcalls.ListGrantsCall, api.None{})
-	if err != nil || len(list.Grants) == 0 {
-		return false
-	}
-	set, err := api.SetCall.At(list.Grants[0].Set).Do(ctx, client, api.None{})
-	return err == nil && set.ForDeployer
-}
-
-// hides says that a secret is for a unit's backups, and that the caller can neither see nor set it.
-func (n needs) hides(d unitfile.Source, secret string) bool {
-	l, err := container.Load(d.Name, d.Text)
-	return err == nil && l.File.OnlyForBackup(d.Name) == secret && n.isDeployer()
-}
-
-// of says what a unit names that isn't set, and where its data is.
-func (n needs) of(d unitfile.Source) []string {
-	l, err := container.Load(d.Name, d.Text)
-	if err != nil {
-		return nil // reported elsewhere
-	}
-	said := n.unset(d)
-	for _, name := range l.File.Volumes(d.Name) {
-		for _, v := range n.volumes {
-			if v.Name == name && slices.Contains(v.Units, d.Name) {
-				said = append(said, fmt.Sprintf("%s: its data (%s, %s) is on %s, and it stays there", d.File, name, phrase.Size(v.Bytes), v.Hostname))
-			}
-		}
-	}
-	return said
-}
-
-// unset says which secrets a unit names that nobody has set.
-func (n needs) unset(d unitfile.Source) (said []string) {
-	for _, name := range d.Secrets() {
-		if !slices.ContainsFunc(n.secrets, func(s api.Secret) bool { return s.Name == name }) && !n.hides(d, name) {
-			said = append(said, fmt.Sprintf("%s: it uses the secret %s, which is not set; unless its machine has it in /etc/credstore: clusterctl secret set %s%s", d.File, name, name, n.withoutPrefix(d.Name, name)))
-		}
-	}
-	return said
-}
-
-// withoutPrefix points out a secret that was set without the prefix that apply --as has given to
-// a unit and its secrets; empty if there is none.
-func (n needs) withoutPrefix(of unit.Name, name string) string {
-	for _, s := range n.secrets {
-		if prefix, ok := strings.CutSuffix(name, "-"+s.Name); ok && strings.HasPrefix(string(of), prefix+"-") {
-			return fmt.Sprintf(" (%s is another secret: the name needs the prefix %s-)", s.Name, prefix)
-		}
-	}
-	return ""
 }

@@ -23,7 +23,7 @@ func verifyAccess(
 ) {
 	var change unprotect.Change
 	for i, d := range files {
-		rendered := planFile(d).Runs()
+		rendered := d.PlanFile().Runs()
 		access := exposure.AccessOf(d.Name, rendered)
 		for _, port := range access.Ports {
 			if why := port.Refusal(); why != "" {

@@ -25,7 +25,7 @@ func verifyConfirm(files []unitfile.Source, results []*verified, isWhole bool) {
 		if !results[i].OK {
 			return // it may be the one with the volume
 		}
-		rendered := planFile(d).Runs()
+		rendered := d.PlanFile().Runs()
 		for _, name := range sampleInstances(d.Name, rendered) {
 			u := forecast.UnitOf(name, rendered)
 			if front := forecast.FrontOf(name, rendered); front.Bypass != "" || front.Options.Routing().Serves() {

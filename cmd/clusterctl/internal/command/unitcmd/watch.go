@@ -1,12 +1,12 @@
 package unitcmd
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
@@ -163,7 +163,7 @@ func (a *application) routedUnits() (names []unit.Name) {
 	}
 	for _, s := range a.plan {
 		counts := s.Action != deploy.Keep || len(a.request.Changes) == 0
-		if counts && s.Text != nil && mayHaveRoute(s.Text.Bytes) {
+		if counts && s.Text != nil && update.MayHaveRoute(s.Text.Bytes) {
 			names = append(names, s.Name)
 		}
 	}
@@ -176,17 +176,14 @@ func (a *application) confirmingUnits() (names []unit.Name) {
 	if a.selection != nil && !a.selection.WatchStarts {
 		return nil
 	}
-	if !slices.ContainsFunc(a.plan, func(s deploy.Step) bool { return s.Text != nil && mayPauseWrites(s.Text.Bytes) }) {
+	mayPause := func(s deploy.Step) bool { return s.Text != nil && update.MayPauseWrites(s.Text.Bytes) }
+	if !slices.ContainsFunc(a.plan, mayPause) {
 		return nil
 	}
 	for _, s := range a.plan {
-		if s.Text != nil && mayHaveRoute(s.Text.Bytes) {
+		if s.Text != nil && update.MayHaveRoute(s.Text.Bytes) {
 			names = append(names, s.Name)
 		}
 	}
 	return names
 }
-
-func mayHaveRoute(text []byte) bool { return bytes.Contains(text, []byte("Route=")) }
-
-func mayPauseWrites(text []byte) bool { return unit.MayHaveCopies(text) || unit.MayConfirm(text) }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/imagecmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/imagepush"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit/bundle"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -24,7 +24,7 @@ const (
 
 // Upload is the programs of one command that the cluster lacks. The zero Upload does nothing.
 type Upload struct {
-	push imagecmd.Push
+	push imagepush.Push
 	due  []*Program
 	sent []api.Image // in the order of due
 }
@@ -32,7 +32,7 @@ type Upload struct {
 // Plan finds the programs to upload, and refuses one that no machine could run. It changes nothing, and
 // asks the cluster only if there are programs. For a dry run, it names them, and the result sends nothing.
 func Plan(ctx context.Context, p *cli.Program, client *api.Client, programs []*Program, dry bool) (Upload, error) {
-	u := Upload{push: imagecmd.Push{Program: p, Client: client, Copies: api.ImageCopiesDefault, Keep: keepUnused}}
+	u := Upload{push: imagepush.Push{Program: p, Client: client, Copies: api.ImageCopiesDefault, Keep: keepUnused}}
 	if len(programs) == 0 {
 		return u, nil
 	}
@@ -114,7 +114,7 @@ func (u *Upload) AwaitCopies(ctx context.Context) {
 	end := time.Now().Add(copiesTimeout)
 	for i, sent := range u.sent {
 		left := max(0, time.Until(end).Round(time.Second))
-		_, err := imagecmd.AwaitImageHosts(ctx, u.push.Program, u.push.Client, sent, left)
+		_, err := imagepush.AwaitImageHosts(ctx, u.push.Program, u.push.Client, sent, left)
 		if err != nil && ctx.Err() == nil {
 			u.push.Warn(fmt.Sprintf("./%s may not survive the loss of a machine yet: %v", u.due[i].Path, err))
 		}

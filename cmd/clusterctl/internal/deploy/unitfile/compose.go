@@ -3,6 +3,8 @@ package unitfile
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -160,4 +162,15 @@ func isWord(arg string) bool { return arg != "-" && !strings.ContainsAny(arg, ".
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
+}
+
+// PrintDecisions prints what has become of a project's paths, labels and variables.
+func (c *Compose) PrintDecisions(p *cli.Program, out io.Writer) {
+	if c.Project == nil {
+		return
+	}
+	byKind := func(a, b compose.Decision) int { return cmp.Compare(a.Kind, b.Kind) }
+	for _, d := range slices.SortedStableFunc(slices.Values(c.Project.Plan), byKind) {
+		fmt.Fprintf(out, "%-9s %s\n", d.Kind, p.Project.AddToHints(d.Text))
+	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/app/scope"
@@ -244,4 +245,11 @@ func Check(d Source, allowUnknown bool) error {
 		err = fmt.Errorf("%w\nto accept lines that systemd ignores: --allow-unknown", err)
 	}
 	return cli.Failure(api.ExitUsage, "%v", err)
+}
+
+// PlanFile returns the file as package deploy takes it.
+func (d Source) PlanFile() deploy.File {
+	f := deploy.NewFile(d.Name, d.File, d.Text)
+	f.Locate = d.Position
+	return f
 }

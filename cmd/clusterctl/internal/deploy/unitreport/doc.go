@@ -3,4 +3,6 @@
 //
 // One command may run several others, as compose down stops units and then destroys them. All of them
 // add to the one plan and outcome of their program's [cli.Report].
+//
+// [DataLines] and [RouteLines] write the same effects as text.
 package unitreport

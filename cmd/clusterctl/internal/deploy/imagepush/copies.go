@@ -1,4 +1,4 @@
-package imagecmd
+package imagepush
 
 import (
 	"context"
@@ -18,8 +18,8 @@ import (
 func AwaitCopies(ctx context.Context, p *cli.Program, client *api.Client, wanted api.Image, timeout time.Duration) error {
 	imageHosts, err := AwaitImageHosts(ctx, p, client, wanted, timeout)
 	if err == nil {
-		reportImage(p, "keep", wanted, imageHosts)
-		fmt.Fprintf(p.Stdout, "Image %s is kept on %s\n", wanted.Name, few(imageHosts))
+		Report(p, "keep", wanted, imageHosts)
+		fmt.Fprintf(p.Stdout, "Image %s is kept on %s\n", wanted.Name, output.Few(imageHosts))
 	}
 	return err
 }

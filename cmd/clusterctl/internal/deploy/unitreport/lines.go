@@ -1,4 +1,4 @@
-package appcmd
+package unitreport
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package unitcmd
+package unitfile
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package unitcmd
+package update
 
 import (
 	"context"
@@ -124,16 +124,6 @@ func reportChanges(p *cli.Program, changes []unitChange) {
 	}
 }
 
-// reportDryRun adds a request to the plan in the report, for a dry run that prints its plan by itself.
-func reportDryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
-	if p.Report == nil {
-		return nil
-	}
-	changes, err := readChanges(ctx, client, verb, request, true)
-	if err != nil {
-		return err
-	}
-	reportChanges(p, changes)
-	unitreport.RecordChanges(p)
-	return nil
+func changedNames(changes []api.Change) []unit.Name {
+	return output.Map(changes, func(c api.Change) unit.Name { return c.Name })
 }

@@ -1,4 +1,4 @@
-package unitcmd
+package update
 
 import (
 	"encoding/json"
@@ -34,12 +34,12 @@ func TestGuardsAreUnconfirmedIfTheClusterFailsAfterTheChange(t *testing.T) {
 			}
 		}))
 		defer client.Close()
-		u := update{p: cli.NewWithClient(client, nil, io.Discard), client: client, verb: "submit"}
-		u.accepted = func(api.Applied) []deploy.Goal { return nil }
-		if err := u.send(t.Context(), api.Apply{Changes: []api.Change{{Name: "web.service"}}}); err != nil {
+		u := Update{Program: cli.NewWithClient(client, nil, io.Discard), Client: client, Verb: "submit"}
+		u.Accepted = func(api.Applied) []deploy.Goal { return nil }
+		if err := u.Send(t.Context(), api.Apply{Changes: []api.Change{{Name: "web.service"}}}); err != nil {
 			t.Fatal(err)
 		}
-		if got := cli.ExitCode(u.p.LateFailure); got != want {
+		if got := cli.ExitCode(u.Program.LateFailure); got != want {
 			t.Errorf("tightens %v: exit %d, want %d", tightens, got, want)
 		}
 	}
@@ -58,10 +58,10 @@ func TestOutcomeIsFailedIfASiteIsOnlyWarnedOf(t *testing.T) {
 	p.Stdout = &printed
 	p.BeginReport()
 	unitreport.PlanOf(p).Units = []unitreport.Step{{Unit: "web.service", Action: unitreport.Change}}
-	u := update{p: p, client: client, verb: "edit", warnsOfSites: true, routed: []unit.Name{"web.service"}}
-	u.wait = &await.Flags{Timeout: time.Nanosecond}
-	u.accepted = func(api.Applied) []deploy.Goal { return nil }
-	err := u.send(t.Context(), api.Apply{Changes: []api.Change{{Name: "web.service"}}})
+	u := Update{Program: p, Client: client, Verb: "edit", warnsOfSites: true, Routed: []unit.Name{"web.service"}}
+	u.Wait = &await.Flags{Timeout: time.Nanosecond}
+	u.Accepted = func(api.Applied) []deploy.Goal { return nil }
+	err := u.Send(t.Context(), api.Apply{Changes: []api.Change{{Name: "web.service"}}})
 	if err := p.EndReport(&cobra.Command{}, err); err != nil {
 		t.Fatal(err)
 	}

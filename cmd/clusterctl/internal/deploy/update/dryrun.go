@@ -1,15 +1,12 @@
-package unitcmd
+package update
 
 import (
 	"context"
 	"fmt"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/appcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/whatif"
 	"github.com/clusterd/clusterd/registry"
@@ -18,18 +15,14 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-func addPlan(cmd *cobra.Command) *bool {
-	return cmd.Flags().Bool("dry-run", false, "show what would be done and which units would move, and change nothing")
-}
-
-// plan says what a request would do to its units, and what would come of it.
-func plan(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
+// ShowPlan says what a request would do to its units, and what would come of it.
+func ShowPlan(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
 	names := changedNames(request.Changes)
 	if len(names) == 0 {
 		unitreport.RecordChanges(p) // of an empty plan
 		return nil
 	}
-	if err := showDryRun(ctx, p, client, verb, request); err != nil {
+	if err := ShowDryRun(ctx, p, client, verb, request); err != nil {
 		return err
 	}
 	changes, err := readChanges(ctx, client, verb, request, true)
@@ -86,16 +79,18 @@ func targetAfter(c api.Change, u api.Unit) string {
 // new text, the difference is between the old and the new one; restarts says that the
 // unit is running and must restart for it.
 func planned(u api.Unit, c api.Change, differs string, restarts bool) string {
-	is, to := u.Target, targetAfter(c, u)
+	is := u.Target
+	to := targetAfter(c, u)
 	known := u.Known && is != "gone"
 	changed := known && c.File != "" && u.Hash != c.File
+	staysLaunched := is == to && to == api.TargetLaunched
 	var line string
 	switch {
 	case to == "gone":
 		line = "would be destroyed"
 	case !known:
 		line = "is new, and would be " + to
-	case changed && is == to && to == api.TargetLaunched && restarts:
+	case changed && staysLaunched && restarts:
 		line = "would have another text, and restart with it"
 	case changed && is == to:
 		line = "would have another text, and stay " + to
@@ -130,27 +125,42 @@ func textsIn(files map[unit.Hash][]byte, added []api.Addition) map[unit.Hash][]b
 	return texts
 }
 
-// dryRun has the cluster make the checks that it would make of a request, and returns the
+// DryRun has the cluster make the checks that it would make of a request, and returns the
 // notes and the error that the request would get.
-func dryRun(ctx context.Context, client *api.Client, verb string, request api.Apply) (api.DryRun, error) {
+func DryRun(ctx context.Context, client *api.Client, verb string, request api.Apply) (api.DryRun, error) {
 	if len(request.Changes) == 0 {
 		return api.DryRun{}, nil
 	}
 	result, err := client.DryRunApply(ctx, request)
 	if err != nil {
-		return api.DryRun{}, fmt.Errorf("%s: %w", verb, explainVersionSkew(ctx, client, err))
+		return api.DryRun{}, fmt.Errorf("%s: %w", verb, ExplainVersionSkew(ctx, client, err))
 	}
 	return result, nil
 }
 
-// showDryRun is dryRun for a command that prints the notes as they are.
-func showDryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
-	result, err := dryRun(ctx, client, verb, request)
+// ShowDryRun is [DryRun] for a command that prints the notes as they are.
+func ShowDryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
+	result, err := DryRun(ctx, client, verb, request)
 	if err == nil {
 		unitreport.PlanOf(p).AddEffects(result)
 	}
 	result.Kept = nil // a rollback has shown that with its differences
-	fmt.Fprint(p.Stdout, appcmd.DataLines(result.Data), appcmd.RouteLines(result.Routes), p.ProtectionLines(result))
-	noteApplied(p, api.Applied{Notes: appcmd.OtherNotes(result.Notes, result)}, nil)
+	effects := unitreport.DataLines(result.Data) + unitreport.RouteLines(result.Routes)
+	fmt.Fprint(p.Stdout, effects, p.ProtectionLines(result))
+	NoteApplied(p, api.Applied{Notes: unitreport.OtherNotes(result.Notes, result)}, nil)
 	return err
+}
+
+// ReportDryRun adds a request to the plan in the report, for a dry run that prints its plan by itself.
+func ReportDryRun(ctx context.Context, p *cli.Program, client *api.Client, verb string, request api.Apply) error {
+	if p.Report == nil {
+		return nil
+	}
+	changes, err := readChanges(ctx, client, verb, request, true)
+	if err != nil {
+		return err
+	}
+	reportChanges(p, changes)
+	unitreport.RecordChanges(p)
+	return nil
 }

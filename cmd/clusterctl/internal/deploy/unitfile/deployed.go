@@ -1,4 +1,4 @@
-package unitcmd
+package unitfile
 
 import (
 	"cmp"
@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
@@ -17,9 +16,28 @@ import (
 	"github.com/clusterd/clusterd/unit/container"
 )
 
-// readWithDeployed converts a project, and again if its units depend on what the cluster has. Only a
+// AddVolumes tells a conversion which volumes the cluster has.
+func (c *Compose) AddVolumes(ctx context.Context, client *api.Client) error {
+	list, err := client.Volumes(ctx)
+	c.Request.Volumes = []string{}
+	c.Request.VolumePlaces = map[string]compose.VolumePlace{}
+	for _, v := range list.Volumes {
+		if v.SetAside { // a service of that name must not go on with it
+			continue
+		}
+		c.Request.Volumes = append(c.Request.Volumes, v.Name)
+		place := compose.VolumePlace{Machine: api.NameOfMachine(v.Machine, v.Hostname)}
+		for _, name := range v.Units {
+			place.Units = append(place.Units, string(name))
+		}
+		c.Request.VolumePlaces[v.Name] = place
+	}
+	return err
+}
+
+// ReadWithDeployed converts a project, and again if its units depend on what the cluster has. Only a
 // first conversion tells which set that is.
-func readWithDeployed(ctx context.Context, client *api.Client, c *unitfile.Compose) error {
+func (c *Compose) ReadWithDeployed(ctx context.Context, client *api.Client) error {
 	declared, err := rpc.Do(ctx, client, declare.ListCall, api.None{})
 	if err != nil {
 		return fmt.Errorf("read the declarations for labels: %w", err)
@@ -60,11 +78,11 @@ func readWithDeployed(ctx context.Context, client *api.Client, c *unitfile.Compo
 	if !c.Project.AsksDeployed && !d.HasDeployers {
 		return nil
 	}
-	return readWithServices(ctx, client, c, members.Units)
+	return c.readWithServices(ctx, client, members.Units)
 }
 
 // readWithServices converts the project with the texts and machines that its services have now.
-func readWithServices(ctx context.Context, client *api.Client, c *unitfile.Compose, members []api.Unit) error {
+func (c *Compose) readWithServices(ctx context.Context, client *api.Client, members []api.Unit) error {
 	d := &c.Request.Deployed
 	if c.Project.AsksDeployed {
 		_, err := api.PlanVolumeImportCall.At(c.Project.Name+"_path").Do(ctx, client, api.VolumeImport{})

@@ -1,4 +1,4 @@
-package unitcmd
+package update
 
 import (
 	"fmt"
