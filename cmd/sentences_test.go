@@ -39,7 +39,7 @@ var textReaders = map[string][]string{
 	"the result only changes the wording of a message": {
 		"cmd/clusterctl/internal/cli/projectflags.go", "cmd/clusterctl/internal/command/journalcmd/events.go",
 		"cmd/clusterctl/internal/command/remote/exec.go", "cmd/clusterctl/internal/deploy/unitfile/refusals.go",
-		"registry/status/attention/group.go", "registry/status/volumebackups.go",
+		"registry/status/attention/group.go", "registry/status/volumestatus/volumebackups.go",
 	},
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/netstatus"
 )
 
 const subnetKey = "of the control machines"
@@ -56,7 +57,7 @@ func TestSliceThatTheBackupLacksNeedsAProof(t *testing.T) {
 				if !believed && (len(s.Blocks) > 1 || s.Addresses["web"].String() == m2.Addresses["web"]) {
 					t.Errorf("m2 has changed the network: %v, %v", s.Blocks, s.Addresses)
 				}
-				problems := status.New(w.copied(), nil, status.Health{}, w.now).NetworkProblems()
+				problems := netstatus.NetworksOf(status.New(w.copied(), nil, status.Health{}, w.now)).Problems()
 				if named := len(problems) == 1 && strings.Contains(problems[0].Text, "m2 reports a slice that it was not given"); named == believed {
 					t.Errorf("the problems are %v", problems)
 				}

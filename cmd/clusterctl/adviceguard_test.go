@@ -31,7 +31,7 @@ var remoteAdvice = map[string][]string{
 	"registry/status/expiry":           {"Advice"},
 	"registry/ingress":                 {"Explain"},
 	"registry/server/ingress/routes":   {"dropAdvice", "readPasswords"},
-	"registry/status":                  {"pauseForWitness", "goAlone"},
+	"registry/status/volumestatus":     {"pauseForWitness", "goAlone"},
 	"registry/server/ingress/certificates": {
 		"byDNS01", "credentials", "fromAuthority", "fromSecret", "needsDNS01", "warnOfExpiry",
 	},

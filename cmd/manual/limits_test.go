@@ -87,7 +87,7 @@ var limitSources = map[string][]string{
 
 	"`Copies=`":                                       {"unit.copiesMax"},
 	"units recorded as users of one volume":           {"registry.VolumeUsersMax"},
-	"volumes recorded as lost with a removed machine": {"registry/status.LossesMax"},
+	"volumes recorded as lost with a removed machine": {"registry/status/volumestatus.LossesMax"},
 
 	"units changed by one request":                          {"registry/api.ChangesMax"},
 	"names that braces expand to":                           {"cmd/clusterctl/internal/command/unitcmd.bracesMax"},
@@ -217,7 +217,7 @@ var limitSources = map[string][]string{
 	"DNS queries of one container that wait for other servers": {"agent/service/names.passedMax"},
 	"DNS connections of one container":                         {"agent/service/names.connectionsMax"},
 	"names that a machine caches":                              {"agent/service/names.namesMax"},
-	"ports in the SRV records of a unit":                       {"registry/status.portsMax"},
+	"ports in the SRV records of a unit":                       {"registry/status/netstatus.portsMax"},
 }
 
 // TestLimitsAreTheConstants compares the figures of the page on limits with the source code.

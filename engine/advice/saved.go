@@ -20,7 +20,11 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/answers"
 	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/registry/status/netstatus"
+	"github.com/clusterd/clusterd/registry/status/simulation"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/registry/store/snapshot"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -78,19 +82,19 @@ func (p *savedCluster) calls() http.Handler {
 		return []machinecalls.SurvivalReport{report}, err
 	})
 	handle(mux, rpc.Of(api.NamesCall), func(_ context.Context, in api.NamesRequest) ([]api.NamedUnits, error) {
-		return p.status().Resolve(in.Names), nil
+		return netstatus.NamesOf(p.status()).Resolve(in.Names), nil
 	})
 	handle(mux, rpc.Of(api.WatchCall), func(_ context.Context, in api.WatchRequest) ([]api.Unit, error) {
-		return p.status().UnitsNamed(in.Names), nil // none ever changes
+		return unitstatus.Of(p.status()).Named(in.Names), nil // none ever changes
 	})
 	handle(mux, attention.Call, func(ctx context.Context, _ api.None) ([]attention.Report, error) {
 		saved := p.status()
-		c := attention.Cluster{Machines: saved.AllMachines(nil), Units: saved.Units(nil), Now: saved.Now}
+		c := attention.Cluster{Machines: saved.AllMachines(nil), Units: unitstatus.Of(saved).List(nil), Now: saved.Now}
 		subjects := api.Within("the saved cluster", http.StripPrefix(api.PathPrefix, mux))
 		return []attention.Report{attention.Evaluate(ctx, c, subjects)}, nil
 	})
 	mux.HandleFunc(pattern(rpc.Of(api.FileCall)), p.file)
-	for path, show := range status.Answers() {
+	for path, show := range answers.ByPath() {
 		mux.Handle("GET "+path, answer(func(r *http.Request) ([]any, error) {
 			value, err := show(p.status(), r)
 			return []any{value}, err
@@ -145,14 +149,14 @@ func (p *savedCluster) file(w http.ResponseWriter, r *http.Request) {
 }
 
 func (p *savedCluster) explain(ctx context.Context, in api.ExplainRequest) ([]api.Explanation, error) {
-	e, err := p.status().Explain(in, func(file []byte, systemd int) (api.Explanation, error) {
+	e, err := simulation.Of(p.status()).Explain(in, func(file []byte, systemd int) (api.Explanation, error) {
 		return Explain(ctx, p.engine, in.Unit, file, systemd)
 	})
 	return []api.Explanation{e}, err
 }
 
 func (p *savedCluster) simulate(ctx context.Context, scenario api.Scenario) ([]api.Prospect, error) {
-	would, err := p.status().Foresee(scenario)
+	would, err := simulation.Of(p.status()).Foresee(scenario)
 	if err != nil {
 		return nil, err
 	}

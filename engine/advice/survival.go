@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/machinecalls"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 )
 
 // A survey ends after its time, but not before surveyedMin machines, so that the answer of a small
@@ -36,7 +37,7 @@ func Survival(ctx context.Context, eng *engine.Engine, p *status.Snapshot, in ma
 	s := survey{eng: eng, facts: loss.Read(p, eng.Brake())}
 	s.Machines = len(s.facts.Candidates)
 	s.WithoutPrimary = s.facts.WithoutPrimary()
-	for _, e := range p.Exposures() {
+	for _, e := range volumestatus.ExposuresOf(p).List() {
 		if len(e.Standbys) > 0 {
 			limit := time.Duration(e.MaxLossMs) * time.Millisecond
 			s.Unconfirmed = append(s.Unconfirmed, machinecalls.Unconfirmed{Volumes: e.Volumes, MaxLoss: limit})

@@ -20,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/history"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
@@ -166,7 +167,7 @@ func (w *world) beginOperation(l *ledger, o *registry.Operation, restores map[st
 func addUnits(p *status.Snapshot, o *registry.Operation) bool {
 	var volumes []api.Volume
 	for _, name := range o.Volumes() {
-		volumes = append(volumes, p.Volumes(name)...)
+		volumes = append(volumes, volumestatus.VolumesOf(p).List(name)...)
 	}
 	if len(volumes) == 0 {
 		return false
@@ -204,7 +205,7 @@ func (d *driver) view() (*status.Snapshot, *registry.Operation) {
 	if p == nil || p.View.Unchanged(key).Modified != d.latest[key].Modified {
 		return nil, nil
 	}
-	return p, p.Operation(d.record.Id)
+	return p, volumestatus.Operation(p.View, d.record.Id)
 }
 
 func (d *driver) work(o *registry.Operation, t operation.Task) {

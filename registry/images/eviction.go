@@ -33,13 +33,13 @@ func referencesOf(p *status.Snapshot) map[run.Image][]Reference {
 	note := func(m Reference, v version) {
 		for written, ref := range Of(p, m.Unit, v) {
 			if ref.Digest == "" { // it gets the pushed one at its next start
-				ref.Digest = p.Pushed(p.ImageSet(m.Unit, m.Set, v.GetFile()), written).GetDigest()
+				ref.Digest = p.Images.Pushed(p.Images.SetFor(m.Unit, m.Set, v.GetFile()), written).GetDigest()
 			}
 			m.Ref = ref
 			all[repositoryOf(ref)] = append(all[repositoryOf(ref)], m)
 		}
 	}
-	for name, u := range p.StoredUnits() {
+	for name, u := range p.UnitRecords.Stored() {
 		versions := registry.Versions(u)
 		before := versionBefore(versions)
 		for i, v := range versions {

@@ -69,7 +69,7 @@ func FindGivenUp(p *status.Snapshot, name unit.Name, set string, v version) stri
 	if len(marks) == 0 {
 		return ""
 	}
-	set = p.ImageSet(name, set, v.GetFile())
+	set = p.Images.SetFor(name, set, v.GetFile())
 	for _, ref := range Of(p, name, v) {
 		isIt := func(r *Record) bool {
 			return r.IsPushed() && (r.Set == "" || r.Set == set) && IsSame(r.Ref, ref)

@@ -65,7 +65,7 @@ func Users(p *status.Snapshot, all []*Record) map[string][]unit.Name {
 				users[id] = nil
 			}
 			if ref.Digest == "" { // it gets the pushed one at its next start
-				ref.Digest = p.Pushed(p.ImageSet(name, set, v.GetFile()), written).GetDigest()
+				ref.Digest = p.Images.Pushed(p.Images.SetFor(name, set, v.GetFile()), written).GetDigest()
 			}
 			same := slices.DeleteFunc(slices.Clone(byDigest[ref.Digest]), func(r *Record) bool { return !SameRepository(r.Ref, ref) })
 			for _, r := range preferOwn(same, set, func(r *Record) string { return r.Set }) {
@@ -73,7 +73,7 @@ func Users(p *status.Snapshot, all []*Record) map[string][]unit.Name {
 			}
 		}
 	}
-	for name, u := range p.StoredUnits() {
+	for name, u := range p.UnitRecords.Stored() {
 		use := func(r *Record) { users[r.ID] = slices.Compact(append(users[r.ID], name)) }
 		for _, v := range registry.Versions(u) {
 			note(name, u.Set, v, use)
@@ -165,9 +165,9 @@ func NeedOf(p *status.Snapshot, m registry.MachineID, ref run.Image) Need {
 	for name, a := range mayRun(p, m) {
 		for written, own := range Of(p, name, a) {
 			owner, _ := name.StandsInFor()
-			switch set := p.ImageSet(owner, registry.Lookup[registry.Unit](p.View, registry.UnitKey(owner)).GetSet(), a.GetFile()); {
+			switch set := p.Images.SetFor(owner, registry.Lookup[registry.Unit](p.View, registry.UnitKey(owner)).GetSet(), a.GetFile()); {
 			case !IsSame(own, ref):
-			case own.Digest != "" && ref.Digest != "", p.Pushed(set, written) == nil:
+			case own.Digest != "" && ref.Digest != "", p.Images.Pushed(set, written) == nil:
 				need = max(need, needOf(set))
 			case ref.Digest == "":
 				unpinned = true

@@ -1,6 +1,11 @@
 package server
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
+)
 
 // backupMetrics reports the backups of volumes. Every control machine reports the same.
 type backupMetrics struct {
@@ -30,8 +35,8 @@ func (m *backupMetrics) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 	p := c.Cached()
-	for volume, d := range p.Datasets() {
-		b, asked := p.Backups(d)
+	for volume, d := range status.Datasets(p.View) {
+		b, asked := volumestatus.BackupsOf(p).State(d)
 		if !asked {
 			continue
 		}
@@ -40,7 +45,7 @@ func (m *backupMetrics) Collect(to chan<- prometheus.Metric) {
 			failing = 1
 		}
 		to <- prometheus.MustNewConstMetric(m.failing, prometheus.GaugeValue, failing, volume)
-		if last := p.LastBackupOf(d, volume, b); !last.IsZero() {
+		if last := volumestatus.BackupsOf(p).LastBackupOf(d, volume, b); !last.IsZero() {
 			to <- prometheus.MustNewConstMetric(m.last, prometheus.GaugeValue, float64(last.Unix()), volume)
 		}
 	}

@@ -1,6 +1,11 @@
 package server
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
+)
 
 // confirmMetrics reports the volumes for which answers wait. Every control machine reports the same.
 type confirmMetrics struct {
@@ -32,7 +37,7 @@ func (m *confirmMetrics) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 	p := c.Cached()
-	for volume, d := range p.Datasets() {
+	for volume, d := range status.Datasets(p.View) {
 		if len(d.ConfirmsFor) == 0 {
 			continue
 		}
@@ -40,7 +45,7 @@ func (m *confirmMetrics) Collect(to chan<- prometheus.Metric) {
 		if d.LapseUnixMs != 0 {
 			alone = 1
 		}
-		if p.PauseOf(d).Why != "" || d.ConfirmsAlways && d.InElection() {
+		if volumestatus.ConfirmationsOf(p).PauseOf(d).Why != "" || d.ConfirmsAlways && d.InElection() {
 			paused = 1
 		}
 		to <- prometheus.MustNewConstMetric(m.alone, prometheus.GaugeValue, alone, volume)

@@ -25,6 +25,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/units"
 	"github.com/clusterd/clusterd/registry/server/volumes"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -92,7 +93,7 @@ type Control struct {
 	directory *names.Directory
 	networks  *networks.Directory
 	ingress   *routes.Directory
-	tally     *status.Tally // for the metrics
+	tally     *unitstatus.Tally // for the metrics
 	passed    apply.Passed
 	stall     stall
 	mu        sync.Mutex
@@ -137,7 +138,7 @@ func (c *Control) prepare(now func() time.Time) error {
 		return secrets.Current(p, c.Authority, name)
 	})
 	c.networks.SubnetKey = sliceKey
-	c.tally = status.NewTally()
+	c.tally = unitstatus.NewTally()
 	c.Cache.Subscribe(func(news registry.Changes) {
 		view := c.Cache.View()
 		c.ingress.Update(news, view)

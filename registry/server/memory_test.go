@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -55,7 +56,7 @@ func TestLongListsHaveEachUnitOnce(t *testing.T) {
 	} {
 		want := api.Units{Units: []api.Unit{}}
 		for _, name := range names {
-			if u, _ := p.Unit(name); wanted(u) {
+			if u, _ := unitstatus.Of(p).Get(name); wanted(u) {
 				want.Units = append(want.Units, u)
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
@@ -99,15 +99,15 @@ func (m *clusterMetrics) Collect(to chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, n int, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(n), labels...)
 	}
-	for _, state := range status.UnitStates() {
+	for _, state := range unitstatus.UnitStates() {
 		gauge(m.units, counts.Units[state], state)
 	}
-	for _, state := range status.MachineStates() {
+	for _, state := range unitstatus.MachineStates() {
 		gauge(m.machines, counts.Machines[state], state)
 	}
-	gauge(m.pending, counts.Pending[status.HeldRule], status.HeldRule)
+	gauge(m.pending, counts.Pending[unitstatus.HeldRule], unitstatus.HeldRule)
 	for rule, n := range counts.Pending {
-		if rule != status.HeldRule {
+		if rule != unitstatus.HeldRule {
 			gauge(m.pending, n, rule)
 		}
 	}

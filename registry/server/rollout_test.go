@@ -7,7 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 	"google.golang.org/protobuf/proto"
 )
@@ -84,7 +84,7 @@ func TestRolloutTold(t *testing.T) {
 	u := &registry.Unit{Generation: 5, Target: registry.Target_LAUNCHED, Rollout: &registry.Rollout{Generation: 5, Before: &registry.UnitVersion{File: "1"}}}
 	states := []api.UnitState{{Assigned: api.TargetLaunched, Generation: 5}, {Assigned: api.TargetLaunched, Generation: 4}, {Assigned: api.TargetGone, Generation: 4}}
 	show := func() string {
-		if r := status.RolloutOf(u, states); r != nil {
+		if r := unitstatus.RolloutOf(u, states); r != nil {
 			return fmt.Sprintf("generation %d, %d waiting, failed %q", r.Generation, r.Waiting, r.Failed)
 		}
 		return "none"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 )
 
 // serveUnitMetrics answers with series for each unit: CPU and memory of this machine's units, and
@@ -31,10 +31,10 @@ func serveUnitMetrics(s *Server, r *handler.Request) error {
 	metrics := unitMetrics{here: here, units: slices.Values([]api.Unit{})}
 	if c := s.control.Load(); c != nil && c.Cache.Revision() != 0 {
 		p := c.Cached()
-		if err := r.AwaitTurn(len(p.Known()), 0); err != nil { // Prometheus's library holds all series at once
+		if err := r.AwaitTurn(len(p.UnitRecords.Known()), 0); err != nil { // Prometheus's library holds all series at once
 			return err
 		}
-		metrics.units = p.Units(nil)
+		metrics.units = unitstatus.Of(p).List(nil)
 	}
 	all := prometheus.NewRegistry()
 	if err := all.Register(metrics); err != nil {
@@ -74,7 +74,7 @@ func (m unitMetrics) Collect(to chan<- prometheus.Metric) {
 		}
 		for _, s := range u.States {
 			labels := []string{string(u.Name), s.Hostname, string(s.Machine)}
-			to <- prometheus.MustNewConstMetric(state, prometheus.GaugeValue, 1, append(labels, status.CountedState(s))...)
+			to <- prometheus.MustNewConstMetric(state, prometheus.GaugeValue, 1, append(labels, unitstatus.CountedState(s))...)
 			to <- prometheus.MustNewConstMetric(restarts, prometheus.CounterValue, float64(s.Restarts), labels...)
 			if s.Health != "" {
 				to <- prometheus.MustNewConstMetric(unhealthy, prometheus.GaugeValue, map[bool]float64{true: 1}[s.Health == "unhealthy"], labels...)

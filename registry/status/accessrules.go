@@ -7,7 +7,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
-	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // KeptRule is a route that a failed version has guarded, and that its rollback must not open again.
@@ -19,11 +18,11 @@ type KeptRule struct {
 
 // KeptRules returns the access rules that automatic rollbacks have taken from a unit since its text was
 // last changed on purpose.
-func (p *Snapshot) KeptRules(name unit.Name, u *registry.Unit) []KeptRule {
-	return KeptRules(u, p.View.Get, func(file string) unit.Routing { return p.RoutingIn(name, file) })
+func (r *UnitRecords) KeptRules(name unit.Name, u *registry.Unit) []KeptRule {
+	return KeptRules(u, r.view.Get, func(file string) unit.Routing { return r.RoutingIn(name, file) })
 }
 
-// KeptRules is [Snapshot.KeptRules] for any reader of records and files.
+// KeptRules is [UnitRecords.KeptRules] for any reader of records and files.
 func KeptRules(
 	u *registry.Unit, get func(key string) (registry.Record, bool), routingIn func(file string) unit.Routing,
 ) (kept []KeptRule) {
@@ -79,46 +78,9 @@ func (k KeptRule) isDropped(get func(key string) (registry.Record, bool)) bool {
 }
 
 // RoutingIn returns what a file asks of the ingress. Most files ask nothing, and aren't parsed.
-func (p *Snapshot) RoutingIn(name unit.Name, file string) unit.Routing {
-	if !bytes.Contains(p.View.File(unit.Hash(file)), []byte("Route")) {
+func (r *UnitRecords) RoutingIn(name unit.Name, file string) unit.Routing {
+	if !bytes.Contains(r.view.File(unit.Hash(file)), []byte("Route")) {
 		return unit.Routing{}
 	}
-	return p.Files.About(p.View, unit.Hash(file), name).Routing
-}
-
-// IngressMachines are the machines that the ingress selects, in any state.
-func (p *Snapshot) IngressMachines() (all []registry.MachineID) {
-	settings := registry.Lookup[registry.Ingress](p.View, registry.IngressKey)
-	for id := range registry.Under[registry.MachineID](p.View, registry.MachinesPrefix) {
-		if r := p.Machine(id).Record; settings.Selects(id, r, registry.EffectiveMetadata(r, p.settings(id))) {
-			all = append(all, id)
-		}
-	}
-	return all
-}
-
-// AccessRuleGaps are the host names of the ingress machines that don't follow the options of routes.
-type AccessRuleGaps struct {
-	CutOff []string // they may serve an earlier table
-}
-
-// AccessRuleGaps returns the gaps that the registry knows of.
-func (p *Snapshot) AccessRuleGaps() (gaps AccessRuleGaps) {
-	for _, id := range p.IngressMachines() {
-		switch m := p.Machine(id); {
-		case registry.Lookup[registry.Away](p.View, registry.AwayKey(id)).GetShutdown():
-		case !m.Reachable():
-			gaps.CutOff = append(gaps.CutOff, p.Called(id))
-		}
-	}
-	return gaps
-}
-
-// Warnings describes the gaps; a fix follows a semicolon.
-func (g AccessRuleGaps) Warnings() (all []string) {
-	hosts := func(names []string) string { return phrase.FirstOf(slices.Sorted(slices.Values(names)), 5) }
-	if len(g.CutOff) > 0 {
-		all = append(all, "new guards and passwords don't reach "+hosts(g.CutOff)+", where the proxy may still serve its last routes; restore the connection to the cluster, or keep visitors away from there")
-	}
-	return all
+	return r.files.About(r.view, unit.Hash(file), name).Routing
 }

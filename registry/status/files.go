@@ -8,7 +8,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
-	"github.com/clusterd/clusterd/registry/volume/datacheck"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/app/composed"
@@ -37,82 +36,13 @@ type fileOf struct {
 	name unit.Name // used to expand specifiers
 }
 
-type About struct {
-	activates    unit.Name   // what a timer, socket or path starts
-	socket       unit.Name   // see unit.File.Socket; only with Route=
-	makers       []unit.Name // the units of the .volume files whose volumes it uses
-	dependencies []unit.Name // the services that it needs, or starts after
-	after        []string    // see unit.Options
-	writesData   bool
-	staysRunning bool // it is a service, and no job
-	mayRest      bool // see the function of that name
-	description  string
-	Global       bool
-	Overlay      bool                      // it is an overlay network
-	StartsFirst  bool                      // if it is the only instance of its template
-	InQuorum     bool                      // it has Quorum=
-	reportsReady bool                      // see unit.File.ReportsReadiness
-	fresh        bool                      // Data=fresh
-	data         map[string]datacheck.Need // its volumes and directories
-	backedUp     bool                      // Backup=
-	fenced       bool                      // it must never run twice
-	broken       string
-
-	declinesBackup bool // Backup=no
-
-	routeSecrets []string // see unit.Frontend.Secrets
-	ports        []unit.Port
-	access       exposure.Access
-	Secrets      []string // the secrets that it names
-	BackupSecret string   // the one of them that only Backup= uses
-	Images       []string // of its containers, as they are written
-	// CommandImages are the further images that a version pins if they are pushed ones. Images lacks
-	// those inside sh -c.
-	CommandImages []string
-	pinnable      []string    // those of Images whose digests a version can pin
-	StopsWith     []unit.Name // see unit.File.StopsWith
-	// Networks are its [unit.File.Memberships].
-	Networks  map[unit.Network][]unit.ServiceName
-	Naming    Naming // zero without Networks
-	Routing   unit.Routing
-	bypass    string          // see unit.File.Bypass
-	Listening *unit.Listening // nil without routes
-	Data      *forecast.Unit  // see [forecast.UnitOf]
-	// OwnVolumes are its [unit.Storage.MountedVolumes] that are not external. A template has none.
-	OwnVolumes []string
-}
-
-// StaysRunning says that the unit is a service, and no job.
-func (a About) StaysRunning() bool { return a.staysRunning }
-
-// WritesData says that the unit has a volume or a writable directory.
-func (a About) WritesData() bool { return a.writesData }
-
-// Ports are the ports that the unit needs on its machine.
-func (a About) Ports() []unit.Port { return a.ports }
-
-// Callees are the services that the unit needs or starts after, on any machine.
-func (a About) Callees() []unit.Name {
-	all := slices.Clone(a.dependencies)
-	for _, name := range a.after {
-		all = append(all, unit.Name(name))
-	}
-	return all
-}
-
-// AllSecrets are Secrets, and those of the routes, which the unit's machine doesn't get.
-func (a About) AllSecrets() []string { return append(slices.Clip(a.Secrets), a.routeSecrets...) }
-
-// NamesVolume reports whether the unit mounts or makes a named volume.
-func (a About) NamesVolume(name string) bool { return a.data[name] != datacheck.Former }
-
 // fileCacheMax limits the cache; above it, the cache is emptied.
 const fileCacheMax = 1 << 16
 
 func NewFiles() *Files { return &Files{known: map[fileOf]About{}} }
 
-// alike reports whether a unit can change from one text to the other without a restart.
-func (c *Files) alike(view registry.View, a, b unit.Hash) bool {
+// Alike reports whether a unit can change from one text to the other without a restart.
+func (c *Files) Alike(view registry.View, a, b unit.Hash) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.same.Same(a, b, view.File)
@@ -142,15 +72,15 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 	}
 	rec, ok := view.Get(registry.FileKey(hash))
 	if !ok {
-		return About{broken: fmt.Sprintf("%s: its file %s is not in the registry; submit it again", name, hash.Short())}
+		return About{Broken: fmt.Sprintf("%s: its file %s is not in the registry; submit it again", name, hash.Short())}
 	}
 	f, err := c.parse(hash, name, rec.Value)
 	if err != nil {
-		about.broken = err.Error()
+		about.Broken = err.Error()
 	} else {
-		about.description = f.Description()
-		if text, err := name.Expand(about.description); err == nil && !name.IsTemplate() {
-			about.description = text
+		about.Description = f.Description()
+		if text, err := name.Expand(about.Description); err == nil && !name.IsTemplate() {
+			about.Description = text
 		}
 		runs := f
 		if container.Has(f) {
@@ -163,21 +93,21 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 			return slices.Contains(about.pinnable, image)
 		})
 		about.Images = append(about.Images, bundle.ProgramImages(rec.Value)...)
-		about.StopsWith, about.reportsReady = runs.StopsWith(name), runs.ReportsReadiness()
+		about.StopsWith, about.ReportsReady = runs.StopsWith(name), runs.ReportsReadiness()
 		about.BackupSecret = runs.OnlyForBackup(name)
-		about.activates, _ = f.Activated(name)
+		about.Activates, _ = f.Activated(name)
 		for _, required := range runs.Required(name) {
 			if u := name.Companion(required); unit.MakesVolume(u) {
-				about.makers = append(about.makers, u)
+				about.Makers = append(about.Makers, u)
 			}
 		}
 		about.Overlay = f.IsOverlay(name)
 		about.Data = forecast.UnitOf(name, runs)
-		about.dependencies = dependenciesIn(name, runs)
+		about.Dependencies = dependenciesIn(name, runs)
 		about.staysRunning = isService(name) && !runs.IsOneshot() && !about.Overlay
-		about.mayRest = about.Overlay || mayRest(name, runs)
+		about.MayRest = about.Overlay || mayRest(name, runs)
 		about.ports = runs.Ports(name)
-		about.access = exposure.AccessOf(name, runs)
+		about.Access = exposure.AccessOf(name, runs)
 		if MayNameNetwork(rec.Value) {
 			service := composed.Read(name, f)
 			about.Networks = runs.Memberships(name)
@@ -185,27 +115,27 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 			about.Naming.Scraper = service.SeesReplicas
 		}
 		o, err := f.Options(name)
-		about.fresh, about.data = o.Fresh, dataIn(name, runs, &o)
+		about.Fresh, about.data = o.Fresh, dataIn(name, runs, &o)
 		possible := unit.StorageOf(runs, name).PossibleVolumes()
 		about.writesData = len(runs.Volumes(name))+len(possible)+len(runs.Directories(name)) > 0
 		about.OwnVolumes = ownVolumes(name, runs, &o)
 		about.Routing = o.Routing()
-		about.bypass = runs.Bypass(name, &o)
+		about.Bypass = runs.Bypass(name, &o)
 		for _, secret := range f.Frontend(name).Secrets() {
 			about.routeSecrets = append(about.routeSecrets, secret.Value)
 		}
 		if len(about.Routing.Routes) > 0 {
 			about.Listening = new(runs.Listening(name, &o))
-			about.socket, _ = runs.Socket(name)
+			about.Socket, _ = runs.Socket(name)
 		}
 		about.StartsFirst = runs.StartsFirst(name, &o, true)
 		about.InQuorum = o.Quorum() != ""
-		about.backedUp = o.Backup().Calendar != ""
-		about.declinesBackup = o.DeclinesBackup()
+		about.BackedUp = o.Backup().Calendar != ""
+		about.DeclinesBackup = o.DeclinesBackup()
 		about.fenced = o.Fencing >= unit.FencingLease
 		about.after = o.After
 		if about.Global = o.Global && !about.Overlay; err != nil {
-			about.broken = err.Error()
+			about.Broken = err.Error()
 		}
 	}
 	about.Secrets = SecretsIn(name, rec.Value)

@@ -22,8 +22,8 @@ func TestFilesForgetsDeletedFiles(t *testing.T) {
 		description := fmt.Sprint("release ", release)
 		web, webRecord := stored(description)
 		about := files.About(snapshotOf(t, dbRecord, webRecord).View, web, "web.service")
-		if about.description != description {
-			t.Fatalf("%s is described as %q", description, about.description)
+		if about.Description != description {
+			t.Fatalf("%s is described as %q", description, about.Description)
 		}
 	}
 	if len(files.known) > 100 {

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -17,7 +16,7 @@ type machineGrants struct {
 
 // grantsOf reads nothing about a machine that is heard from.
 func (p *Snapshot) grantsOf(m registry.MachineID) machineGrants {
-	if p.Machine(m).heard() {
+	if p.Machine(m).IsHeard() {
 		return machineGrants{}
 	}
 	if known, ok := p.grants[m]; ok {
@@ -62,17 +61,17 @@ func (p *Snapshot) isGranted(d Dataset) bool {
 func (p *Snapshot) isKnownOff(id string) bool {
 	m := registry.MachineID(id)
 	away := registry.Lookup[registry.Away](p.View, registry.AwayKey(m))
-	return !p.Machine(m).known || away.GetShutdown() || away.GetConfirmedBy() != ""
+	return !p.Machine(m).Known || away.GetShutdown() || away.GetConfirmedBy() != ""
 }
 
 // IsLost says that a machine is dead, and that none of its units run on a grant.
 func (p *Snapshot) IsLost(m registry.MachineID) bool {
-	return !p.Machine(m).lives() && p.grantsOf(m).datasets == ""
+	return !p.Machine(m).Lives() && p.grantsOf(m).datasets == ""
 }
 
-// runsOnGrant is [api.UnitState.OnGrant]. The standbys prove that the whole machine runs, so it also
+// RunsOnGrant is [api.UnitState.OnGrant]. The standbys prove that the whole machine runs, so it also
 // holds for the unfenced units that the leader leaves there, such as a web server beside its database.
-func (p *Snapshot) runsOnGrant(m registry.MachineID, a *registry.Assignment, observation registry.Record) bool {
+func (p *Snapshot) RunsOnGrant(m registry.MachineID, a *registry.Assignment, observation registry.Record) bool {
 	grants := p.grantsOf(m)
 	if grants.datasets == "" || a.GetTarget() != registry.Target_LAUNCHED || observation.Key == "" {
 		return false
@@ -87,17 +86,6 @@ func (p *Snapshot) runsOnGrant(m registry.MachineID, a *registry.Assignment, obs
 	}
 	isFenced := o.Fenced || p.Files.About(p.View, unit.Hash(a.File), name).fenced
 	return o.Granted || !isFenced
-}
-
-// rankPlace is rank for one unit. Only the units with the volume are known to run on a grant.
-func (p *Snapshot) rankPlace(name unit.Name, s api.UnitState) (Rank, string) {
-	switch {
-	case !s.OnGrant:
-		return p.rank(s.Machine)
-	case registry.Lookup[registry.Observed](p.View, registry.ObservedKey(s.Machine, name)).GetGranted():
-		return Preferred, ""
-	}
-	return LastResort, p.whyAvoided(s.Machine)
 }
 
 // OpenGrant returns a volume whose primary may be running on promises that involve a machine, with
@@ -115,15 +103,4 @@ func (p *Snapshot) OpenGrant(m registry.MachineID) (volume string) {
 		}
 	}
 	return ""
-}
-
-// grantProblems says that a dataset's primary runs on a grant.
-func (p *Snapshot) grantProblems(d Dataset) []api.CopyProblem {
-	if !d.RunsOnGrant() {
-		return nil
-	}
-	primary := p.Called(registry.MachineID(d.Primary))
-	return []api.CopyProblem{{Volume: strings.Join(d.Volumes, ", "), Units: d.UnitNames(), Kind: "grant",
-		What: "is still served by " + primary + ", which only its standbys hear; its units run, but can't be changed",
-		Next: "restart clusterd on " + primary + ", or repair its network; or let a standby take over: clusterctl volume promote " + d.Volumes[0]}}
 }

@@ -51,8 +51,8 @@ func (h *hostnames) count(view registry.View, now time.Time) map[string]int {
 	return h.counts
 }
 
-// isShared says that several machines have a host name. It is safe for concurrent use.
-func (p *Snapshot) isShared(hostname string) bool {
+// IsSharedHostname says that several machines have a host name. It is safe for concurrent use.
+func (p *Snapshot) IsSharedHostname(hostname string) bool {
 	p.lookup.Lock()
 	defer p.lookup.Unlock()
 	if p.hostnames == nil {
@@ -69,5 +69,5 @@ func (p *Snapshot) Called(m registry.MachineID) string {
 // CalledUniquely names a machine as [api.Machine.Called] does.
 func (p *Snapshot) CalledUniquely(m registry.MachineID) string {
 	hostname := p.Machine(m).Record.GetHostname()
-	return api.Machine{ID: m, Hostname: hostname, SharesHostname: p.isShared(hostname)}.Called()
+	return api.Machine{ID: m, Hostname: hostname, SharesHostname: p.IsSharedHostname(hostname)}.Called()
 }

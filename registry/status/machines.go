@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,7 +37,7 @@ type Health struct {
 
 // Machine is one machine as far as units' states need it.
 type Machine struct {
-	known       bool
+	Known       bool
 	broken      error
 	Record      *registry.Machine
 	State       string
@@ -56,7 +57,7 @@ func (p *Snapshot) Machine(m registry.MachineID) *Machine {
 	}
 	info := &Machine{Record: &registry.Machine{}, gossip: p.gossipOf(m)}
 	if rec, ok := p.View.Get(registry.MachineKey(m)); ok {
-		info.known = true
+		info.Known = true
 		if r, err := registry.Decode[registry.Machine](rec); err != nil {
 			info.broken = err
 		} else {
@@ -88,7 +89,7 @@ func (p *Snapshot) state(m registry.MachineID) (state, why, incarnation string) 
 		if presence.Away, err = registry.Decode[registry.Away](away); err != nil {
 			return api.StateAway, err.Error(), incarnation
 		}
-		presence.Drained = p.drained(m)
+		presence.Drained = p.Drained(m)
 	}
 	state, why = p.describeVerdict(m, p.Health.Timeouts.Judge(presence, p.Now), presence.Away)
 	return state, why, incarnation
@@ -126,10 +127,10 @@ func (p *Snapshot) describeVerdict(m registry.MachineID, v Verdict, away *regist
 
 const noLease = "it has no lease"
 
-// drained says whether units are to leave a machine that is away: an operator said so, or
+// Drained says whether units are to leave a machine that is away: an operator said so, or
 // it is to be rebooted.
-func (p *Snapshot) drained(m registry.MachineID) bool {
-	return p.settings(m).GetDrain() || registry.LeavesToReboot(registry.Lookup[registry.Reboot](p.View, registry.RebootKey(m)), "")
+func (p *Snapshot) Drained(m registry.MachineID) bool {
+	return p.Settings(m).GetDrain() || registry.LeavesToReboot(registry.Lookup[registry.Reboot](p.View, registry.RebootKey(m)), "")
 }
 
 // bootOf returns the boot in which a machine holds its lease; empty if it holds none.
@@ -137,8 +138,8 @@ func (p *Snapshot) bootOf(m registry.MachineID) string {
 	return registry.Lookup[registry.Alive](p.View, registry.AliveKey(m)).GetIncarnation()
 }
 
-// rebootOf returns a machine's pending reboot; nil if there is none.
-func (p *Snapshot) rebootOf(m registry.MachineID) *api.Reboot {
+// RebootOf returns a machine's pending reboot; nil if there is none.
+func (p *Snapshot) RebootOf(m registry.MachineID) *api.Reboot {
 	rec, ok := p.View.Get(registry.RebootKey(m))
 	if !ok {
 		return nil
@@ -157,13 +158,13 @@ var rebootPhases = map[registry.RebootPhase]string{
 
 func clock(t time.Time) string { return t.UTC().Format("15:04:05 MST") }
 
-// lives says whether the machine may still have what it last reported.
-func (i *Machine) lives() bool { return i.State != api.StateDead }
+// Lives says whether the machine may still have what it last reported.
+func (i *Machine) Lives() bool { return i.State != api.StateDead }
 
-// heard reports whether units are still shown in the state that the machine last
+// IsHeard reports whether units are still shown in the state that the machine last
 // reported. They are while only its clusterd is stopped, because that stop was
 // announced.
-func (i *Machine) heard() bool { return i.lives() && i.State != api.StateSilent }
+func (i *Machine) IsHeard() bool { return i.Lives() && i.State != api.StateSilent }
 
 // Reachable says whether the machine can be asked how its units are.
 func (i *Machine) Reachable() bool { return i.State == api.StateAlive || i.State == api.StateSuspect }
@@ -225,10 +226,10 @@ func (p *Snapshot) describeMachine(id registry.MachineID, units int) api.Machine
 	m := api.Machine{
 		ID: id, Hostname: r.GetHostname(), Address: r.GetAddress(), API: r.GetApi(), Gate: r.GetGate(),
 		State: info.State, Why: p.withCertificate(info.why, r), Leader: p.Leader == id,
-		Reboot: p.rebootOf(id), RebootNeeded: r.GetRebootNeeded(), Boot: p.bootOf(id),
+		Reboot: p.RebootOf(id), RebootNeeded: r.GetRebootNeeded(), Boot: p.bootOf(id),
 		Facts: r.GetFacts(), Memory: r.GetMemoryBytes(), CPUs: r.GetCpus(), Software: r.GetSoftware(), Units: units,
 	}
-	m.SharesHostname = p.isShared(m.Hostname)
+	m.SharesHostname = p.IsSharedHostname(m.Hostname)
 	if info.broken != nil {
 		m.Why = info.broken.Error()
 	} else if r.GetSoftware() != "" {
@@ -300,4 +301,38 @@ func (p *Snapshot) Find(text string) (registry.MachineID, error) {
 		return "", api.BadRequest("machine %s: it could be any of %s; give more of its id", text, strings.Join(found, ", "))
 	}
 	return "", api.NoSuchMachine.Errorf("machine %s: no such machine; see clusterctl list-machines", text)
+}
+
+// Settings are those of a machine; nil if it has none, or they are unreadable.
+func (p *Snapshot) Settings(m registry.MachineID) *registry.Settings {
+	return registry.Lookup[registry.Settings](p.View, registry.SettingsKey(m))
+}
+
+// MachinesWithUnits are the machines that have assignments or observations,
+// found by skipping from one to the next, sorted.
+func (p *Snapshot) MachinesWithUnits() []registry.MachineID {
+	if p.loaded != nil {
+		return p.loaded
+	}
+	out := []registry.MachineID{}
+	for _, prefix := range []string{registry.AssignmentsPrefix, registry.ObservedPrefix} {
+		rest := registry.Prefix(prefix)
+		for {
+			m := ""
+			ok := false
+			for rec := range p.View.Range(rest) {
+				m, _, _ = strings.Cut(strings.TrimPrefix(rec.Key, prefix), "/")
+				ok = true
+				break
+			}
+			if !ok {
+				break
+			}
+			out = append(out, registry.MachineID(m))
+			rest.From = registry.Prefix(prefix + m + "/").To
+		}
+	}
+	slices.Sort(out)
+	p.loaded = slices.Compact(out)
+	return p.loaded
 }

@@ -13,17 +13,17 @@ import (
 func IsPulledTag(i *registry.Image) bool { return !i.IsPushed() && len(i.AheadOn) == 0 }
 
 // PulledTag returns the record of a set's last pull of an image, or nil.
-func (p *Snapshot) PulledTag(set, image string) *registry.Image {
+func (im *Images) PulledTag(set, image string) *registry.Image {
 	ref, err := run.ParseImage(image)
-	if err != nil || !p.HasPushedOrPulled() {
+	if err != nil || !im.HasPushedOrPulled() {
 		return nil
 	}
-	return p.pushed[pushedName{set: set, name: ref.String(), pulled: true}]
+	return im.pushed[pushedName{set: set, name: ref.String(), pulled: true}]
 }
 
 // FailedPull returns the failure of a pulled image; nil if there is none, or it was pulled again since.
-func (p *Snapshot) FailedPull(pull *registry.Image) *registry.FailedImage {
-	for _, f := range registry.Lookup[registry.Set](p.View, registry.SetKey(pull.GetSet())).GetFailedImages() {
+func (im *Images) FailedPull(pull *registry.Image) *registry.FailedImage {
+	for _, f := range registry.Lookup[registry.Set](im.view, registry.SetKey(pull.GetSet())).GetFailedImages() {
 		if f.Digest == pull.GetDigest() && f.RequestedUnixMs >= pull.GetAddedUnixMs() {
 			return f
 		}
@@ -33,22 +33,22 @@ func (p *Snapshot) FailedPull(pull *registry.Image) *registry.FailedImage {
 
 // LatestDigest returns the digest that the next apply gives to an image of a unit: that of the latest
 // push, or else of the set's last pull. It is empty if there is neither. u is the unit's record, if any.
-func (p *Snapshot) LatestDigest(set, image string, name unit.Name, u *registry.Unit) string {
-	if pushed := p.Pushed(set, image); pushed != nil {
+func (im *Images) LatestDigest(set, image string, name unit.Name, u *registry.Unit) string {
+	if pushed := im.Pushed(set, image); pushed != nil {
 		return pushed.Digest
 	}
-	pull := p.PulledTag(set, image)
+	pull := im.PulledTag(set, image)
 	if pull == nil {
 		return ""
 	}
 	if u.GetFile() == "" || u.Target == registry.Target_GONE {
-		u = p.Template(name) // a further instance runs what the others run
+		u = im.units.Template(name) // a further instance runs what the others run
 	}
 	own := registry.Pinned(u)[image]
 	if own == pull.Digest || own != "" && choseSince(u, image, pull) {
 		return own
 	}
-	if failed := p.FailedPull(pull); failed != nil { // no unit gets it, until it is pulled again
+	if failed := im.FailedPull(pull); failed != nil { // no unit gets it, until it is pulled again
 		return cmp.Or(own, failed.Before)
 	}
 	return pull.Digest

@@ -3,17 +3,21 @@ package status
 import (
 	"bytes"
 	"cmp"
-	"iter"
-	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
+
+// Secrets reads the records of a snapshot's secrets, and says which units use them.
+type Secrets struct {
+	view    registry.View
+	files   *Files
+	units   *UnitRecords
+	records map[string]*registry.Secret // caches Record
+}
 
 // SecretsIn are the names of the secrets that a unit's text names, sorted. Most texts
 // name none, and aren't parsed for it.
@@ -31,29 +35,29 @@ func SecretsIn(name unit.Name, text []byte) (names []string) {
 	return slices.Compact(names)
 }
 
-// Secret is a secret's record, which the caller must not change; nil when there is none that can
+// Record is a secret's record, which the caller must not change; nil when there is none that can
 // be read.
-func (p *Snapshot) Secret(name string) *registry.Secret {
-	s, looked := p.secrets[name]
+func (s *Secrets) Record(name string) *registry.Secret {
+	record, looked := s.records[name]
 	if !looked {
-		s = registry.Lookup[registry.Secret](p.View, registry.SecretKey(name))
-		if p.secrets == nil {
-			p.secrets = map[string]*registry.Secret{}
+		record = registry.Lookup[registry.Secret](s.view, registry.SecretKey(name))
+		if s.records == nil {
+			s.records = map[string]*registry.Secret{}
 		}
-		p.secrets[name] = s
+		s.records[name] = record
 	}
-	return s
+	return record
 }
 
-// OldSecrets are those of the secrets named by a unit's text that are set, and of which the unit
+// Outdated are those of the secrets named by a unit's text that are set, and of which the unit
 // has another revision than the current one, or none.
-func (p *Snapshot) OldSecrets(user unit.Name, u *registry.Unit, named []string) (old []string) {
+func (s *Secrets) Outdated(user unit.Name, u *registry.Unit, named []string) (old []string) {
 	if u.GetTarget() == registry.Target_GONE {
 		return nil
 	}
 	for _, name := range named {
-		current, has := registry.CurrentRevision(p.Secret(name)), u.GetSecrets()[name]
-		if current != 0 && current != has && (has != 0 || p.MayNewlyUse(user, u.GetSet(), name)) {
+		current, has := registry.CurrentRevision(s.Record(name)), u.GetSecrets()[name]
+		if current != 0 && current != has && (has != 0 || s.MayNewlyUse(user, u.GetSet(), name)) {
 			old = append(old, name)
 		}
 	}
@@ -62,29 +66,29 @@ func (p *Snapshot) OldSecrets(user unit.Name, u *registry.Unit, named []string) 
 
 // MayNewlyUse reports whether a unit of a set may begin to use a secret, which may belong to another.
 // Otherwise a deployer could create secrets under the names that other units are likely to use.
-func (p *Snapshot) MayNewlyUse(user unit.Name, set, secret string) bool {
+func (s *Secrets) MayNewlyUse(user unit.Name, set, secret string) bool {
 	if strings.HasPrefix(secret, registry.LoginSecretPrefix) { // it is for pulls, and only admins may know it
 		return false
 	}
-	if registry.IsDNSSecret(p.View, secret) {
+	if registry.IsDNSSecret(s.view, secret) {
 		return false
 	}
-	owner, template := p.Secret(secret).GetSet(), p.Template(user)
+	owner, template := s.Record(secret).GetSet(), s.units.Template(user)
 	return owner == "" || owner == cmp.Or(set, template.GetSet()) ||
 		template.GetTarget() != registry.Target_GONE && template.GetSecrets()[secret] != 0 // its template had the secret before the set did
 }
 
-// SecretUsers are the units that name each secret, sorted. Until a new version has
+// Users are the units that name each secret, sorted. Until a new version has
 // settled, the previous one counts too, because the unit may go back to it. So do the versions of
 // releases under way.
-func (p *Snapshot) SecretUsers() map[string][]unit.Name {
+func (s *Secrets) Users() map[string][]unit.Name {
 	users := map[string][]unit.Name{}
-	for name, u := range p.StoredUnits() {
-		named := p.Files.About(p.View, unit.Hash(u.GetFile()), name).AllSecrets()
+	for name, u := range s.units.Stored() {
+		named := s.files.About(s.view, unit.Hash(u.GetFile()), name).AllSecrets()
 		for _, secret := range named {
 			users[secret] = append(users[secret], name)
 		}
-		for _, k := range p.KeptRules(name, u) {
+		for _, k := range s.units.KeptRules(name, u) {
 			if k.Password != "" {
 				users[k.Password] = append(users[k.Password], name)
 			}
@@ -92,7 +96,7 @@ func (p *Snapshot) SecretUsers() map[string][]unit.Name {
 		if !registry.UnderWay(u) {
 			continue
 		}
-		for _, secret := range p.Files.About(p.View, unit.Hash(u.Rollout.Before.GetFile()), name).routeSecrets {
+		for _, secret := range s.files.About(s.view, unit.Hash(u.Rollout.Before.GetFile()), name).routeSecrets {
 			users[secret] = append(users[secret], name)
 		}
 		for secret := range u.Rollout.Before.GetSecrets() {
@@ -101,8 +105,8 @@ func (p *Snapshot) SecretUsers() map[string][]unit.Name {
 			}
 		}
 	}
-	for r := range UnderRelease(p.View) {
-		for _, secret := range p.Files.About(p.View, r.File, r.Name).AllSecrets() {
+	for r := range UnderRelease(s.view) {
+		for _, secret := range s.files.About(s.view, r.File, r.Name).AllSecrets() {
 			users[secret] = append(users[secret], r.Name)
 		}
 	}
@@ -111,44 +115,4 @@ func (p *Snapshot) SecretUsers() map[string][]unit.Name {
 		users[secret] = slices.Compact(names)
 	}
 	return users
-}
-
-// StoredUnits yields the units that aren't being destroyed, by name.
-func (p *Snapshot) StoredUnits() iter.Seq2[unit.Name, *registry.Unit] {
-	return func(yield func(unit.Name, *registry.Unit) bool) {
-		for rec := range p.View.Range(registry.Prefix(registry.UnitsPrefix)) {
-			u, err := registry.Decode[registry.Unit](rec)
-			if err != nil || u.GetTarget() == registry.Target_GONE {
-				continue
-			}
-			if !yield(unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix)), u) {
-				return
-			}
-		}
-	}
-}
-
-// AnswerSecrets answers api.SecretsCall.
-func AnswerSecrets(p *Snapshot, _ *http.Request) (*api.Secrets, error) {
-	users, old := p.SecretUsers(), map[string][]unit.Name{}
-	for name, u := range p.StoredUnits() {
-		for _, secret := range p.OldSecrets(name, u, p.Files.About(p.View, unit.Hash(u.GetFile()), name).Secrets) {
-			old[secret] = append(old[secret], name)
-		}
-	}
-	list := api.Secrets{Secrets: []api.Secret{}, Stale: p.Stale, Notice: p.Notice}
-	for name := range registry.Under[string](p.View, registry.SecretsPrefix) {
-		if strings.Contains(name, "/") {
-			continue // the secret's value
-		}
-		one := api.Secret{Name: name, Units: append([]unit.Name{}, users[name]...), OldUnits: old[name]}
-		if r := p.Secret(name); r != nil {
-			one.Revision, one.Changed, one.Who, one.Set = registry.CurrentRevision(r), time.UnixMilli(r.ChangedUnixMs), r.Who, r.Set
-			if r.TakenBack != "" {
-				one.TakenBack = &api.SecretTakenBack{Revision: r.Revision, Unit: unit.Name(r.Failure.GetUnit()), Why: r.TakenBack}
-			}
-		}
-		list.Secrets = append(list.Secrets, one)
-	}
-	return &list, nil
 }

@@ -6,9 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"google.golang.org/protobuf/proto"
 )
 
 // ReadSettings reads the settings that operators gave a machine. For a damaged record it

@@ -19,7 +19,7 @@
 //
 // The DNS itself is the work of github.com/miekg/dns. Which units a name has, and which of
 // them are healthy, is decided at the control machine, see
-// [github.com/clusterd/clusterd/registry/status.Snapshot.Named].
+// [github.com/clusterd/clusterd/registry/status/netstatus.Names.Named].
 //
 // # Answers
 //

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/images"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 )
 
 // Facts are what matters for a loss besides placement.
@@ -72,7 +73,7 @@ func Read(p *status.Snapshot, brake float64) *Facts {
 			f.Candidates = append(f.Candidates, m.ID)
 		}
 	}
-	for _, id := range p.IngressMachines() {
+	for _, id := range ingressstatus.Machines(p) {
 		addIf(f.ingress, id, p.Machine(id).Record.GetFacts()[registry.FactProxyDown] == "")
 	}
 	records, _ := images.WithMachines(p.View)
@@ -87,7 +88,7 @@ func Read(p *status.Snapshot, brake float64) *Facts {
 		f.images = append(f.images, i)
 	}
 	f.grantors = readGrantors(p)
-	f.datasets = p.Datasets()
+	f.datasets = status.Datasets(p.View)
 	f.strict = confirmingAlways(f.datasets)
 	f.unready = withUnreadyStandby(f.datasets)
 	f.sortCandidates()

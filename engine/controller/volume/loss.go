@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -19,7 +19,7 @@ func (ds *Controller) hasMaxLoss(rec *registry.Dataset) bool {
 // successors returns the standbys that a simulation may promote.
 func (ds *Controller) successors(d *datasetEntry) []string {
 	reportOf := func(id string) *registry.DatasetReplica { return d.reports[id] }
-	return status.Successors(d.rec, reportOf, func() bool { return ds.hasMaxLoss(d.rec) })
+	return volumestatus.Successors(d.rec, reportOf, func() bool { return ds.hasMaxLoss(d.rec) })
 }
 
 // confirmedBeside returns the volumes that the same answers wait for, and that a dataset's election

@@ -1348,7 +1348,7 @@ var mutants = []mutant{
 	},
 	{
 		what: "status trusts the list of standbys during a pause",
-		file: "registry/status/pause.go",
+		file: "registry/status/volumestatus/pause.go",
 		old:  "report.GetPause() == \"\" && ",
 		new:  "",
 		test: "TestPausesAndLapsesNameTheirCause",

@@ -117,7 +117,7 @@ func (j Judge) Divide() (doomed *registry.SetContents, kept []appcalls.PurgeItem
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(j.Contents.GetSecrets())) {
-		if j.Secret(name) != nil && goes(appcalls.PurgeSecret, name, j.whySecretStays(name, o, declared)) {
+		if j.Secrets.Record(name) != nil && goes(appcalls.PurgeSecret, name, j.whySecretStays(name, o, declared)) {
 			doomed.Secrets[name] = j.Contents.Secrets[name]
 		}
 	}
@@ -167,7 +167,7 @@ func (j Judge) isTakenOver(volume string) bool {
 }
 
 func (j Judge) whySecretStays(name string, o others, declared ownership.Declared) string {
-	secret := j.Secret(name)
+	secret := j.Secrets.Record(name)
 	ofAddress := registry.Lookup[registry.Ingress](j.View, registry.IngressKey).GetAddressSecret()
 	switch {
 	case declared.IsExternalSecret(name):
@@ -242,7 +242,7 @@ func (j Judge) Visible(items []appcalls.PurgeItem) []appcalls.PurgeItem {
 		case appcalls.PurgeVolume, appcalls.PurgeDirectory, appcalls.PurgeBackups:
 			return status.VolumeOwner(j.View, item.Name) != j.Set
 		case appcalls.PurgeSecret:
-			return j.Secret(item.Name).GetSet() != j.Set
+			return j.Secrets.Record(item.Name).GetSet() != j.Set
 		}
 		return false
 	})
@@ -262,7 +262,7 @@ func (j Judge) Traces(doomed *registry.SetContents) (keys []string) {
 	}
 	// The mark warns of what a deployer has left, so it stays with that.
 	isOwned := func(volume string) bool { return status.VolumeOwner(j.View, volume) == j.Set }
-	if !slices.ContainsFunc(remaining, isOwned) && !j.ownsSecret() && len(j.OfSet(j.Set)) == 0 {
+	if !slices.ContainsFunc(remaining, isOwned) && !j.ownsSecret() && len(j.Apps.Units(j.Set)) == 0 {
 		keys = append(keys, registry.DeployedKey(j.Set))
 	}
 	return slices.DeleteFunc(keys, func(key string) bool {
@@ -273,7 +273,7 @@ func (j Judge) Traces(doomed *registry.SetContents) (keys []string) {
 
 func (j Judge) ownsSecret() bool {
 	for name := range registry.Under[string](j.View, registry.SecretsPrefix) {
-		if unit.IsSecretName(name) && j.Secret(name).GetSet() == j.Set {
+		if unit.IsSecretName(name) && j.Secrets.Record(name).GetSet() == j.Set {
 			return true
 		}
 	}

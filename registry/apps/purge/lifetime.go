@@ -90,7 +90,7 @@ func WhyVoid(p *status.Snapshot, set string, l *registry.Lifetime) string {
 	if exists && isBound && rec.Created != registry.Revision(l.SetCreated) {
 		return "it was destroyed, and has been applied again without one"
 	}
-	for name, u := range p.StoredUnits() {
+	for name, u := range p.UnitRecords.Stored() {
 		if u.Set != set || u.OneOff {
 			continue
 		}
@@ -104,7 +104,7 @@ func WhyVoid(p *status.Snapshot, set string, l *registry.Lifetime) string {
 // CheckNew refuses a lifetime for a set that has none, unless the set is new. Whatever was made without
 // a lifetime may be production. external are the volumes that the set's files call so.
 func CheckNew(p *status.Snapshot, set string, external []string, byDeployer bool) error {
-	if _, exists := p.View.Get(registry.SetKey(set)); exists || len(p.OfSet(set)) > 0 {
+	if _, exists := p.View.Get(registry.SetKey(set)); exists || len(p.Apps.Units(set)) > 0 {
 		return api.Refused("set %s: it exists without a lifetime, and only a new set can get one; "+
 			"leave --lifetime out, or choose another name", set)
 	}

@@ -37,7 +37,7 @@ func Stored(p *status.Snapshot) map[string]Place {
 		}
 		all[volume] = place
 	}
-	for volume, d := range p.Datasets() {
+	for volume, d := range status.Datasets(p.View) {
 		place := all[volume]
 		place.Dataset = d
 		all[volume] = place

@@ -225,12 +225,12 @@ func removal(volume string) string {
 func secretRemoval(name string) string { return "; to delete it: clusterctl secret rm " + name }
 
 func (s *surveyor) findSecrets() {
-	users := s.p.SecretUsers()
+	users := s.p.Secrets.Users()
 	for name := range registry.Under[string](s.p.View, registry.SecretsPrefix) {
 		if strings.Contains(name, "/") { // a value
 			continue
 		}
-		secret := s.p.Secret(name)
+		secret := s.p.Secrets.Record(name)
 		isOwned := secret.GetSet() == s.set
 		isUsed := isOwned || s.secrets[name]
 		isNamed := bearsName(name, s.set)

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/records"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
@@ -34,7 +35,7 @@ type report struct {
 func Read(p *status.Snapshot) *Summary {
 	s := &Summary{failures: map[string][]report{}}
 	isFloating := len(registry.Lookup[registry.Ingress](p.View, registry.IngressKey).GetAddresses()) > 0
-	for _, id := range p.IngressMachines() {
+	for _, id := range ingressstatus.Machines(p) {
 		m := p.Machine(id)
 		host := p.Called(id)
 		switch fault := ingress.FaultOf(m.Record); {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
@@ -17,7 +18,7 @@ type Owners struct {
 	ledger   *Ledger
 	declared map[string]string
 	after    map[unit.Name]Use
-	mounts   map[string][]status.Mount // of the stored units; nil until it is needed
+	mounts   map[string][]volumestatus.Mount // of the stored units; nil until it is needed
 }
 
 // Use is a unit as it will be after a change. That of a removed unit is zero.
@@ -38,18 +39,18 @@ func (o *Owners) Exists(volume string) bool {
 
 // Rival returns who keeps a unit of a set from mounting a volume as its own. The rival's Unit is empty
 // if it has only left its data. With goesBack, a set keeps any volume that it mounts already.
-func (o *Owners) Rival(name unit.Name, set, volume string, goesBack bool) (rival status.Mount, found bool) {
+func (o *Owners) Rival(name unit.Name, set, volume string, goesBack bool) (rival volumestatus.Mount, found bool) {
 	declared := o.declared[status.DeclaredName(volume)]
 	if declared == set && set != "" || implicit.Is(volume) { // an image's volume is named after its unit
 		return rival, false
 	}
 	if o.mounts == nil {
-		o.mounts = o.p.Mounts()
+		o.mounts = volumestatus.VolumesOf(o.p).Mounts()
 	}
 	others := o.othersWith(set, volume)
-	isOwn := func(m status.Mount) bool { return m.Unit == name || m.Set == set && set != "" }
+	isOwn := func(m volumestatus.Mount) bool { return m.Unit == name || m.Set == set && set != "" }
 	if slices.ContainsFunc(o.mounts[volume], isOwn) {
-		i := slices.IndexFunc(others, func(m status.Mount) bool { return m.Set == declared && declared != "" })
+		i := slices.IndexFunc(others, func(m volumestatus.Mount) bool { return m.Set == declared && declared != "" })
 		if i < 0 || goesBack {
 			return rival, false
 		}
@@ -63,9 +64,9 @@ func (o *Owners) Rival(name unit.Name, set, volume string, goesBack bool) (rival
 		return others[0], true
 	case isGiven: // an admin has handed it over
 	case declared != "":
-		return status.Mount{Set: declared}, o.isKeptFor(declared, volume)
+		return volumestatus.Mount{Set: declared}, o.isKeptFor(declared, volume)
 	case o.declaredBy(set).isGivenToAnother(volume):
-		return status.Mount{Set: given}, o.isKeptFor(given, volume)
+		return volumestatus.Mount{Set: given}, o.isKeptFor(given, volume)
 	}
 	return rival, false
 }
@@ -76,12 +77,12 @@ func (o *Owners) declaredBy(set string) Declared {
 
 // isKeptFor says that a set which mounts a volume no longer has left data in it, or is about to mount it.
 func (o *Owners) isKeptFor(set, volume string) bool {
-	isLeaving := func(m status.Mount) bool { return m.Set == set }
+	isLeaving := func(m volumestatus.Mount) bool { return m.Set == set }
 	return o.Exists(volume) || !slices.ContainsFunc(o.mounts[volume], isLeaving) && o.ledger.isInUse(set, volume)
 }
 
 // othersWith returns the stored units outside a set that still mount a volume as their own after the change.
-func (o *Owners) othersWith(set, volume string) (others []status.Mount) {
+func (o *Owners) othersWith(set, volume string) (others []volumestatus.Mount) {
 	for _, m := range o.mounts[volume] {
 		if use, isChanged := o.after[m.Unit]; isChanged {
 			if !slices.Contains(use.Volumes, volume) {

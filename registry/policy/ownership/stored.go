@@ -39,7 +39,7 @@ func (l *Ledger) unitsOf(set string) []*storedUnit {
 		stored, byInstance := readStored(name, text), bytes.Contains(text, []byte("%"))
 		if stored != nil {
 			stored.file = unit.Hash(u.GetFile())
-			stored.addKept(p.KeptRules(name, u))
+			stored.addKept(p.UnitRecords.KeptRules(name, u))
 			units = append(units, stored)
 		}
 		_, changed := l.changed[name]

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/netstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/app/scope"
 	"github.com/clusterd/clusterd/unit/bundle"
@@ -61,7 +62,7 @@ func (c Census) add(set string, name unit.Name, text []byte) {
 	}
 	c[set][short] = member{name: name, text: text,
 		program:  sync.OnceValue(func() string { return programOf(name, text) }),
-		networks: sync.OnceValue(func() map[string][]string { return status.NetworkNames(name, text) }),
+		networks: sync.OnceValue(func() map[string][]string { return netstatus.NetworkNames(name, text) }),
 	}
 }
 

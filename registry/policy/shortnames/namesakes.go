@@ -140,7 +140,7 @@ func claimants(p *status.Snapshot, r Release, allNew bool) map[string][]claimant
 		changes := !bytes.Equal(r.Units[name], p.View.File(unit.Hash(stored.GetFile())))
 		add(claimant{name: name, set: r.Set, text: r.Units[name], isNew: allNew || changes})
 	}
-	for name, u := range p.StoredUnits() {
+	for name, u := range p.UnitRecords.Stored() {
 		if u.GetSet() != r.Set {
 			add(claimant{name: name, set: u.GetSet(), text: p.View.File(unit.Hash(u.GetFile()))})
 		}

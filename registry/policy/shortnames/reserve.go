@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/netstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/app/scope"
 )
@@ -44,7 +45,7 @@ func InCluster(name unit.Name, text []byte) (names []string) {
 	if called, ok := name.Called(); ok {
 		names = append(names, called)
 	}
-	if extra := status.ExtraName(name, text); extra != "" {
+	if extra := netstatus.ExtraName(name, text); extra != "" {
 		names = append(names, extra)
 	}
 	return names
@@ -60,7 +61,7 @@ func ofUnits(set string, units map[unit.Name][]byte) []string {
 		}
 		read[family] = !name.IsTemplate() // one instance stands for all
 		prefixed := InCluster(name, text)
-		for network, aliases := range status.NetworkNames(name, text) {
+		for network, aliases := range netstatus.NetworkNames(name, text) {
 			for _, alias := range aliases {
 				if _, hasPrefix := scope.ShortObject(set, alias); hasPrefix {
 					prefixed = append(prefixed, alias)
@@ -90,7 +91,7 @@ func Reserve(p *status.Snapshot, r Release) (names, notes []string) {
 		return nil, nil
 	}
 	stored := map[unit.Name][]byte{}
-	for name, u := range p.StoredUnits() {
+	for name, u := range p.UnitRecords.Stored() {
 		if u.GetSet() == r.Set && !u.GetOneOff() {
 			stored[name] = p.View.File(unit.Hash(u.GetFile()))
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -47,13 +48,13 @@ func (s *Scope) Prospect(p *api.Prospect) {
 // ConfirmProblems are those of the sets' volumes. p gives the time, and the health of machines.
 func (s *Scope) ConfirmProblems(p *status.Snapshot) (found []api.CopyProblem) {
 	whole := status.New(s.whole, p.Files, p.Health, p.Now)
-	all := whole.Datasets()
+	all := status.Datasets(whole.View)
 	for _, volume := range slices.Sorted(maps.Keys(all)) {
 		owned := slices.DeleteFunc(slices.Clone(all[volume].Volumes), func(name string) bool { return !s.ownsVolume(name) })
 		if len(owned) == 0 || volume != owned[0] {
 			continue
 		}
-		for _, problem := range whole.ConfirmProblems(all[volume]) {
+		for _, problem := range volumestatus.ConfirmationsOf(whole).Problems(all[volume]) {
 			problem.Volume, problem.Next = strings.Join(owned, ", "), "for an operator: "+problem.Next
 			problem.What = s.Mask(problem.What)
 			problem.Next = s.Mask(problem.Next)
@@ -61,7 +62,7 @@ func (s *Scope) ConfirmProblems(p *status.Snapshot) (found []api.CopyProblem) {
 			found = append(found, problem)
 		}
 	}
-	for _, problem := range whole.ExposureProblems() { // the deployer's own files can end these
+	for _, problem := range volumestatus.ExposuresOf(whole).Problems() { // the deployer's own files can end these
 		if !slices.ContainsFunc(problem.Units, s.Hides) && s.ownsAll(strings.Split(problem.Volume, ", ")) {
 			problem.What = s.Mask(problem.What)
 			found = append(found, problem)

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -40,7 +41,7 @@ func New(whole registry.View, sets []string) *Scope {
 	s := &Scope{whole: whole, sets: sets, units: map[unit.Name]standing{}, texts: map[unit.Hash]bool{}}
 	s.files = sync.OnceValue(s.allFiles)
 	s.coming = sync.OnceValue(s.othersReleased)
-	s.spares = sync.OnceValue(func() map[string]bool { return status.SpareCopies(whole) })
+	s.spares = sync.OnceValue(func() map[string]bool { return volumestatus.SpareCopies(whole) })
 	return s
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/registry/store/mem"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -45,7 +46,8 @@ func TestDeployerSeesThatItsUnitRunsOnAGrant(t *testing.T) {
 	}
 	whole, order := viewOf(t, records), registry.ReplicaOrdersOf("m1")+"rows"
 	seen := New(whole, []string{"shop"}).View()
-	u, _ := status.New(seen, status.NewFiles(), status.Health{}, time.Now().Add(time.Minute)).Unit("db.service")
+	p := status.New(seen, status.NewFiles(), status.Health{}, time.Now().Add(time.Minute))
+	u, _ := unitstatus.Of(p).Get("db.service")
 	if s := u.States[0]; !s.OnGrant || s.Active != "active" {
 		t.Errorf("its state is %+v", s)
 	}

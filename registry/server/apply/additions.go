@@ -17,7 +17,7 @@ import (
 // of an operator's group without a grant. It would take space on the standbys and in the repository.
 func (c *changeSet) checkAdditions(p *status.Snapshot, set string, steps []step) error {
 	before := unitRecords{}
-	for name, u := range p.StoredUnits() {
+	for name, u := range p.UnitRecords.Stored() {
 		if ownership.SetOf(p.View, name, u.Set) == set {
 			before[name] = u
 		}

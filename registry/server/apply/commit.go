@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -352,7 +353,7 @@ func (h Applier) applied(ctx context.Context, want *changeSet, results map[unit.
 	for i, change := range want.Changes {
 		names[i] = change.Name
 	}
-	units := p.UnitsNamed(names)
+	units := unitstatus.Of(p).Named(names)
 	for i := range units {
 		// Use what was written here, in case the copy is behind or already ahead.
 		u, r := &units[i], results[names[i]]

@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
@@ -251,7 +252,7 @@ func returnsToEarlier(old, next *registry.Unit) bool {
 // keptVolumes returns, by unit, the volumes for an image's VOLUME to which a program has written.
 func keptVolumes(p *status.Snapshot) map[unit.Name][]string {
 	kept := map[unit.Name][]string{}
-	for _, v := range p.Volumes("") {
+	for _, v := range volumestatus.VolumesOf(p).List("") {
 		for _, user := range v.Units {
 			if implicit.IsOf(v.Name, string(user)) && v.Bytes > 0 && !v.SetAside {
 				kept[user] = append(kept[user], v.Name)

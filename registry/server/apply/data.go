@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/visibility"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -31,9 +32,9 @@ func (c *changeSet) noteData(
 	}
 	change := forecast.Change{
 		Before: files.placed(before), After: files.placed(after),
-		Stored: storedVolumes(p), Changed: changed, Pair: whole.Pair(),
+		Stored: storedVolumes(p), Changed: changed, Pair: volumestatus.ReplicationOf(whole).Pair(),
 	}
-	inReach, absent := whole.PoolMachines(nil)
+	inReach, absent := volumestatus.ConfirmationsOf(whole).PoolMachines(nil)
 	change.Pools, change.Absent = len(inReach), absent
 	if change.Pair != nil {
 		change.Pair.Foresee = h.Foresee.machines(ctx, whole, c.scenario(whole.View, steps, change.After), change)
@@ -79,7 +80,7 @@ func (c *changeSet) dataSeenBy(caller control.Caller, p *status.Snapshot) dataFi
 
 func storedVolumes(p *status.Snapshot) map[string]forecast.Stored {
 	stored := map[string]forecast.Stored{}
-	for _, v := range p.Volumes("") {
+	for _, v := range volumestatus.VolumesOf(p).List("") {
 		var s forecast.Stored
 		if r := v.Replication; r != nil {
 			inSync := map[bool][]string{}

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -37,10 +38,12 @@ func (c *changeSet) noteDependents(p *status.Snapshot, steps []step, caller cont
 	}
 	for _, d := range deploy.Dependents(stopping, deploy.Placed{
 		StopsWith: stopsWith,
-		Machines:  func(name unit.Name) []registry.MachineID { return slices.Collect(maps.Keys(p.RunsOn(name))) },
+		Machines: func(name unit.Name) []registry.MachineID {
+			return slices.Collect(maps.Keys(unitstatus.Of(p).RunsOn(name)))
+		},
 		Units: func(m registry.MachineID) (running []unit.Name) {
 			for name := range registry.Under[unit.Name](p.View, registry.ObservedOf(m)) {
-				if !changed[name] && len(stopsWith(name)) > 0 && p.RunsOn(name)[m] {
+				if !changed[name] && len(stopsWith(name)) > 0 && unitstatus.Of(p).RunsOn(name)[m] {
 					running = append(running, name)
 				}
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/registry/volume/space"
 )
@@ -22,7 +23,7 @@ import (
 func (h Applier) askSpace(ctx context.Context, p *status.Snapshot) func(string) (space.DiskForecast, bool) {
 	rooms := map[registry.MachineID]*space.DiskForecast{}
 	return func(volume string) (space.DiskForecast, bool) {
-		v, err := p.FindVolume(volume, "", "")
+		v, err := volumestatus.VolumesOf(p).FindVolume(volume, "", "")
 		if err != nil {
 			return space.DiskForecast{}, false
 		}

@@ -123,7 +123,7 @@ func (rs *routedUnits) add(name unit.Name, record *registry.Unit) {
 	if _, standIn := name.StandsInFor(); standIn || name.IsTemplate() {
 		return
 	}
-	kept := rs.p.KeptRules(name, record)
+	kept := rs.p.UnitRecords.KeptRules(name, record)
 	if rs.done[key] && len(kept) == 0 {
 		return
 	}

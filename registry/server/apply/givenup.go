@@ -15,7 +15,7 @@ func (c *changeSet) checkGivenUp(p *status.Snapshot, old, next *registry.Unit, g
 	if next.Target == registry.Target_GONE || old != nil && registry.SameVersion(old, next) {
 		return nil
 	}
-	if goesBack && p.HasPushedOrPulled() { // see images.Eviction.GiveUp
+	if goesBack && p.Images.HasPushedOrPulled() { // see images.Eviction.GiveUp
 		s.preconditions = append(s.preconditions, p.View.Unchanged(registry.LastImageKey))
 	}
 	gone := images.FindGivenUp(p, s.name, next.Set, next)

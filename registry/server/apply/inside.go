@@ -26,7 +26,8 @@ func (c *changeSet) noteUnnamed(p *status.Snapshot, steps []step) {
 		if err != nil {
 			continue // the check of the file reports it
 		}
-		had := p.RoutingIn(s.name, registry.Lookup[registry.Unit](p.View, registry.UnitKey(s.name)).GetFile()).Rules
+		stored := registry.Lookup[registry.Unit](p.View, registry.UnitKey(s.name))
+		had := p.UnitRecords.RoutingIn(s.name, stored.GetFile()).Rules
 		for _, line := range f.Frontend(s.name).Rules {
 			r := line.Value
 			isAlike := func(old route.Rule) bool { return inside.AllowDigest(old) == inside.AllowDigest(r) }

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/volume/imagemount"
@@ -28,7 +29,7 @@ type localDataCheck struct {
 	dataFiles
 	before, after unitRecords
 	isFresh       map[unit.Name]bool               // the unit gets a text that was sent
-	existing      map[unit.Name][]imagemount.Mount // see [status.Snapshot.ImplicitVolumes]
+	existing      map[unit.Name][]imagemount.Mount // see volumestatus.Volumes.Implicit
 	stored        map[string]forecast.Stored
 	// declared returns an image's VOLUME paths, and whether they are known.
 	declared func(set string, u imagemount.Usage) ([]string, bool)
@@ -46,12 +47,12 @@ func (h Applier) checkLocalData(
 	if isRollback || len(c.fresh) == 0 && !slices.ContainsFunc(steps, files.concernsData) {
 		return nil
 	}
-	x := localDataCheck{dataFiles: files, isFresh: map[unit.Name]bool{}, existing: p.ImplicitVolumes()}
+	x := localDataCheck{dataFiles: files, isFresh: map[unit.Name]bool{}, existing: volumestatus.VolumesOf(p).Implicit()}
 	for _, change := range c.fresh {
 		x.isFresh[change.Name] = !change.OneOff
 	}
 	isConcerned := func(s step) bool { return x.concernsData(s) || len(x.existing[s.name]) > 0 }
-	if !slices.ContainsFunc(steps, isConcerned) && len(p.Datasets()) == 0 {
+	if !slices.ContainsFunc(steps, isConcerned) && len(status.Datasets(p.View)) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, imagesWait)

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -60,7 +61,7 @@ func (c *changeSet) findLosses(p *status.Snapshot, steps []step, caller control.
 		facts.Volumes.Before = files.placed(before.lasting())
 		facts.Volumes.After = files.placed(after.lasting())
 		facts.Volumes.Stored = storedVolumes(files.p)
-		facts.Volumes.Filled = files.p.FilledDirectories()
+		facts.Volumes.Filled = volumestatus.VolumesOf(files.p).FilledDirectories()
 	}
 	facts.Unloaded = files.changeOfUnloaded(steps)
 	facts.Site = p.Site

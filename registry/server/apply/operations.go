@@ -8,12 +8,13 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 )
 
 // checkOperations refuses to start a unit whose volumes an operation has locked. Nor may a release
 // replace one that it stops: the new version would pass untried.
 func (c *changeSet) checkOperations(p *status.Snapshot, caller control.Caller) error {
-	for _, o := range p.Operations() {
+	for _, o := range volumestatus.Operations(p.View) {
 		if !o.Exclusive() || o.Id == caller.Operation {
 			continue
 		}
@@ -25,7 +26,7 @@ func (c *changeSet) checkOperations(p *status.Snapshot, caller control.Caller) e
 			case caller.IsDeployer(): // the operation may name other sets' volumes
 				return api.Conflict("%s: an operator is moving or replacing its data; try again afterwards", change.Name)
 			default:
-				return fmt.Errorf("%s: %w", change.Name, p.BusyError(o))
+				return fmt.Errorf("%s: %w", change.Name, volumestatus.BusyError(p, o))
 			}
 		}
 	}

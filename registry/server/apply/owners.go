@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/app/composed"
 	"github.com/clusterd/clusterd/unit/container"
@@ -155,7 +156,7 @@ func (m mounter) lineOf(volume string) int {
 	return m.file.Line(max(v.Line, 1))
 }
 
-func (m mounter) taken(volume string, rival status.Mount, caller control.Caller) unit.SyntaxError {
+func (m mounter) taken(volume string, rival volumestatus.Mount, caller control.Caller) unit.SyntaxError {
 	subject := "the volume " + volume
 	if dir, isState := unit.StateDirectoryOf(volume); isState {
 		subject = "the state directory " + dir

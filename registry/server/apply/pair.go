@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/simulation"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -22,7 +23,7 @@ const foreseeMax = 2 * time.Second
 // machines makes the Foresee of the change's Pair. The engine is asked once, and only on demand.
 func (foresee Foresee) machines(ctx context.Context, p *status.Snapshot, s api.Scenario, change forecast.Change) func(unit.Name) string {
 	moves := sync.OnceValue(func() []api.Move {
-		f, err := p.Foresee(s)
+		f, err := simulation.Of(p).Foresee(s)
 		if err != nil || foresee == nil {
 			return nil
 		}

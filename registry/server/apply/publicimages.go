@@ -106,8 +106,8 @@ func imagesOfSet(p *status.Snapshot, set string) map[string]bool {
 			}
 		}
 	}
-	for name, u := range p.StoredUnits() {
-		if p.ImageSet(name, u.GetSet(), u.GetFile()) != set {
+	for name, u := range p.UnitRecords.Stored() {
+		if p.Images.SetFor(name, u.GetSet(), u.GetFile()) != set {
 			continue
 		}
 		for _, v := range registry.Versions(u) {
@@ -137,7 +137,7 @@ func latestPins(p *status.Snapshot, m ownership.Member) map[string]string {
 		old = nil
 	}
 	for _, image := range loaded.Images {
-		pins[image] = p.LatestDigest(m.Set, image, m.Name, old)
+		pins[image] = p.Images.LatestDigest(m.Set, image, m.Name, old)
 	}
 	return pins
 }

@@ -52,14 +52,14 @@ func without(images, others []string) []string {
 // A digest stays with its version. A new text takes the latest push, and so does a change that asks
 // for it. Any start takes it if the unit has no digest yet, or has Pull=always.
 func (c *changeSet) pinPushed(p *status.Snapshot, change api.Change, old, next *registry.Unit, brought map[string]string, s *step) map[string]string {
-	if !p.HasPushedOrPulled() || next.Target == registry.Target_GONE {
+	if !p.Images.HasPushedOrPulled() || next.Target == registry.Target_GONE {
 		return brought
 	}
 	newText := next.File != old.GetFile() || old.GetTarget() == registry.Target_GONE
 	starts := change.Target == api.TargetLaunched || change.Restart
 	loads := change.Target == api.TargetLoaded && old.GetTarget() < registry.Target_LOADED
 	named := c.imagesIn(p.View, change.Name, unit.Hash(next.File))
-	set := p.ImageSet(change.Name, cmp.Or(change.Set, next.Set), cmp.Or(old.GetFile(), next.File))
+	set := p.Images.SetFor(change.Name, cmp.Or(change.Set, next.Set), cmp.Or(old.GetFile(), next.File))
 	if newText || starts {
 		c.noteUnpinnable(p, change.Name, next.File, set, named.local)
 	}
@@ -70,12 +70,12 @@ func (c *changeSet) pinPushed(p *status.Snapshot, change api.Change, old, next *
 	pins := map[string]string{}
 	maps.Copy(pins, has)
 	for _, image := range slices.Concat(named.pinnable, named.inCommands) {
-		latest := p.LatestDigest(set, image, change.Name, old)
-		if latest == "" || slices.Contains(named.inCommands, image) && p.Pushed(set, image) == nil {
+		latest := p.Images.LatestDigest(set, image, change.Name, old)
+		if latest == "" || slices.Contains(named.inCommands, image) && p.Images.Pushed(set, image) == nil {
 			continue
 		}
 		s.pushed = append(s.pushed, image)
-		followsPush := named.newest && p.Pushed(set, image) != nil // a pull waits for a release
+		followsPush := named.newest && p.Images.Pushed(set, image) != nil // a pull waits for a release
 		switch {
 		case change.Version != 0, change.Images[image] != "":
 		case change.NewImages, followsPush && (newText || change.Restart || starts && old.GetTarget() != registry.Target_LAUNCHED):
@@ -93,16 +93,16 @@ func (c *changeSet) pinPushed(p *status.Snapshot, change api.Change, old, next *
 // templatesPins are the digests of an instance's template, if both have this text. So a further
 // instance runs what the others run, also after a rollback.
 func (c *changeSet) templatesPins(p *status.Snapshot, name unit.Name, file string) map[string]string {
-	if of, _ := name.Template(); p.Template(name).GetFile() != file || c.renewed[of] {
+	if of, _ := name.Template(); p.UnitRecords.Template(name).GetFile() != file || c.renewed[of] {
 		return nil
 	}
-	return registry.Pinned(p.Template(name))
+	return registry.Pinned(p.UnitRecords.Template(name))
 }
 
 // noteUnpinnable warns of the names of pushed images that a unit never pulls, once for each text.
 func (c *changeSet) noteUnpinnable(p *status.Snapshot, name unit.Name, file, set string, images []string) {
 	for _, image := range images {
-		if digest := p.Pushed(set, image).GetDigest(); digest != "" && !c.unpinnable[file+image] {
+		if digest := p.Images.Pushed(set, image).GetDigest(); digest != "" && !c.unpinnable[file+image] {
 			c.unpinnable[file+image] = true
 			c.notes = append(c.notes, fmt.Sprintf("%s: it doesn't get the pushed image %s by that name; remove Pull=never or --pull=never, or write %[2]s@%s", name, image, digest))
 		}

@@ -108,7 +108,7 @@ func (all unitRecords) restarted(before unitRecords) unitRecords {
 // checkData compares the copies, backups and size limits of a set's volumes before and after the steps.
 func (c *changeSet) checkData(p *status.Snapshot, set string, steps []*step) error {
 	before := unitRecords{}
-	for name, u := range p.StoredUnits() {
+	for name, u := range p.UnitRecords.Stored() {
 		if ownership.SetOf(p.View, name, u.Set) == set {
 			before[name] = u
 		}
@@ -143,7 +143,7 @@ func (c *changeSet) checkExternalData(p *status.Snapshot, set string, steps []*s
 	if len(registry.GrantOf(p.View, set).GetExternalVolumes()) == 0 {
 		return nil
 	}
-	before := unitRecords(maps.Collect(p.StoredUnits()))
+	before := unitRecords(maps.Collect(p.UnitRecords.Stored()))
 	others := maps.Clone(before)
 	maps.DeleteFunc(others, func(name unit.Name, u *registry.Unit) bool {
 		return ownership.SetOf(p.View, name, u.Set) == set

@@ -6,6 +6,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -60,7 +61,7 @@ func (c *changeSet) noteGuardGaps(p *status.Snapshot, steps []step) {
 			continue
 		}
 		if front, _ := reader.Of(s.name, s.file); slices.ContainsFunc(front.Rules, needsProxy) {
-			c.notes = append(c.notes, p.AccessRuleGaps().Warnings()...)
+			c.notes = append(c.notes, ingressstatus.FindAccessRuleGaps(p).Warnings()...)
 			return
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -43,7 +44,8 @@ func (c *changeSet) resolveSecrets(p *status.Snapshot, change api.Change, old, n
 		return err
 	}
 	var inherited map[string]uint64
-	if template := p.Template(change.Name); change.File == "" && !change.NewSecrets && template.GetFile() == next.File {
+	template := p.UnitRecords.Template(change.Name)
+	if change.File == "" && !change.NewSecrets && template.GetFile() == next.File {
 		inherited = template.GetSecrets()
 	}
 	next.Secrets = nil
@@ -59,7 +61,7 @@ func (c *changeSet) resolveSecrets(p *status.Snapshot, change api.Change, old, n
 			return api.Conflict("%s: its secret %s: %v", change.Name, name, err)
 		}
 		if old.GetSecrets()[name] == 0 || old.GetTarget() == registry.Target_GONE {
-			if may := p.MayNewlyUse(change.Name, cmp.Or(change.Set, next.GetSet()), name); !may && newText {
+			if may := p.Secrets.MayNewlyUse(change.Name, cmp.Or(change.Set, next.GetSet()), name); !may && newText {
 				return api.Refused("%s: its secret %s belongs to another set, whose deployers can change it; use a secret with another name, "+
 					"or apply the unit as part of that set; see clusterctl secret list", change.Name, name)
 			} else if !may {
@@ -96,7 +98,7 @@ func (c *changeSet) onTrial(p *status.Snapshot, change api.Change, old, next *re
 	if registry.UnderWay(old) {
 		maps.Copy(trial, old.Rollout.OnTrial)
 	}
-	if len(c.OnTrial) > 0 && (len(trial) > 0 || p.Runs(change.Name)) {
+	if len(c.OnTrial) > 0 && (len(trial) > 0 || unitstatus.Of(p).Runs(change.Name)) {
 		maps.Copy(trial, c.OnTrial)
 	}
 	return trial

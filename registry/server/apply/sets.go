@@ -69,7 +69,7 @@ func (c *changeSet) checkEntrusted(p *status.Snapshot, steps []step) error {
 		refused = append(refused, ledger.JudgeOperator(m)...)
 		refused = append(refused, checkRepository(p.View, m)...)
 		for _, image := range s.pushed {
-			record := cmp.Or(p.Pushed(m.Set, image), p.PulledTag(m.Set, image))
+			record := cmp.Or(p.Images.Pushed(m.Set, image), p.Images.PulledTag(m.Set, image))
 			refused = append(refused, ledger.JudgePushed(m, record, func(h unit.Hash) []byte { return c.text(p.View, h) })...)
 		}
 	}

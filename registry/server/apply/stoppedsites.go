@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -55,7 +56,7 @@ func (c *changeSet) servedRoutes(
 	maps.Copy(records, changed)
 	serving := routedUnits{want: c, p: p, done: map[claimedFile]bool{}}
 	for name, u := range records {
-		if isLaunched(u) || isLaunched(records[p.WakerOf(name, fileInForce(u))]) {
+		if isLaunched(u) || isLaunched(records[ingressstatus.BackendsOf(p).WakerOf(name, fileInForce(u))]) {
 			serving.add(name, u)
 		}
 	}

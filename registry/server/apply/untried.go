@@ -5,6 +5,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 )
 
 // noteUntried warns of a new text for a service that only its socket starts. Only a launched unit gets
@@ -19,7 +20,7 @@ func (c *changeSet) noteUntried(p *status.Snapshot, steps []step) {
 		if before == "" || before == file {
 			continue
 		}
-		if socket := p.WakerOf(s.name, before); socket != "" {
+		if socket := ingressstatus.BackendsOf(p).WakerOf(s.name, before); socket != "" {
 			const format = "%s: only %s starts it, so the new version is not tried, and not rolled back if it fails; " +
 				"for both, first run: clusterctl start %[1]s"
 			c.notes = append(c.notes, fmt.Sprintf(format, s.name, socket))

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 	"github.com/clusterd/clusterd/unit/run"
@@ -105,7 +106,7 @@ func asksForNoRun(change api.Change, alike bool) bool {
 // newest text. A change that starts the instance does, unless the instance is running or
 // was rolled back from that text.
 func takesNewest(p *status.Snapshot, change api.Change, old *registry.Unit) bool {
-	template := p.Template(change.Name)
+	template := p.UnitRecords.Template(change.Name)
 	if change.File != "" || !status.Behind(template, old.GetFile()) {
 		return false
 	}
@@ -117,7 +118,7 @@ func takesNewest(p *status.Snapshot, change api.Change, old *registry.Unit) bool
 	case change.Restart:
 		return true
 	case change.Target == api.TargetLaunched:
-		return old.GetTarget() != registry.Target_LAUNCHED || !p.Runs(change.Name)
+		return old.GetTarget() != registry.Target_LAUNCHED || !unitstatus.Of(p).Runs(change.Name)
 	case change.Target == api.TargetLoaded:
 		return old.GetTarget() == registry.Target_INACTIVE
 	}

@@ -81,7 +81,7 @@ func (h Handlers) tryRepository(
 
 // writers returns some machines that make backups with a secret, or else this one.
 func (h Handlers) writers(p *status.Snapshot, secret string) (machines []registry.MachineID) {
-	for volume, d := range p.Datasets() {
+	for volume, d := range status.Datasets(p.View) {
 		primary := registry.MachineID(d.Primary)
 		if d.Backup.For(volume).GetSecret() == secret && p.Machine(primary).Reachable() {
 			machines = append(machines, primary)

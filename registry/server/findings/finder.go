@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 )
 
 // Finder lists problems.
@@ -50,7 +51,7 @@ func (f Finder) Find(ctx context.Context, who control.Caller, turn Turn) (attent
 	cluster := attention.Cluster{Stale: whole.Stale, Now: p.Now}
 	cluster.Units = func(yield func(api.Unit) bool) {
 		defer turn.EndTurn() // some subjects go on to wait for other machines
-		p.Units(nil)(yield)
+		unitstatus.Of(p).List(nil)(yield)
 	}
 	if api.MachinesCall.Allow.Has(who.ID.Role) {
 		cluster.Machines = p.AllMachines(nil)

@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -107,13 +108,14 @@ func (h handlers) states(r *handler.Request, _ api.None) (*fleetv1.StatePage, er
 		return nil, err
 	}
 	query := r.URL.Query()
-	names, err := fleetv1.StillToSee(query, p.Reported(registry.MachineID(query.Get("machineID"))))
+	names, err := fleetv1.StillToSee(query, unitstatus.Of(p).Reported(registry.MachineID(query.Get("machineID"))))
 	if err != nil {
 		return nil, err
 	}
 	var seen []fleetv1.Seen // from enough units to fill the page, and to know that it is not the last
 	for some := range slices.Chunk(names, fleetv1.PageMost) {
-		if seen = append(seen, fleetv1.AfterPage(query, fleetv1.SeenOf(query, p.UnitsNamed(some)))...); len(seen) > fleetv1.PageMost {
+		seen = append(seen, fleetv1.AfterPage(query, fleetv1.SeenOf(query, unitstatus.Of(p).Named(some)))...)
+		if len(seen) > fleetv1.PageMost {
 			break
 		}
 	}
@@ -147,12 +149,14 @@ func (h handlers) units(r *handler.Request, _ api.None) (*fleetv1.UnitPage, erro
 	if err != nil {
 		return nil, err
 	}
-	page, next, err := fleetv1.Page(r.URL.Query(), p.Known(), func(name unit.Name) string { return string(name) })
+	page, next, err := fleetv1.Page(r.URL.Query(), p.UnitRecords.Known(), func(name unit.Name) string {
+		return string(name)
+	})
 	if err != nil {
 		return nil, err
 	}
 	out := fleetv1.UnitPage{Units: []fleetv1.Unit{}, NextPageToken: next}
-	for _, u := range p.UnitsNamed(page) {
+	for _, u := range unitstatus.Of(p).Named(page) {
 		if fleetv1.Has(u) {
 			out.Units = append(out.Units, fleetv1.UnitOf(u, p.View.File(u.Hash)))
 		}
@@ -175,7 +179,7 @@ func (h handlers) known(r *handler.Request) (*status.Snapshot, api.Unit, error) 
 		return nil, api.Unit{}, err
 	}
 	name := unit.Name(r.PathValue("unit"))
-	u, _ := p.Unit(name)
+	u, _ := unitstatus.Of(p).Get(name)
 	if !fleetv1.Has(u) {
 		return nil, u, status.UnknownUnit(name)
 	}
@@ -199,10 +203,10 @@ func (h handlers) put(r *handler.Request) error {
 	if err != nil {
 		return err
 	}
-	has, _ := p.Unit(name)
+	has, _ := unitstatus.Of(p).Get(name)
 	var ofTemplate []byte
 	if template, ok := name.Template(); ok {
-		t, _ := p.Unit(template)
+		t, _ := unitstatus.Of(p).Get(template)
 		ofTemplate = p.View.File(t.Hash)
 	}
 	request, made, err := fleetv1.Put(wanted, has, p.View.File(has.Hash), ofTemplate)

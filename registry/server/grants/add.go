@@ -193,7 +193,7 @@ func (pl *plan) setLimits(asked appcalls.Grant) {
 func (pl *plan) warnOfUnbounded(asked appcalls.Grant) {
 	var unbounded []unit.Name
 	byFile := map[string]unit.Unbounded{}
-	for name, u := range pl.StoredUnits() {
+	for name, u := range pl.UnitRecords.Stored() {
 		if u.Set != pl.set || name.IsTemplate() {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/policy/quota"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 	"github.com/clusterd/clusterd/unit/run"
@@ -242,7 +243,7 @@ func (pl *plan) checkOtherMachines() error {
 	isOwn := func(name unit.Name) bool {
 		return registry.Lookup[registry.Unit](pl.View, registry.UnitKey(name)).GetSet() == pl.set
 	}
-	for _, v := range pl.Volumes("") {
+	for _, v := range volumestatus.VolumesOf(pl.Snapshot).List("") {
 		isUsed := slices.ContainsFunc(v.Units, isOwn)
 		if isUsed && !slices.Contains(others, v.Machine) {
 			return api.Refused("the volume %s is on the control machine %s, where its units would stop; move it first: clusterctl volume move %[1]s %[3]s --stop", v.Name, pl.Called(v.Machine), pl.Called(others[0]))

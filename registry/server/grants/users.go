@@ -31,7 +31,7 @@ func (pl *plan) findUsers() users {
 		return found
 	}
 	all := slices.Collect(status.UnderRelease(pl.View))
-	for name, u := range pl.StoredUnits() {
+	for name, u := range pl.UnitRecords.Stored() {
 		all = append(all, status.Released{Name: name, Set: u.Set, File: unit.Hash(u.File)})
 		if registry.UnderWay(u) {
 			all = append(all, status.Released{Name: name, Set: u.Set, File: unit.Hash(u.Rollout.Before.GetFile())})

@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -34,7 +35,7 @@ func (r *Request) Locate(e *control.Env) (*Located, error) {
 		return nil, err
 	}
 	name := unit.Name(r.PathValue("unit"))
-	u, ok := p.Unit(name)
+	u, ok := unitstatus.Of(p).Get(name)
 	if !ok {
 		return nil, status.UnknownUnit(name)
 	}

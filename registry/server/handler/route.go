@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 )
 
 // Route is a call and its handler.
@@ -95,7 +96,7 @@ func recentSnapshot(e *control.Env, r *Request) (*status.Snapshot, error) {
 }
 
 // UnitList is Status for a list of units, which is sent while it is made.
-func UnitList(e *control.Env, call rpc.Call[api.None, api.Units], answer func(*status.Snapshot, *http.Request) (*status.UnitList, error)) Route {
+func UnitList(e *control.Env, call rpc.Call[api.None, api.Units], answer func(*status.Snapshot, *http.Request) (*unitstatus.UnitList, error)) Route {
 	return Raw(call, func(r *Request) error {
 		p, err := recentSnapshot(e, r)
 		if names := r.URL.Query()["name"]; err == nil && (len(names) == 0 || len(names) > smallUnitsMax || slices.ContainsFunc(names, isPattern)) {
@@ -115,7 +116,7 @@ func UnitList(e *control.Env, call rpc.Call[api.None, api.Units], answer func(*s
 func isPattern(name string) bool { return strings.ContainsAny(name, "*?[") }
 
 // writeUnits writes the JSON of list.Collect. A write fails only if the client is gone.
-func writeUnits(w io.Writer, list *status.UnitList) {
+func writeUnits(w io.Writer, list *unitstatus.UnitList) {
 	empty, _ := json.Marshal(api.Units{Units: []api.Unit{}, Stale: list.Stale, Notice: list.Notice}) // it always has a JSON form
 	inside := bytes.IndexByte(empty, '[') + 1
 	var text bytes.Buffer

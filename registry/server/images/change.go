@@ -32,7 +32,7 @@ func (h handlers) pullAhead(r *handler.Request, in api.ImagePull) (*api.Image, e
 	if r.Caller.IsDeployer() {
 		record.DeployerSets = r.Caller.Sets
 	}
-	if pushed := p.Pushed(in.Set, in.Name); pushed != nil {
+	if pushed := p.Images.Pushed(in.Set, in.Name); pushed != nil {
 		record.Digest, record.Architecture = pushed.Digest, pushed.Architecture
 	}
 	machines, err := chooseMachines(p, ref, record.Architecture, in.Machines)

@@ -29,7 +29,7 @@ func (h handlers) lookUp(r *handler.Request, in api.ImageTag) (*api.ImageTag, er
 	if err != nil {
 		return nil, err
 	}
-	if in.Digest = ""; p.Pushed(in.Set, in.Name) != nil {
+	if in.Digest = ""; p.Images.Pushed(in.Set, in.Name) != nil {
 		return &in, nil
 	}
 	login, err := secrets.Login(p, h.authority, ref.Registry)

@@ -43,9 +43,9 @@ func (h handlers) readVolumes(ctx context.Context, p *status.Snapshot, in api.Im
 	if err != nil {
 		return nil, err
 	}
-	if pushed := p.Pushed(in.Set, in.Image); pushed != nil {
+	if pushed := p.Images.Pushed(in.Set, in.Image); pushed != nil {
 		ref.Tag, ref.Digest, in.Offline = "", pushed.Digest, true
-	} else if pulled := p.PulledTag(in.Set, in.Image); pulled != nil {
+	} else if pulled := p.Images.PulledTag(in.Set, in.Image); pulled != nil {
 		ref.Tag, ref.Digest = "", pulled.Digest
 	}
 	answers := func(m registry.MachineID) bool {

@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -144,14 +145,14 @@ func (q *journalQuery) units(p *status.Snapshot) (known []knownUnit, unknown []s
 		known, seen[u.Name] = append(known, k), true
 	}
 	for _, name := range q.members(p) {
-		if u, ok := p.Unit(name); ok {
+		if u, ok := unitstatus.Of(p).Get(name); ok {
 			add(u)
 		}
 	}
 	for _, text := range q.Units {
 		if isPattern(text) {
 			matches := false
-			for u := range p.Units([]string{text, text + ".service"}) {
+			for u := range unitstatus.Of(p).List([]string{text, text + ".service"}) {
 				add(u)
 				matches = true
 			}
@@ -164,7 +165,7 @@ func (q *journalQuery) units(p *status.Snapshot) (known []knownUnit, unknown []s
 		if err != nil {
 			return nil, nil, api.BadRequest("journal: %v", err)
 		}
-		if u, ok := p.Unit(name); ok {
+		if u, ok := unitstatus.Of(p).Get(name); ok {
 			add(u)
 		} else {
 			unknown = append(unknown, string(name))
@@ -178,7 +179,7 @@ func (q *journalQuery) members(p *status.Snapshot) []unit.Name {
 	if q.Set == "" {
 		return nil
 	}
-	return slices.DeleteFunc(p.WithInstances(q.Set), unit.Name.IsTemplate)
+	return slices.DeleteFunc(p.Apps.UnitsWithInstances(q.Set), unit.Name.IsTemplate)
 }
 
 func isPattern(name string) bool { return strings.ContainsAny(name, `*?[`) }

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/answers"
 	"github.com/clusterd/clusterd/registry/store/membership"
 )
 
@@ -34,8 +35,8 @@ type handlers struct {
 func Routes(remover Remover, remote *control.Remote, meter Meter) []handler.Route {
 	h := handlers{remover, remote, meter}
 	return []handler.Route{
-		handler.Status(h.Env, rpc.Of(api.MachinesCall), status.AnswerMachines),
-		handler.UnitList(h.Env, rpc.Of(api.MachineUnitsCall), status.AnswerMachineUnits),
+		handler.Status(h.Env, rpc.Of(api.MachinesCall), answers.Machines),
+		handler.UnitList(h.Env, rpc.Of(api.MachineUnitsCall), answers.MachineUnits),
 		handler.JSON(rpc.Of(api.RemoveMachineCall), h.removeMachine),
 		handler.Action(rpc.Of(api.SetMachineCall), h.setMachine),
 		handler.Action(machinecalls.SetLoginCall, h.setLogin),

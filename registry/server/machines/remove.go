@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/policy/rotation"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 )
 
 // LeaveWait is the usual Remover.Wait.
@@ -136,7 +137,7 @@ func PlanRemoval(
 			{Delete: registry.Single(registry.FindingsKey(m))},
 			{Delete: registry.Prefix(registry.VolumesOf(m))}, // what is in them is lost to the cluster
 		}}
-	preconditions, ops := p.PlanLoss(m)
+	preconditions, ops := volumestatus.DataOf(p).PlanLoss(m)
 	plan.Preconditions, plan.Ops = append(plan.Preconditions, preconditions...), append(plan.Ops, ops...)
 	plan.Ops = append(plan.Ops, rotation.Expose(p, m)...)
 	if p.Leader == m {

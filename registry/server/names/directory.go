@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress/inside"
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/netstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -128,7 +129,7 @@ func (d *Directory) touch(name string) {
 
 // unitsCalled returns the units that have a name.
 func (d *Directory) unitsCalled(p *status.Snapshot, name string) []unit.Name {
-	return slices.Concat(p.WithName(name), d.lowercased.units(name), d.declared.units(name))
+	return slices.Concat(netstatus.NamesOf(p).WithName(name), d.lowercased.units(name), d.declared.units(name))
 }
 
 // index notes the names that a unit's changed record gives it.
@@ -144,7 +145,7 @@ func (d *Directory) index(name unit.Name, e registry.Event, view registry.View) 
 	d.noteRoutes(name, u, view)
 	before := d.declared.of[name]
 	d.touchNamesakes(before)
-	d.declared.set(name, status.ExtraName(name, file.Value))
+	d.declared.set(name, netstatus.ExtraName(name, file.Value))
 	if n := d.names[before]; n != nil && d.declared.of[name] != before {
 		d.untrack(n, name)
 		n.changed()
@@ -327,7 +328,7 @@ func (d *Directory) find(n *followedName, p *status.Snapshot) {
 			d.machines[m].note(p.Liveness(m))
 		}
 	}
-	found := api.NamedUnits{Name: n.name, Places: p.Named(n.name, n.units)}
+	found := api.NamedUnits{Name: n.name, Places: netstatus.NamesOf(p).Named(n.name, n.units)}
 	if len(found.Places) == 0 {
 		found.Places = d.departures.places(n.name)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/netstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -69,13 +70,13 @@ func (d *Directory) Claim(p *status.Snapshot, removed map[unit.Name]bool, servic
 	for service, text := range services {
 		own, _ := service.Called() // it needs no DNS name of its own to take another's by Name=
 		wanted := []string{own}
-		if declared := status.ExtraName(service, text); declared != "" && declared != own {
+		if declared := netstatus.ExtraName(service, text); declared != "" && declared != own {
 			wanted = append(wanted, declared)
 		}
 		for _, called := range wanted {
 			others := d.declared.units(called)
 			if called != own {
-				others = append(others, p.WithName(called)...)
+				others = append(others, netstatus.NamesOf(p).WithName(called)...)
 			}
 			if other := claimed[called]; other != "" {
 				others = append(others, other)
@@ -120,7 +121,7 @@ func (a aliases) set(name unit.Name, file registry.Record, own []string) (networ
 	if before.file == file.Key && file.Key != "" {
 		return nil
 	}
-	now := status.NetworkNames(name, file.Value)
+	now := netstatus.NetworkNames(name, file.Value)
 	for network, names := range now {
 		now[network] = slices.DeleteFunc(names, func(alias string) bool { return slices.Contains(own, alias) })
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress/inside"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
+	"github.com/clusterd/clusterd/registry/status/netstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -45,7 +47,7 @@ func (d *Directory) floatingForSSH(p *status.Snapshot, settings *registry.Ingres
 	}
 	isRouted := false
 	for name, files := range d.routed {
-		isRouted = isRouted || slices.Contains(p.RoutingIn(name, string(files[0])).TCPPorts(), sshPort)
+		isRouted = isRouted || slices.Contains(p.UnitRecords.RoutingIn(name, string(files[0])).TCPPorts(), sshPort)
 	}
 	for _, text := range settings.Addresses {
 		if address, _, _ := strings.Cut(text, "/"); isRouted {
@@ -65,7 +67,7 @@ func (d *Directory) findIngress(n *followedName, p *status.Snapshot) *api.Ingres
 		return nil
 	}
 	if n.name == inside.MachinesName {
-		machines := p.IngressMachines()
+		machines := ingressstatus.Machines(p)
 		clear(d.ingressStates)
 		for _, m := range machines {
 			d.ingressStates[m] = p.Machine(m).State
@@ -73,12 +75,12 @@ func (d *Directory) findIngress(n *followedName, p *status.Snapshot) *api.Ingres
 		if floating := d.floatingForSSH(p, settings); floating != nil {
 			return &api.IngressNames{Addresses: floating}
 		}
-		return &api.IngressNames{Addresses: p.FittestAddresses(machines)}
+		return &api.IngressNames{Addresses: netstatus.InstancesOf(p).FittestAddresses(machines)}
 	}
 	hosts := map[string]bool{}
 	for name, files := range d.routed {
 		for _, file := range files {
-			for _, r := range p.RoutingIn(name, string(file)).Routes {
+			for _, r := range p.UnitRecords.RoutingIn(name, string(file)).Routes {
 				hosts[inside.Digest(r.Host)] = true
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/policy/shortnames"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -170,7 +171,7 @@ func (d *Directory) findNearby(found *api.NamedUnits, p *status.Snapshot) {
 	if r == nil {
 		r = &residents{map[unit.Name]string{}, map[string]int{}}
 		d.nearby.machines[m] = r
-		for _, name := range p.On(m) {
+		for _, name := range unitstatus.Of(p).On(m) {
 			r.update(m, name, p.View)
 		}
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/netstatus"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -60,9 +62,9 @@ func (h handlers) names(r *handler.Request, request api.NamesRequest) error {
 	}
 	switch {
 	case request.Machine != "":
-		request.Names = h.directory.namesOfUnits(p.On(request.Machine))
+		request.Names = h.directory.namesOfUnits(unitstatus.Of(p).On(request.Machine))
 	case len(request.Names) == 0:
-		request.Names = append(p.Names(), h.directory.declaredNames()...)
+		request.Names = append(netstatus.NamesOf(p).List(), h.directory.declaredNames()...)
 		slices.Sort(request.Names)
 		request.Names = slices.Compact(request.Names)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/netstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -32,7 +33,7 @@ func ingressRole(p *status.Snapshot, s site) (ingress, guest bool) {
 }
 
 // routedPorts returns overlay.View's Routed. A network without an ingress machine has none.
-func routedPorts(peers []overlay.Peer, instances []status.Instance) (all []netip.AddrPort) {
+func routedPorts(peers []overlay.Peer, instances []netstatus.Instance) (all []netip.AddrPort) {
 	if !slices.ContainsFunc(peers, func(p overlay.Peer) bool { return p.Ingress }) {
 		return nil
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/netstatus"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -22,7 +24,8 @@ func (h handlers) list(p *status.Snapshot, r *http.Request) (*overlay.Networks, 
 			return nil, err
 		}
 	}
-	names, members := p.Networks(), relation[unit.Network, unit.Name]{}
+	names := netstatus.NetworksOf(p).List()
+	members := relation[unit.Network, unit.Name]{}
 	for name, rec := range registry.Under[unit.Name](p.View, registry.UnitsPrefix) {
 		if n, ok := name.Network(); ok && checkOverlay(p, n) == nil {
 			names = append(names, n)
@@ -88,7 +91,7 @@ func (d *Directory) describe(p *status.Snapshot, n unit.Network, members map[uni
 	for _, peer := range peers {
 		out.Machines = append(out.Machines, overlay.Machine{Peer: peer, State: p.Machine(peer.Machine).State})
 	}
-	var instances []status.Instance
+	var instances []netstatus.Instance
 	out.Members, instances = membersOf(p, n, peers, members)
 	declared := map[string]overlay.Service{}
 	for member := range members {
@@ -99,14 +102,14 @@ func (d *Directory) describe(p *status.Snapshot, n unit.Network, members map[uni
 	}
 	out.Names = servicesOf(declared, instances)
 	for i, s := range out.Names {
-		out.Names[i].Address = p.ServiceAddress(n, s.Name)
+		out.Names[i].Address = netstatus.InstancesOf(p).ServiceAddress(n, s.Name)
 	}
 	switch {
 	case r == nil:
 		out.Notes = []string{"it has no addresses yet"}
 	case !settled(p.View, r):
 		out.Notes = []string{"the registry was restored: its machines keep what they have until the leader knows which addresses are in use"}
-	case slices.ContainsFunc(instances, func(in status.Instance) bool { return len(in.Routed) > 0 }):
+	case slices.ContainsFunc(instances, func(in netstatus.Instance) bool { return len(in.Routed) > 0 }):
 		out.Notes = missingIngress(p, n, peers)
 	}
 	if note := r.GetNote(); note != "" {
@@ -116,14 +119,15 @@ func (d *Directory) describe(p *status.Snapshot, n unit.Network, members map[uni
 }
 
 // membersOf returns the copies of a network's members, by unit, and those that have an address.
-func membersOf(p *status.Snapshot, n unit.Network, peers []overlay.Peer, submitted map[unit.Name]bool) ([]overlay.Member, []status.Instance) {
+func membersOf(p *status.Snapshot, n unit.Network, peers []overlay.Peer, submitted map[unit.Name]bool) ([]overlay.Member, []netstatus.Instance) {
 	members, placed := []overlay.Member{}, map[unit.Name]bool{}
-	var instances []status.Instance
+	var instances []netstatus.Instance
 	for _, peer := range peers {
-		units := append(p.On(peer.Machine), p.Reported(peer.Machine)...)
+		units := append(unitstatus.Of(p).On(peer.Machine), unitstatus.Of(p).Reported(peer.Machine)...)
 		slices.Sort(units)
 		for _, name := range slices.Compact(units) {
-			if in, ok := p.Instance(n, peer.MachineSubnet, name, peer.Machine); ok && (submitted[name] || in.Address.IsValid()) {
+			in, ok := netstatus.InstancesOf(p).Get(n, peer.MachineSubnet, name, peer.Machine)
+			if ok && (submitted[name] || in.Address.IsValid()) {
 				on := api.MachineName{Machine: peer.Machine, Hostname: peer.Hostname}
 				members, instances = append(members, overlay.Member{Unit: name, On: on, Address: in.Address}), append(instances, in)
 				placed[name] = true
@@ -143,7 +147,7 @@ func membersOf(p *status.Snapshot, n unit.Network, peers []overlay.Peer, submitt
 		}
 	}
 	slices.SortStableFunc(members, func(a, b overlay.Member) int { return cmp.Compare(a.Unit, b.Unit) })
-	return members, slices.DeleteFunc(instances, func(in status.Instance) bool { return !in.Address.IsValid() })
+	return members, slices.DeleteFunc(instances, func(in netstatus.Instance) bool { return !in.Address.IsValid() })
 }
 
 // allProblems answers overlay.ProblemsCall.
@@ -153,11 +157,11 @@ func (h handlers) allProblems(p *status.Snapshot, _ *http.Request) (*overlay.Pro
 
 // problems returns the recorded problems, and then the machines that the views leave without a key.
 func (d *Directory) problems(p *status.Snapshot) []overlay.Problem {
-	all := p.NetworkProblems()
-	for _, n := range p.Networks() {
+	all := netstatus.NetworksOf(p).Problems()
+	for _, n := range netstatus.NetworksOf(p).List() {
 		for m := range registry.Under[registry.MachineID](p.View, registry.SubnetsOf(n)) {
 			if _, keyless, _ := peerOf(p, site{n, m}, d.keyOwner(m)); keyless != "" {
-				all = append(all, status.NetworkProblem(n, "keyless "+string(m), "machine "+p.Called(m)+" is left out: "+keyless))
+				all = append(all, netstatus.NetworkProblem(n, "keyless "+string(m), "machine "+p.Called(m)+" is left out: "+keyless))
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/network/overlay"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/netstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container/hostname"
 )
@@ -17,7 +18,7 @@ import (
 // part is what one machine contributes to the view of a network.
 type part struct {
 	peer      overlay.Peer
-	instances []status.Instance
+	instances []netstatus.Instance
 	liveness  status.Liveness
 	proof     string // of its machine subnet
 }
@@ -60,7 +61,7 @@ func (d *Directory) partOf(p *status.Snapshot, s site) *part {
 	}
 	out := &part{peer: peer, liveness: p.Liveness(s.machine), proof: d.SubnetKey.Proof(s.network, s.machine, peer.MachineSubnet.String())}
 	for name := range d.addresses.units[s] {
-		in, ok := p.Instance(s.network, peer.MachineSubnet, name, s.machine)
+		in, ok := netstatus.InstancesOf(p).Get(s.network, peer.MachineSubnet, name, s.machine)
 		if ok && in.Address.IsValid() {
 			out.instances = append(out.instances, in)
 		}
@@ -87,7 +88,7 @@ func (d *Directory) scrapersOf(n unit.Network) (scrapers []unit.Name) {
 func (d *Directory) declaredNames(p *status.Snapshot, n unit.Network) map[string]overlay.Service {
 	all := map[string]overlay.Service{}
 	for name := range registry.Under[string](p.View, registry.ServiceAddressesOf(n)) {
-		all[name] = overlay.Service{Name: name, Alias: true, Address: p.ServiceAddress(n, name)}
+		all[name] = overlay.Service{Name: name, Alias: true, Address: netstatus.InstancesOf(p).ServiceAddress(n, name)}
 	}
 	for _, member := range slices.Sorted(maps.Keys(d.members.units[n])) {
 		for _, name := range d.members.names[member][n] {
@@ -113,8 +114,8 @@ func withName(s overlay.Service, name unit.ServiceName) overlay.Service {
 }
 
 // bestRanks returns the best rank among the instances of each name.
-func bestRanks(instances []status.Instance) map[string]status.Rank {
-	best := map[string]status.Rank{}
+func bestRanks(instances []netstatus.Instance) map[string]netstatus.Rank {
+	best := map[string]netstatus.Rank{}
 	for _, in := range instances {
 		for _, name := range in.Names {
 			best[name.Name] = max(best[name.Name], in.Rank)
@@ -124,7 +125,7 @@ func bestRanks(instances []status.Instance) map[string]status.Rank {
 }
 
 // servicesOf returns the declared names and those of the instances, with the instances that serve them.
-func servicesOf(declared map[string]overlay.Service, instances []status.Instance) []overlay.Service {
+func servicesOf(declared map[string]overlay.Service, instances []netstatus.Instance) []overlay.Service {
 	all, best := maps.Clone(declared), bestRanks(instances)
 	for _, in := range instances {
 		for _, name := range in.Names {
@@ -168,7 +169,7 @@ func viewOf(name unit.Network, r *registry.Network, parts map[registry.MachineID
 	v := overlay.View{Name: name, Epoch: r.GetEpoch(), Blocks: prefixes(r.GetBlocks()), Pools: prefixes(r.GetPools()), Internal: r.GetInternal()}
 	v.Range, _ = netip.ParsePrefix(r.GetRange()) // there is none with Subnet=
 	v.Peers = make([]overlay.Peer, 0, len(parts))
-	instances := make([]status.Instance, 0, len(parts))
+	instances := make([]netstatus.Instance, 0, len(parts))
 	for _, m := range slices.Sorted(maps.Keys(parts)) {
 		v.Peers, instances = append(v.Peers, parts[m].peer), append(instances, parts[m].instances...)
 	}
@@ -185,7 +186,7 @@ func viewOf(name unit.Network, r *registry.Network, parts map[registry.MachineID
 
 // hostsOf returns the instances by their default host names.
 // A machine can't take any other name by reporting it.
-func hostsOf(instances []status.Instance) map[string]netip.Addr {
+func hostsOf(instances []netstatus.Instance) map[string]netip.Addr {
 	hosts := map[string]netip.Addr{}
 	for _, in := range instances {
 		if hostname.IsDefault(in.HostName) {

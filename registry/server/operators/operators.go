@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/answers"
 )
 
 // Of one person, the newest certificatesMax certificates are listed, and valid ones up to validMax.
@@ -41,7 +42,7 @@ type handlers struct {
 func Routes(e *control.Env, w *control.Writer, credentials *pki.Credentials, revoked Listeners) []handler.Route {
 	h := handlers{e, w, credentials, revoked}
 	return []handler.Route{
-		handler.Status(e, rpc.Of(api.OperatorsCall), status.AnswerOperators),
+		handler.Status(e, rpc.Of(api.OperatorsCall), answers.Operators),
 		handler.Action(rpc.Of(api.NoteOperatorCall), h.noteOperator),
 		handler.JSON(rpc.Of(api.RevokeOperatorCall), h.revokeOperator),
 		handler.JSON(accesscalls.RevokeCall, h.revokeCertificate),

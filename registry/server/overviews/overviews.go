@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status/overview"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -41,7 +42,7 @@ func Routes(e *control.Env) []handler.Route {
 			if !r.Caller.IsDeployer() {
 				machines = p.AllMachines(nil)
 			}
-			o := overview.Of(machines, p.Units(nil), monitorcalls.ReadAcknowledgements(p.View), p.Now)
+			o := overview.Of(machines, unitstatus.Of(p).List(nil), monitorcalls.ReadAcknowledgements(p.View), p.Now)
 			if o.Stale = p.Stale; e.Notice != nil {
 				o.Notice = e.Notice()
 			}

@@ -23,6 +23,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/releases"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -253,7 +254,7 @@ func (a *attempt) deleteFromDataset(ctx context.Context, volume string, d status
 	}
 	err := replica.Change(ctx, a.Writer, volume, func(p *status.Snapshot, d status.Dataset) error {
 		stays := func(name string) bool { return !slices.Contains(a.record.Contents.Volumes, name) }
-		return p.RemoveFrom(d, slices.DeleteFunc(slices.Clone(d.Volumes), stays))
+		return volumestatus.VolumesOf(p).RemoveFrom(d, slices.DeleteFunc(slices.Clone(d.Volumes), stays))
 	})
 	if err != nil && !a.reaches(registry.MachineID(d.Primary)) { // its units can't be seen to have stopped
 		return

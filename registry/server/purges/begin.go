@@ -21,6 +21,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 	"github.com/clusterd/clusterd/unit/lib/textfile"
@@ -150,7 +151,7 @@ func (h Purger) propose(
 }
 
 func (out *proposal) noteVolumes(p *status.Snapshot, doomed *registry.SetContents) {
-	for _, v := range p.Volumes("") {
+	for _, v := range volumestatus.VolumesOf(p).List("") {
 		if !slices.Contains(doomed.Volumes, v.Name) {
 			continue
 		}

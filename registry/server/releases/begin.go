@@ -22,6 +22,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/bundle"
 )
@@ -309,7 +310,7 @@ func (p *plan) isJob(u api.ReleaseUnit) bool {
 
 // awaitsRun reports whether an earlier change of a unit still waits for the end of a run.
 func awaitsRun(snapshot *status.Snapshot, name unit.Name) bool {
-	u, _ := snapshot.Unit(name)
+	u, _ := unitstatus.Of(snapshot).Get(name)
 	return deploy.AwaitsRun(u)
 }
 
@@ -329,7 +330,7 @@ func applyOf(p *status.Snapshot, set string, in api.ReleaseRequest) api.Apply {
 		}
 		a.Changes, named[u.Name] = append(a.Changes, change), true
 	}
-	for _, name := range p.OfSet(set) {
+	for _, name := range p.Apps.Units(set) {
 		if !named[name] {
 			a.Changes = append(a.Changes, api.Change{Name: name, Target: api.TargetGone})
 		}

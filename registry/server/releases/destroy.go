@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -36,7 +37,7 @@ func (h handlers) dryRunDestroy(r *handler.Request, set string, _ api.None) (*ap
 		return nil, err
 	}
 	out := leftBehind(p, set, names)
-	out.Units = p.UnitsNamed(names)
+	out.Units = unitstatus.Of(p).Named(names)
 	out.Unprotects, err = h.lossesOfDestruction(r, names)
 	return out, err
 }
@@ -72,7 +73,7 @@ func (h handlers) checkDestroy(r *handler.Request, set string) (*status.Snapshot
 	if err != nil {
 		return nil, nil, err
 	}
-	names := p.WithInstances(set)
+	names := p.Apps.UnitsWithInstances(set)
 	if _, released := p.View.Get(registry.SetKey(set)); !released && len(names) == 0 {
 		return nil, nil, api.NotFound("set %s: there is none; see clusterctl list-sets", set)
 	}
@@ -90,7 +91,7 @@ func checkDestruction(whole *status.Snapshot, caller control.Caller, set string,
 
 // Destructible returns a set's units, sorted, unless the caller may not destroy them.
 func Destructible(whole *status.Snapshot, caller control.Caller, set string) ([]unit.Name, error) {
-	names := whole.WithInstances(set)
+	names := whole.Apps.UnitsWithInstances(set)
 	return names, checkDestruction(whole, caller, set, names)
 }
 
@@ -99,7 +100,7 @@ func checkDetached(whole *status.Snapshot, caller control.Caller, set string) er
 	if !caller.IsDeployer() {
 		return nil
 	}
-	names := whole.WithInstances(set)
+	names := whole.Apps.UnitsWithInstances(set)
 	if i := slices.IndexFunc(names, visibility.New(whole.View, []string{set}).Detached); i >= 0 {
 		return visibility.DetachedError(names[i])
 	}
@@ -118,7 +119,7 @@ func (h handlers) destroy(r *handler.Request, set string, _ api.None) (*api.Dest
 	if err != nil {
 		return nil, fmt.Errorf("destroy set %s: %w; run the same command again to finish", set, err)
 	}
-	names := p.WithInstances(set)
+	names := p.Apps.UnitsWithInstances(set)
 	out := leftBehind(p, set, names)
 	if len(names) == 0 {
 		r.Audit.Add("set", set)

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/calls/control"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -119,7 +120,7 @@ func (d *draft) forgetPassingFailures(units []apps.Wanted) {
 
 // isDown says whether a launched unit has failed, or was stopped by others.
 func (d *draft) isDown(name unit.Name) bool {
-	u, known := d.snapshot.Unit(name)
+	u, known := unitstatus.Of(d.snapshot).Get(name)
 	return known && deploy.StartsAgain(d.file(name, u.Hash), u)
 }
 
@@ -139,7 +140,7 @@ func (d *draft) keepOthers(removes []unit.Name) {
 		services[d.serviceOf(u.Name, u.File)] = true
 		units = append(units, u)
 	}
-	for _, name := range d.snapshot.OfSet(d.set) {
+	for _, name := range d.snapshot.Apps.Units(d.set) {
 		state := apps.StateOf(d.unit(name))
 		if decided[name] || state == nil {
 			continue
@@ -181,7 +182,7 @@ func (p *plan) noteInterruption(d *draft) {
 	var running []string
 	for _, job := range p.Content.GetSparedJobs() {
 		for _, name := range job.Names {
-			u, _ := d.snapshot.Unit(unit.Name(name))
+			u, _ := unitstatus.Of(d.snapshot).Get(unit.Name(name))
 			record := d.unit(u.Name)
 			if record.GetSet() == d.set && apps.IsStartedByRelease(record) && deploy.ActiveState(u) != "active" {
 				running = append(running, string(u.Name))

@@ -17,7 +17,7 @@ func secretsInUse(p *status.Snapshot, names []string, destroyed []unit.Name) map
 		return nil
 	}
 	inUse := map[string]string{}
-	users := p.SecretUsers()
+	users := p.Secrets.Users()
 	for _, name := range names {
 		switch others := remaining(users[name], destroyed); {
 		case secrets.IsForClusterBackup(p.View, name):

@@ -48,7 +48,7 @@ func (h handlers) deleteRecord(ctx context.Context, set string) error {
 			l.SetCreated = int64(rec.Created)
 		}
 		l.RenewedUnixMs = purge.TermOf(p.View, set, l).From.UnixMilli()
-		l.Former, _ = purge.Survey(p, set, p.WithInstances(set), l.Former)
+		l.Former, _ = purge.Survey(p, set, p.Apps.UnitsWithInstances(set), l.Former)
 		return preconditions, append(ops, registry.Op{Key: key, Value: registry.Encode(l)}), nil
 	})
 	return err

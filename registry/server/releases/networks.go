@@ -21,7 +21,7 @@ func checkNetworks(p *status.Snapshot, caller control.Caller, set string, change
 	if len(destroyed) == 0 {
 		return nil
 	}
-	for name, u := range p.StoredUnits() {
+	for name, u := range p.UnitRecords.Stored() {
 		if u.Set == set || u.Set == "" || u.Target != registry.Target_LAUNCHED || registry.IsFinished(u) {
 			continue
 		}

@@ -94,7 +94,7 @@ func (d *draft) readQueued(turn *registry.ReleaseTurn, content *registry.Release
 	if turn.GetKeepsOthers() {
 		d.keepOthers(q.removes)
 	}
-	for _, name := range d.snapshot.OfSet(d.set) {
+	for _, name := range d.snapshot.Apps.Units(d.set) {
 		for secret, revision := range d.unit(name).GetSecrets() {
 			q.inUse[secret] = max(q.inUse[secret], revision)
 		}
@@ -117,7 +117,7 @@ func (d *draft) pinAsQueued(w apps.Wanted) {
 	v.Images = maps.Clone(v.Images)
 	for _, image := range w.Pushed {
 		digest := asked.GetImages()[image]
-		failed := d.snapshot.FailedPull(d.snapshot.PulledTag(d.set, image))
+		failed := d.snapshot.Images.FailedPull(d.snapshot.Images.PulledTag(d.set, image))
 		if digest != "" && digest != failed.GetDigest() && v.Images != nil {
 			v.Images[image] = digest
 		}

@@ -155,7 +155,7 @@ func shareDigests(p *status.Snapshot, set string, content *registry.ReleaseConte
 		about := p.Files.About(p.View, unit.Hash(want.File), name)
 		for _, image := range about.Images {
 			// A command takes no digest of a pulled tag.
-			if known[image] != "" && p.PulledTag(set, image) != nil && !slices.Contains(about.CommandImages, image) {
+			if known[image] != "" && p.Images.PulledTag(set, image) != nil && !slices.Contains(about.CommandImages, image) {
 				want.Images[image] = known[image]
 			}
 		}

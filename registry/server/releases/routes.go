@@ -72,11 +72,12 @@ func (h handlers) list(r *handler.Request, _ api.None) (*api.Sets, error) {
 			s.Releases = []api.Release{describe(name, apps.Newest(record), h.mask(r))}
 		}
 	}
-	for name, u := range p.StoredUnits() {
+	for name, u := range p.UnitRecords.Stored() {
 		if u.Set == "" {
 			continue
 		}
-		if named(u.Set).Units++; len(p.OldSecrets(name, u, p.Files.About(p.View, unit.Hash(u.File), name).Secrets)) > 0 {
+		named(u.Set).Units++
+		if len(p.Secrets.Outdated(name, u, p.Files.About(p.View, unit.Hash(u.File), name).Secrets)) > 0 {
 			all[u.Set].OldSecrets++
 		}
 	}
@@ -167,7 +168,7 @@ func (h handlers) releaseUnits(r *handler.Request, set string, _ api.None) (*api
 		}
 	}
 	if number == 0 {
-		for _, name := range p.OfSet(set) {
+		for _, name := range p.Apps.Units(set) {
 			add(name, apps.StateOf(registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))))
 		}
 		return list, nil

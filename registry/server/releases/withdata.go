@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/apply"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -67,7 +68,7 @@ func (h handlers) commitFor(r *handler.Request, set string, p plan) error {
 		return h.commit(r.Context(), p)
 	}
 	now, task := h.Cached(), operation.Task{Verb: operation.BeginRelease}
-	o := now.Operation(r.Caller.Operation)
+	o := volumestatus.Operation(now.View, r.Caller.Operation)
 	if o == nil || len(p.Set) == 0 || operation.Plan(now, o, operation.Elapsed{}).Task != task {
 		return api.NoAnswer("it has changed during the rollback")
 	}
@@ -93,7 +94,7 @@ func (h handlers) commitFor(r *handler.Request, set string, p plan) error {
 
 // keepStopped keeps an operation's release from starting the units that somebody has stopped meanwhile.
 func keepStopped(p *status.Snapshot, id string, units []api.ReleaseUnit, states map[unit.Name]*registry.UnitState) {
-	stop := p.Operation(id).GetStop()
+	stop := volumestatus.Operation(p.View, id).GetStop()
 	for i, u := range units {
 		if !u.Start || !slices.Contains(stop, string(u.Name)) {
 			continue

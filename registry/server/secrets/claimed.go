@@ -50,7 +50,7 @@ func (o ownership) isPlainlyOf(set, name string) bool {
 // isKnownSet also finds a set without units, because a set's secrets come before its first release.
 func (o ownership) isKnownSet(set string) bool {
 	view := o.p.View
-	for _, u := range o.p.StoredUnits() {
+	for _, u := range o.p.UnitRecords.Stored() {
 		if u.GetSet() == set {
 			return true
 		}

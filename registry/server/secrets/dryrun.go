@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -31,14 +32,14 @@ func (h handlers) dryRunSetSecrets(r *handler.Request, given api.SecretValues) (
 		return nil, fmt.Errorf("set secret %s: %w", strings.Join(namesOf(given), ", "), err)
 	}
 	t.answer.Units = []api.Unit{}
-	for name, u := range p.StoredUnits() {
+	for name, u := range p.UnitRecords.Stored() {
 		named := p.Files.About(p.View, unit.Hash(u.GetFile()), name).Secrets
-		old := p.OldSecrets(name, u, named)
+		old := p.Secrets.Outdated(name, u, named)
 		isLacking := func(s api.SecretResult) bool {
 			return slices.Contains(old, s.Name) || s.Changed && slices.Contains(named, s.Name)
 		}
 		if slices.ContainsFunc(t.answer.Secrets, isLacking) && seesAll(p, r.Caller, name) {
-			renewed, _ := p.Unit(name) // it is stored
+			renewed, _ := unitstatus.Of(p).Get(name) // it is stored
 			t.answer.Units = append(t.answer.Units, renewed)
 		}
 	}

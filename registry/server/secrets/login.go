@@ -9,7 +9,7 @@ import (
 // Login returns the cluster's login for an image registry; empty if it has none.
 func Login(p *status.Snapshot, authority *pki.Authority, host string) (string, error) {
 	name := registry.LoginSecret(host)
-	record := p.Secret(name)
+	record := p.Secrets.Record(name)
 	if record.GetRevision() == 0 || record.Set != "" { // a set's secret of that name is no login of the cluster
 		return "", nil
 	}

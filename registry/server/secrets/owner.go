@@ -22,7 +22,7 @@ type ownership struct {
 }
 
 func newOwnership(p *status.Snapshot, caller control.Caller, asked string) ownership {
-	return ownership{p, caller, asked, p.SecretUsers()}
+	return ownership{p, caller, asked, p.Secrets.Users()}
 }
 
 // ownerOf returns the set of a secret after the caller has set it. old is nil for a new secret.
@@ -84,7 +84,7 @@ func (o ownership) newOwner(name string) (string, error) {
 // reserved reports whether a name is one that apply --as would give to a secret of a set that is
 // not the caller's. Such a set has its name in front of its units' names.
 func (o ownership) reserved(name, owner string) bool {
-	for user, u := range o.p.StoredUnits() {
+	for user, u := range o.p.UnitRecords.Stored() {
 		prefix := u.GetSet() + "-"
 		if !o.caller.Sees(u.GetSet()) && strings.HasPrefix(name, prefix) && strings.HasPrefix(string(user), prefix) &&
 			(len(u.GetSet()) > len(owner) || !strings.HasPrefix(name, owner+"-")) {
@@ -107,13 +107,14 @@ func (o ownership) notes(name, owner string) (notes []string) {
 	if len(o.users[name]) > 0 {
 		return notes
 	}
-	if owner != "" && !strings.HasPrefix(name, owner+"-") && len(o.p.OfSet(owner)) == 0 {
+	if owner != "" && !strings.HasPrefix(name, owner+"-") && len(o.p.Apps.Units(owner)) == 0 {
 		return append(notes, fmt.Sprintf("if you apply the set with --as %s, its units name this secret %s-%s; in that case set it under that name", owner, owner, name))
 	}
 	var meant []string
 	for full, users := range o.users {
 		set, prefixed := strings.CutSuffix(full, "-"+name)
-		if prefixed && len(users) > 0 && o.caller.Sees(set) && o.p.Secret(full) == nil && len(o.usersIn(set, full)) > 0 {
+		if prefixed && len(users) > 0 && o.caller.Sees(set) && o.p.Secrets.Record(full) == nil &&
+			len(o.usersIn(set, full)) > 0 {
 			meant = append(meant, full)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/answers"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -37,7 +38,7 @@ type handlers struct {
 func Routes(e, seen *control.Env, w *control.Writer, authority *pki.Authority, writeUnits WriteUnits) []handler.Route {
 	h := handlers{e, w, authority, writeUnits}
 	return []handler.Route{
-		handler.Status(seen, rpc.Of(api.SecretsCall), status.AnswerSecrets),
+		handler.Status(seen, rpc.Of(api.SecretsCall), answers.Secrets),
 		handler.JSON(rpc.Of(api.SetSecretCall), h.setSecret),
 		handler.JSON(rpc.Of(api.SetSecretsCall), h.setSecrets),
 		handler.JSON(unitcalls.DryRunSetSecretsCall, h.dryRunSetSecrets),
@@ -69,7 +70,7 @@ func checkSecretName(caller control.Caller, name string) error {
 // neededRevisions are those that a version of a unit or a release of a set has, to which it may go back.
 func neededRevisions(p *status.Snapshot, name string) map[uint64]bool {
 	needed := map[uint64]bool{}
-	for _, u := range p.StoredUnits() {
+	for _, u := range p.UnitRecords.Stored() {
 		needed[u.GetSecrets()[name]] = true
 		needed[u.GetRollout().GetBefore().GetSecrets()[name]] = true
 		for _, v := range u.GetHistory() {
@@ -123,10 +124,10 @@ func (h handlers) removeSecret(r *handler.Request, _ api.None) error {
 		return err
 	}
 	if _, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
-		if _, ok := p.View.Get(registry.SecretKey(name)); !ok || !r.Caller.Sees(p.Secret(name).GetSet()) {
+		if _, ok := p.View.Get(registry.SecretKey(name)); !ok || !r.Caller.Sees(p.Secrets.Record(name).GetSet()) {
 			return nil, nil, api.NotFound("secret %s: there is none; see clusterctl secret list", name)
 		}
-		users := p.SecretUsers()[name]
+		users := p.Secrets.Users()[name]
 		if !seesAll(p, r.Caller, users...) {
 			return nil, nil, sharedError(p, r.Caller, name, users)
 		}

@@ -220,7 +220,7 @@ func nextRecord(p *status.Snapshot, box *secret.Box, name string, old *registry.
 
 // isOnTrial reports whether a unit is still being watched with a new revision of a secret.
 func isOnTrial(p *status.Snapshot, name string, revision uint64) bool {
-	for _, u := range p.StoredUnits() {
+	for _, u := range p.UnitRecords.Stored() {
 		if registry.UnderWay(u) && u.Rollout.OnTrial[name] == revision {
 			return true
 		}
@@ -235,9 +235,9 @@ func (h handlers) renewUnits(r *handler.Request, names []string, a api.Apply) ([
 		return nil, err
 	}
 	renewed := map[unit.Name][]string{}
-	for name, u := range p.StoredUnits() {
+	for name, u := range p.UnitRecords.Stored() {
 		about := p.Files.About(p.View, unit.Hash(u.GetFile()), name)
-		old := p.OldSecrets(name, u, about.Secrets)
+		old := p.Secrets.Outdated(name, u, about.Secrets)
 		if slices.ContainsFunc(old, func(s string) bool { return slices.Contains(names, s) }) && seesAll(p, r.Caller, name) {
 			a.Changes = append(a.Changes, api.Change{Name: name, Existing: true, NewSecrets: true})
 			renewed[name] = slices.DeleteFunc(old, func(s string) bool { return s == about.BackupSecret })

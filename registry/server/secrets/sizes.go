@@ -45,7 +45,7 @@ func CheckSizes(name unit.Name, text []byte, size func(secret string) int) error
 // large together can be made smaller one by one.
 func checkUsers(p *status.Snapshot, values []api.SecretValue) error {
 	sizes := Sizes{}
-	present := func(name string) int { return sizes.Of(p.View, name, registry.CurrentRevision(p.Secret(name))) }
+	present := func(name string) int { return sizes.Of(p.View, name, registry.CurrentRevision(p.Secrets.Record(name))) }
 	given, grows := map[string]int{}, map[string]bool{}
 	for _, v := range values {
 		if given[v.Name] = len(v.Text); len(v.Text) > present(v.Name) {
@@ -55,7 +55,7 @@ func checkUsers(p *status.Snapshot, values []api.SecretValue) error {
 	if len(grows) == 0 {
 		return nil
 	}
-	for user, u := range p.StoredUnits() {
+	for user, u := range p.UnitRecords.Stored() {
 		file := unit.Hash(u.GetFile())
 		if !slices.ContainsFunc(p.Files.About(p.View, file, user).Secrets, func(name string) bool { return grows[name] }) {
 			continue

@@ -58,7 +58,7 @@ func (h handlers) planStore(p *status.Snapshot, caller control.Caller, given api
 		return t, err
 	}
 	t.answer.Units, t.answer.Notes = []api.Unit{}, nil // the notes guess at names, from units that the release has yet to bring
-	for name, u := range p.StoredUnits() {
+	for name, u := range p.UnitRecords.Stored() {
 		named := p.Files.About(p.View, unit.Hash(u.GetFile()), name).Secrets
 		for i, s := range t.answer.Secrets {
 			if slices.Contains(named, s.Name) && u.GetSecrets()[s.Name] != s.Revision {
@@ -73,9 +73,9 @@ func (h handlers) planStore(p *status.Snapshot, caller control.Caller, given api
 // that has failed. A new revision would restart those units for nothing.
 func revisionsInUse(p *status.Snapshot, box *secret.Box, values []api.SecretValue) map[string]uint64 {
 	found, opened := map[string]uint64{}, map[string]bool{}
-	for _, u := range p.StoredUnits() {
+	for _, u := range p.UnitRecords.Stored() {
 		for _, v := range values {
-			s, revision := p.Secret(v.Name), u.GetSecrets()[v.Name]
+			s, revision := p.Secrets.Record(v.Name), u.GetSecrets()[v.Name]
 			if revision <= found[v.Name] || revision >= s.GetRevision() || s.GetReverting() || opened[registry.SealedKey(v.Name, revision)] {
 				continue
 			}

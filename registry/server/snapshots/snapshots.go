@@ -15,6 +15,8 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/machines"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/simulation"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/store/backup"
 	"github.com/clusterd/clusterd/registry/store/snapshot"
 )
@@ -97,9 +99,9 @@ func (h Handlers) simulate(r *handler.Request, scenario api.Scenario) (*api.Pros
 		if err != nil {
 			return nil, err
 		}
-		lost = append(lost, p.LostWith(m)...)
+		lost = append(lost, volumestatus.DataOf(p).LostWith(m)...)
 	}
-	f, err := p.Foresee(scenario)
+	f, err := simulation.Of(p).Foresee(scenario)
 	if err != nil {
 		return nil, err
 	}

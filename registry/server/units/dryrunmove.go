@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/unitcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -52,7 +53,7 @@ func (d MoveDryRun) answer(r *handler.Request, request api.MoveRequest) (*api.Pr
 		return nil, err
 	}
 	arrives := func(m api.Move) bool { return m.Unit == name && slices.Contains(m.To, to) }
-	if u, _ := p.Unit(name); u.On(to) != nil || slices.ContainsFunc(prospect.Moves, arrives) {
+	if u, _ := unitstatus.Of(p).Get(name); u.On(to) != nil || slices.ContainsFunc(prospect.Moves, arrives) {
 		return &prospect, nil
 	}
 	explanation, err := d.Explain(ctx, name, nil, 0)

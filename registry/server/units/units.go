@@ -20,6 +20,9 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/journal"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/answers"
+	"github.com/clusterd/clusterd/registry/status/simulation"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -40,9 +43,9 @@ type handlers struct {
 func Routes(e *control.Env, w *control.Writer, remote *control.Remote, engine Explainer, newest calls.ImageAsker, tail journal.Tail) []handler.Route {
 	h := handlers{e, w, remote, engine, newest, tail}
 	return []handler.Route{
-		handler.UnitList(e, rpc.Of(api.UnitsCall), status.AnswerUnits),
-		handler.Status(e, rpc.Of(api.UnitCall), status.AnswerUnit),
-		handler.Status(e, rpc.Of(api.HistoryCall), status.AnswerHistory),
+		handler.UnitList(e, rpc.Of(api.UnitsCall), answers.Units),
+		handler.Status(e, rpc.Of(api.UnitCall), answers.Unit),
+		handler.Status(e, rpc.Of(api.HistoryCall), answers.History),
 		handler.Raw(rpc.Of(api.FileCall), h.getFile),
 		handler.Stream(rpc.Of(api.WatchCall), h.watch),
 		handler.JSON(rpc.Of(api.MoveCall), h.moveUnit),
@@ -104,7 +107,7 @@ func (h handlers) explain(r *handler.Request, in api.ExplainRequest) (*api.Expla
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), explainMax)
 	defer cancel()
-	e, err := p.Explain(in, func(src []byte, systemd int) (api.Explanation, error) {
+	e, err := simulation.Of(p).Explain(in, func(src []byte, systemd int) (api.Explanation, error) {
 		return h.engine(ctx, in.Unit, src, systemd)
 	})
 	if within != nil {
@@ -120,7 +123,7 @@ func (h handlers) moveUnit(r *handler.Request, request api.MoveRequest) (*api.Un
 	at, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		preconditions, ops, err := planMove(p, name, request.Machine, who)
 		if err == nil {
-			moved, _ = p.Unit(name)
+			moved, _ = unitstatus.Of(p).Get(name)
 		}
 		return preconditions, ops, err
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -90,7 +91,7 @@ func (h handlers) imageQueries(p *status.Snapshot, globs []string) ([]api.Update
 	all := []api.Update{}
 	var questions []*imageQuery
 	open := map[string]*imageQuery{}
-	for u := range p.Units(globs) {
+	for u := range unitstatus.Of(p).List(globs) {
 		src := p.View.File(u.Hash)
 		f, err := unit.Parse(string(u.Name), src)
 		placed := slices.ContainsFunc(u.States, func(s api.UnitState) bool { return s.Assigned == api.TargetLaunched })
@@ -106,7 +107,7 @@ func (h handlers) imageQueries(p *status.Snapshot, globs []string) ([]api.Update
 			return s.Assigned == api.TargetLaunched && p.Machine(s.Machine).Reachable()
 		})
 		record := registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.Name))
-		switch pushed := p.Pushed(p.ImageSet(u.Name, u.Set, string(u.Hash)), up.Image).GetDigest(); {
+		switch pushed := p.Images.Pushed(p.Images.SetFor(u.Name, u.Set, string(u.Hash)), up.Image).GetDigest(); {
 		case strings.Contains(up.Image, "@"): // it never changes
 		case pushed != "" && (registry.Pinned(record)[up.Image] == pushed || slices.Contains(u.OldImages, up.Image)): // otherwise it has Pull=never
 			up.Present, up.Newest = registry.Present(record).GetImages()[up.Image], pushed

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -88,7 +89,7 @@ func (w *watched) sendChanged(p *status.Snapshot, to io.Writer) error {
 			continue
 		}
 		w.marks[i] = mark
-		u, _ := p.Unit(name)
+		u, _ := unitstatus.Of(p).Get(name)
 		line, err := json.Marshal(u)
 		hash := maphash.Bytes(w.seed, line)
 		if err != nil || hash == w.sent[i] {

@@ -19,6 +19,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -133,7 +134,7 @@ func plan(p *status.Snapshot, q monitorcalls.UsageQuery, deployer bool) (questio
 	// A deployer gets only its units, and only from their submission: a name may have been another set's.
 	all, on := map[unit.Name]time.Duration{}, map[registry.MachineID]map[unit.Name]time.Duration{}
 	if large || deployer {
-		for u := range p.Units(q.Globs) {
+		for u := range unitstatus.Of(p).List(q.Globs) {
 			submitted := registry.FirstSubmitted(registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.Name)))
 			if deployer && submitted.IsZero() {
 				continue

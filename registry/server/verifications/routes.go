@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/verification"
 )
 
@@ -45,14 +46,14 @@ func Routes(e *control.Env, w *control.Writer, replicator *api.Client) []handler
 
 func describe(p *status.Snapshot) []verification.Repository {
 	all := []verification.Repository{}
-	if p.IsDrill() {
+	if volumestatus.IsDrill(p.View) {
 		return all
 	}
 	schedule := registry.Lookup[registry.BackupSchedule](p.View, registry.BackupScheduleKey)
 	var datasets map[string]status.Dataset
 	for id, record := range verification.InUse(p.View) {
 		if datasets == nil {
-			datasets = p.Datasets()
+			datasets = status.Datasets(p.View)
 		}
 		r := record.State(p.Now)
 		r.ID = id
@@ -74,7 +75,7 @@ func describe(p *status.Snapshot) []verification.Repository {
 }
 
 func requestAll(p *status.Snapshot) (preconditions []registry.Precondition, ops []registry.Op, err error) {
-	if p.IsDrill() {
+	if volumestatus.IsDrill(p.View) {
 		return nil, nil, api.Conflict("this cluster is a drill, which verifies no backups; run this on the real cluster")
 	}
 	for id, r := range verification.InUse(p.View) {

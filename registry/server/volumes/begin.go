@@ -15,6 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
 	"github.com/clusterd/clusterd/unit/run"
@@ -47,7 +48,7 @@ func (h handlers) beginAs(
 	r.Audit.Because(in.Why)
 	in.Volumes = slices.Compact(slices.Sorted(slices.Values(in.Volumes)))
 	err := operations.Update(r.Context(), h.Writer, func(p *status.Snapshot) (operation.Step, error) {
-		for _, other := range p.Operations() {
+		for _, other := range volumestatus.Operations(p.View) {
 			if other.Id == id || isSameMove(p, other, in) {
 				id = other.Id
 				return operation.Step{}, nil
@@ -98,7 +99,7 @@ func isSameMove(p *status.Snapshot, o *registry.Operation, in volumecalls.Operat
 	}
 	to, err := p.Find(in.Move.Machine)
 	move := api.VolumeMove{Machine: string(to), Keep: in.Move.Keep}
-	return err == nil && p.DescribeOperation(o).Fulfils(in.Volumes, move)
+	return err == nil && volumestatus.DescribeOperation(p, o).Fulfils(in.Volumes, move)
 }
 
 // draft fills in what a request asks for, unless it is refused.
@@ -126,7 +127,7 @@ func (h handlers) draft(
 		return h.draftImport(ctx, p, o, in)
 	case in.Backup != nil:
 		return draftBackup(p, o, in)
-	case p.Datasets()[in.Volumes[0]].Dataset != nil:
+	case status.Datasets(p.View)[in.Volumes[0]].Dataset != nil:
 		return draftHandOver(p, o, in)
 	}
 	return h.draftMove(ctx, p, o, in)
@@ -138,7 +139,7 @@ func addPart(p *status.Snapshot, o *registry.Operation, volumes []api.Volume, so
 	if err != nil {
 		return err
 	}
-	part := &registry.OperationPart{Machine: string(volumes[0].Machine), Source: source, Term: p.Datasets()[volumes[0].Name].GetTerm().GetCount()}
+	part := &registry.OperationPart{Machine: string(volumes[0].Machine), Source: source, Term: status.Datasets(p.View)[volumes[0].Name].GetTerm().GetCount()}
 	for _, v := range volumes {
 		part.Volumes = append(part.Volumes, v.Name)
 	}
@@ -208,7 +209,7 @@ func (h handlers) draftMove(
 	o.Kind, o.To, o.Keep, o.DropAttributes = operation.Move, string(to), in.Move.Keep, in.Move.DropAttributes
 	var arrived []*registry.OperationPart
 	for _, name := range in.Volumes {
-		if all := p.Volumes(name); len(all) == 1 && all[0].Machine == to {
+		if all := volumestatus.VolumesOf(p).List(name); len(all) == 1 && all[0].Machine == to {
 			arrived = append(arrived, &registry.OperationPart{Volumes: []string{name}, Machine: o.To, Done: true})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/edits"
 )
 
@@ -23,7 +24,7 @@ func (h handlers) compare(r *handler.Request, q edits.Query) (*edits.Answer, err
 	if err != nil {
 		return nil, err
 	}
-	v, err := p.FindVolume(r.PathValue("volume"), "", "")
+	v, err := volumestatus.VolumesOf(p).FindVolume(r.PathValue("volume"), "", "")
 	if err != nil {
 		return nil, err
 	}

@@ -7,13 +7,14 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // answerDataProblems also tells a deployer, whose view has no datasets, that its answers lack a standby.
 func answerDataProblems(e *control.Env) func(*status.Snapshot, *http.Request) (*api.DataProblems, error) {
 	return func(p *status.Snapshot, r *http.Request) (*api.DataProblems, error) {
-		list, err := status.AnswerDataProblems(p, r)
+		list, err := volumestatus.AnswerDataProblems(p, r)
 		own := e.Scope()
 		if err != nil || own == nil {
 			return list, err

@@ -5,6 +5,7 @@ import (
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
 )
@@ -16,7 +17,7 @@ func (h handlers) checkRemovalByDeployer(r *handler.Request, own api.Volume) err
 	if err != nil {
 		return err
 	}
-	v, err := p.FindVolume(own.Name, string(own.Machine), "")
+	v, err := volumestatus.VolumesOf(p).FindVolume(own.Name, string(own.Machine), "")
 	switch {
 	case err != nil, v.Replication != nil:
 		return api.Refused("volume %s: refused: a deployer may not remove copies and snapshots; ask an operator to run clusterctl volume rm %[1]s", own.Name)

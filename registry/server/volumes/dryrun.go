@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 )
 
 func (h handlers) dryRunRemoval(r *handler.Request, _ api.None) error {
@@ -40,5 +41,5 @@ func (h handlers) dryRunOperation(r *handler.Request, in volumecalls.OperationRe
 	if in.Backup != nil && !in.Backup.Replace {
 		o.Notes = append(o.Notes, "without --replace, the restore fails if a volume has data; only the real restore checks that")
 	}
-	return new(p.DescribeOperation(o)), nil
+	return new(volumestatus.DescribeOperation(p, o)), nil
 }

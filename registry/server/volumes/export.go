@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/edits"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
@@ -31,7 +32,7 @@ func (h handlers) exportVolume(r *handler.Request, _ api.None) error {
 	if err != nil {
 		return err
 	}
-	v, err := p.FindVolume(r.PathValue("volume"), r.URL.Query().Get("machine"), "")
+	v, err := volumestatus.VolumesOf(p).FindVolume(r.PathValue("volume"), r.URL.Query().Get("machine"), "")
 	if err != nil {
 		return err
 	}
@@ -51,7 +52,7 @@ func (h handlers) planExport(r *handler.Request, _ api.None) (*api.VolumePlan, e
 	if err != nil {
 		return nil, err
 	}
-	v, err := p.FindVolume(r.PathValue("volume"), r.URL.Query().Get("machine"), "")
+	v, err := volumestatus.VolumesOf(p).FindVolume(r.PathValue("volume"), r.URL.Query().Get("machine"), "")
 	if err == nil {
 		_, err = h.primaryOf(p, v)
 	}

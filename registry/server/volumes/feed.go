@@ -65,7 +65,7 @@ func (h handlers) passArchive(ctx context.Context, o *registry.Operation, archiv
 			}
 		}
 	})
-	_, pooled := p.Datasets()[v.Name]
+	_, pooled := status.Datasets(p.View)[v.Name]
 	in := api.VolumeImport{Replace: o.Replace, DropAttributes: o.DropAttributes}
 	err = h.sendArchive(sending, client, v, in, archive, pooled)
 	stop()

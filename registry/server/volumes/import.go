@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
 	"github.com/clusterd/clusterd/unit/run"
@@ -19,11 +20,11 @@ import (
 // importTarget returns the volume that an import fills, which may not exist yet. A name that
 // another machine has is not created again: units would not know which copy is meant.
 func importTarget(p *status.Snapshot, name, machine string) (api.Volume, error) {
-	switch copies := p.Volumes(name); {
+	switch copies := volumestatus.VolumesOf(p).List(name); {
 	case !run.IsName(name):
 		return api.Volume{}, api.BadRequest("that is not the name of a volume")
 	case len(copies) > 0:
-		v, err := p.FindVolume(name, machine, "")
+		v, err := volumestatus.VolumesOf(p).FindVolume(name, machine, "")
 		if api.IDOf(err) == "not-found" {
 			err = api.Conflict("the volume is on %s, and an import makes no second copy; import it there, or choose another name", copies[0].Called())
 		}
@@ -89,7 +90,7 @@ func (h handlers) forgetLosses(ctx context.Context, volume string) error {
 	if err != nil {
 		return err
 	}
-	for _, loss := range p.LossesOf(volume) {
+	for _, loss := range volumestatus.DataOf(p).LossesOf(volume) {
 		if err := h.acknowledge(ctx, loss); err != nil {
 			return err
 		}

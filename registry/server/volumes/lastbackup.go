@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 )
 
 // checkDatasetRemoval makes the checks of the removal of a replicated volume, and changes nothing.
@@ -17,7 +18,7 @@ func checkDatasetRemoval(r *handler.Request, p *status.Snapshot, v api.Volume) e
 	if err != nil {
 		return err
 	}
-	return p.RemoveFrom(d, namedVolumes(r, v)) // it changes only d, which is decoded for this call
+	return volumestatus.VolumesOf(p).RemoveFrom(d, namedVolumes(r, v)) // it changes only d, which is decoded for this call
 }
 
 // backUpLast returns nil once the volumes of a removal may go.

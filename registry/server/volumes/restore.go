@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/restoreplan"
 	"github.com/clusterd/clusterd/unit"
@@ -78,13 +79,13 @@ func foreseeRestore(p *status.Snapshot, a *volumecalls.Application, q volumecall
 		a.Foreign = a.Foreign || b.Of == b.Volume && slices.ContainsFunc(b.LatestTags, isForeign)
 		a.Backups[i].LostOn = restoreplan.LostOn(p, b.Volume)
 	}
-	a.Foreign = a.Foreign && !p.IsDrill() // it makes the client advise a take-over
+	a.Foreign = a.Foreign && !volumestatus.IsDrill(p.View) // it makes the client advise a take-over
 	o := &registry.Operation{}
 	if err := restoreplan.Draft(p, o, a.Backups, true); err != nil {
 		return err
 	}
 	for _, name := range operation.Stops(p, o) {
-		if q.From != "" && slices.Contains(p.OfSet(q.From), unit.Name(name)) {
+		if q.From != "" && slices.Contains(p.Apps.Units(q.From), unit.Name(name)) {
 			return api.Conflict("%s of set %s would have to stop, too; take out its dependency on the other set", name, q.From)
 		}
 		a.Stops = append(a.Stops, unit.Name(name))
@@ -115,7 +116,7 @@ func draftBackup(p *status.Snapshot, o *registry.Operation, in volumecalls.Opera
 		backups = append(backups, volumecalls.Backup{Volume: name, Of: name, ID: in.Backup.ID, LostOn: restoreplan.LostOn(p, name)})
 	}
 	for _, b := range backups {
-		d := p.Datasets()[b.Volume]
+		d := status.Datasets(p.View)[b.Volume]
 		_, mayReturn := p.View.Get(registry.MachineKey(registry.MachineID(d.GetPrimary())))
 		if b.LostOn != "" && mayReturn && !in.Backup.Replace {
 			return api.Conflict("volume %s is on %s, which can't serve it; to give up that data and restore it elsewhere, add --replace, or run: clusterctl restore %s", b.Volume, b.LostOn, strings.Join(d.Units, " "))
@@ -139,7 +140,7 @@ func (j *job) download(ctx context.Context, progress func(operation.Result)) err
 
 // askForBackups sends the secrets along: the machine may have no unit that brings them.
 func (j *job) askForBackups(ctx context.Context, call rpc.Call[volumecalls.Download, volumecalls.Downloaded], progress func(operation.Result)) (err error) {
-	in := volumecalls.Download{Attempt: j.attempt(), Backups: status.BackupsOfPart(j.part), Replace: j.o.Replace, Secrets: map[string][]byte{}}
+	in := volumecalls.Download{Attempt: j.attempt(), Backups: volumestatus.BackupsOfPart(j.part), Replace: j.o.Replace, Secrets: map[string][]byte{}}
 	for _, b := range j.part.Backups {
 		if in.Secrets[b.Volume], err = secrets.Current(j.p, j.backups.Authority, b.Secret); err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -16,18 +17,18 @@ import (
 // siblings returns the volumes that an operation leaves alone, although a unit has them beside a replaced
 // one, and those units. Only the units for which counts is true are looked at, and no volume of another set.
 func siblings(p *status.Snapshot, o *registry.Operation, counts func(unit.Name) bool) (names, units []string) {
-	datasets := p.Datasets()
+	datasets := status.Datasets(p.View)
 	isUnused := func(volume string) bool { return slices.Contains(datasets[volume].GetUnused(), volume) }
 	var users []unit.Name
 	for _, name := range o.Volumes() {
-		for _, v := range p.Volumes(name) {
+		for _, v := range volumestatus.VolumesOf(p).List(name) {
 			users = append(users, v.Units...)
 		}
 	}
 	users = slices.DeleteFunc(users, func(u unit.Name) bool { return !counts(u) })
 	// While a unit is destroyed, all its volumes are unused. It may come back with them all.
 	isUnitGone := slices.ContainsFunc(o.Volumes(), isUnused)
-	for _, v := range p.VolumesWithSets() {
+	for _, v := range volumestatus.VolumesOf(p).WithSets() {
 		isOnItsMachine := func(part *registry.OperationPart) bool { return part.Machine == string(v.Machine) }
 		here := slices.ContainsFunc(o.Parts, isOnItsMachine)
 		isFormer := isUnused(v.Name) && !isUnitGone
@@ -35,7 +36,7 @@ func siblings(p *status.Snapshot, o *registry.Operation, counts func(unit.Name) 
 			continue
 		}
 		for _, u := range v.Units {
-			if slices.Contains(users, u) && v.WhyForeign(p.SetOf(u)) == "" {
+			if slices.Contains(users, u) && v.WhyForeign(p.Apps.SetOf(u)) == "" {
 				names = append(names, v.Name)
 				units = append(units, string(u))
 			}
@@ -79,11 +80,12 @@ func checkPartialRestore(p *status.Snapshot, o *registry.Operation, leaveOut []s
 			return api.BadRequest("--leave-out names %s, which this restore replaces; to restore only some volumes, list them: clusterctl volume restore NAME...", name)
 		}
 	}
-	datasets := p.Datasets()
+	datasets := status.Datasets(p.View)
 	left, units := siblings(p, o, func(unit.Name) bool { return true })
 	left = slices.DeleteFunc(left, func(name string) bool {
 		d := datasets[name]
-		hasNoData := d.GetBackup() != nil && (!p.HasOwnBackup(d, name) || p.LacksCopies(d))
+		hasNoData := d.GetBackup() != nil && (!volumestatus.BackupsOf(p).HasOwnBackup(d, name) ||
+			volumestatus.ReplicationOf(p).LacksCopies(d))
 		return isPlanned && hasNoData
 	})
 	isUnnamed := func(name string) bool { return !slices.Contains(leaveOut, name) }

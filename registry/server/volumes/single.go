@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 )
 
@@ -153,7 +154,7 @@ func (h handlers) restore(
 		return volumecalls.Operation{}, err
 	}
 	id := ""
-	for _, o := range p.Operations() {
+	for _, o := range volumestatus.Operations(p.View) {
 		if o.Kind == kind && slices.Contains(o.Volumes(), r.PathValue("volume")) {
 			id = o.Id
 		}

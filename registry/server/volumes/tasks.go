@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 )
 
@@ -91,7 +92,7 @@ func (j *job) transfer(parts ...*registry.OperationPart) *transfer {
 	t := &transfer{p: j.p, to: j.on, request: api.VolumeMove{Keep: j.o.Keep, DropAttributes: j.o.DropAttributes},
 		peer: func(m registry.MachineID) (*api.Client, error) { return j.Peer(j.p, m) }}
 	for _, part := range parts {
-		if v, err := j.p.FindVolume(part.Volumes[0], part.Machine, ""); err == nil && !part.Done {
+		if v, err := volumestatus.VolumesOf(j.p).FindVolume(part.Volumes[0], part.Machine, ""); err == nil && !part.Done {
 			t.volumes = append(t.volumes, v)
 		}
 	}

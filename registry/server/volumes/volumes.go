@@ -22,6 +22,8 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/answers"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -47,7 +49,7 @@ type handlers struct {
 func Routes(whole, e *control.Env, w *control.Writer, remote *control.Remote, store Store, engine MovePlanner, rollbacks Rollbacks, backups replica.Lister) []handler.Route {
 	h := handlers{e, w, remote, store, engine, &offers{made: map[string]*offer{}}, rollbacks, backups, whole}
 	return []handler.Route{
-		handler.Status(e, rpc.Of(api.VolumesCall), status.AnswerVolumes),
+		handler.Status(e, rpc.Of(api.VolumesCall), answers.Volumes),
 		handler.Status(e, rpc.Of(api.DataProblemsCall), answerDataProblems(e)),
 		handler.JSON(rpc.Of(api.AcknowledgeDataCall), h.acknowledgeData),
 		handler.Action(rpc.Of(api.RemoveVolumeCall), h.removeVolume),
@@ -88,7 +90,9 @@ func (h handlers) acknowledgeData(r *handler.Request, asked api.DataAcknowledgem
 	if err != nil {
 		return nil, err
 	}
-	problems := slices.DeleteFunc(p.DataProblems(), func(p api.DataProblem) bool { return !slices.Contains(asked.Volumes, p.Volume) })
+	problems := slices.DeleteFunc(volumestatus.DataOf(p).Problems(), func(p api.DataProblem) bool {
+		return !slices.Contains(asked.Volumes, p.Volume)
+	})
 	for _, name := range asked.Volumes {
 		if !slices.ContainsFunc(problems, func(p api.DataProblem) bool { return p.Volume == name }) {
 			return nil, api.NotFound("there is nothing to acknowledge about %s; see clusterctl volume problems", name)
@@ -109,7 +113,7 @@ var errNothingToWrite = errors.New("nothing is left to write")
 func (h handlers) acknowledge(ctx context.Context, problem api.DataProblem) error {
 	for range 1 + len(problem.On)/registry.OpsMin {
 		_, err := h.Update(ctx, func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
-			preconditions, ops, err := p.PlanAcknowledgement(problem)
+			preconditions, ops, err := volumestatus.DataOf(p).PlanAcknowledgement(problem)
 			if err == nil && len(ops) == 0 {
 				err = errNothingToWrite
 			}
@@ -125,7 +129,7 @@ func (h handlers) acknowledge(ctx context.Context, problem api.DataProblem) erro
 // findRemovable returns the volume that a request names, unless its removal is refused. A replicated
 // volume has further checks when its dataset is changed.
 func (h handlers) findRemovable(r *handler.Request, p *status.Snapshot) (api.Volume, error) {
-	v, err := p.FindVolume(r.PathValue("volume"), r.URL.Query().Get("machine"), "")
+	v, err := volumestatus.VolumesOf(p).FindVolume(r.PathValue("volume"), r.URL.Query().Get("machine"), "")
 	if err == nil && r.Caller.IsDeployer() {
 		err = h.checkRemovalByDeployer(r, v)
 	}
@@ -135,7 +139,7 @@ func (h handlers) findRemovable(r *handler.Request, p *status.Snapshot) (api.Vol
 	if err != nil || v.Replication != nil {
 		return v, err
 	}
-	if err := p.Reachable(v); err != nil {
+	if err := volumestatus.VolumesOf(p).Reachable(v); err != nil {
 		return v, err
 	}
 	return v, volumemove.CheckIdle(p, v)
@@ -181,7 +185,7 @@ func (h handlers) removeDataset(r *handler.Request, v api.Volume) error {
 	named := namedVolumes(r, v)
 	whole := false
 	err := replica.Change(r.Context(), h.Writer, v.Name, func(p *status.Snapshot, d status.Dataset) error {
-		err := p.RemoveFrom(d, named)
+		err := volumestatus.VolumesOf(p).RemoveFrom(d, named)
 		whole = d.Removed
 		return err
 	})
@@ -261,10 +265,10 @@ func (h handlers) newTransfer(ctx context.Context, names []string, request api.V
 		if err := operation.CheckVolumeFree(p, name, t.to); err != nil {
 			return nil, err
 		}
-		if all := p.Volumes(name); len(names) > 1 && len(all) == 1 && all[0].Machine == t.to {
+		if all := volumestatus.VolumesOf(p).List(name); len(names) > 1 && len(all) == 1 && all[0].Machine == t.to {
 			continue
 		}
-		v, err := p.FindVolume(name, request.From, t.to)
+		v, err := volumestatus.VolumesOf(p).FindVolume(name, request.From, t.to)
 		switch whole, partial := v.PartialOf(); {
 		case err != nil:
 			return nil, err
@@ -338,7 +342,7 @@ func (t *transfer) hasArrived(ctx context.Context, taker *api.Client, v api.Volu
 
 // otherCopy returns the target's own volume of the same name.
 func (t *transfer) otherCopy(v api.Volume) (api.Volume, bool) {
-	for _, other := range t.p.Volumes(v.Name) {
+	for _, other := range volumestatus.VolumesOf(t.p).List(v.Name) {
 		if other.Machine == t.to {
 			return other, true
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 )
 
 // A restore from backups unpacks all of them before it replaces any volume, or gives up a lost primary.
@@ -56,7 +57,7 @@ func (k *planner) findRescuer(part *registry.OperationPart) bool {
 	case d.Primary == part.DownloadedOn && d.Rescue == nil && !d.InElection():
 		part.Lost = false
 		return true
-	case !k.p.LacksCopies(d):
+	case !volumestatus.ReplicationOf(k.p).LacksCopies(d):
 		k.fail(api.ExitFailed, "a machine has returned with volume %s, whose data may be newer than the backup; to replace it anyway, repeat the command", part.Volumes[0])
 	case d.Rescue == nil:
 		d.Rescue = &registry.Rescue{}
@@ -149,8 +150,9 @@ func (k *planner) callOffRescue(part *registry.OperationPart) {
 // forgetLoss acknowledges one of a part's volumes that was given up with a removed machine.
 func (k *planner) forgetLoss(part *registry.OperationPart) {
 	for _, volume := range part.Volumes {
-		if losses := k.p.LossesOf(volume); len(losses) > 0 {
-			k.step.Preconditions, k.step.Ops, _ = k.p.PlanAcknowledgement(losses[0]) // only other kinds can fail
+		if losses := volumestatus.DataOf(k.p).LossesOf(volume); len(losses) > 0 {
+			// only other kinds can fail
+			k.step.Preconditions, k.step.Ops, _ = volumestatus.DataOf(k.p).PlanAcknowledgement(losses[0])
 			return
 		}
 	}

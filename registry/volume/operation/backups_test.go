@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 )
 
-func (b bench) rows() *registry.Dataset { return b.now().Datasets()["rows"].Dataset }
+func (b bench) rows() *registry.Dataset { return status.Datasets(b.now().View)["rows"].Dataset }
 
 func (b bench) changeRows(change func(*registry.Dataset)) {
 	d := b.rows()
@@ -23,18 +25,18 @@ func (b bench) untilTask() Task {
 	b.Helper()
 	for range 100 {
 		p := b.now()
-		step := Plan(p, p.Operation("op-1"), Elapsed{})
+		step := Plan(p, volumestatus.Operation(p.View, "op-1"), Elapsed{})
 		if b.commit(step, nil); step.Task.Verb != "" {
 			return step.Task
 		}
 	}
-	b.Fatalf("no task comes: %v", b.now().Operation("op-1"))
+	b.Fatalf("no task comes: %v", volumestatus.Operation(b.now().View, "op-1"))
 	return Task{}
 }
 
 func (b bench) answer(err error) {
 	task, p := b.untilTask(), b.now()
-	b.commit(Record(p, p.Operation("op-1"), task, Result{Err: err}), nil)
+	b.commit(Record(p, volumestatus.Operation(p.View, "op-1"), task, Result{Err: err}), nil)
 }
 
 // rescuing has lost a, and b is about to download the backup.
@@ -84,8 +86,10 @@ func TestFailedRescueLeavesTheVolumeToItsPrimary(t *testing.T) {
 		"damaged":           func(b bench) { b.answer(errors.New("damaged")) },
 		"has returned":      func(b bench) { b.put(registry.AliveKey("a"), &registry.Alive{}) },
 		"b does not answer": func(b bench) { b.remove(registry.AliveKey("b")) },
-		"canceled":          func(b bench) { b.commit(Cancel(b.now(), b.now().Operation("op-1"), "eve", false)) },
-		"timed out":         func(b bench) { b.waitsIn(Stop, 0) },
+		"canceled": func(b bench) {
+			b.commit(Cancel(b.now(), volumestatus.Operation(b.now().View, "op-1"), "eve", false))
+		},
+		"timed out": func(b bench) { b.waitsIn(Stop, 0) },
 	} {
 		b := rescuing(t)
 		fault(b)

@@ -6,6 +6,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 )
 
 const (
@@ -31,7 +32,7 @@ func Begin(p *status.Snapshot, o *registry.Operation) (Step, error) {
 	} else {
 		k.stopArrivals()
 	}
-	old := slices.DeleteFunc(p.Operations(), func(o *registry.Operation) bool { return !AtRest(o) })
+	old := slices.DeleteFunc(volumestatus.Operations(p.View), func(o *registry.Operation) bool { return !AtRest(o) })
 	for _, o := range old[:min(max(0, len(old)-KeptMax+1), KeptMax)] {
 		k.step.Ops = append(k.step.Ops, registry.Op{Delete: registry.Single(registry.OperationKey(o.Id))})
 	}
@@ -43,15 +44,15 @@ func AtRest(o *registry.Operation) bool { return o.Ended() && len(o.Spares) == 0
 
 // CheckFree returns an error if another operation has one of this one's volumes, datasets or units.
 func CheckFree(p *status.Snapshot, o *registry.Operation) error {
-	volumes, datasets := o.Volumes(), p.Datasets()
+	volumes, datasets := o.Volumes(), status.Datasets(p.View)
 	for _, name := range o.Volumes() {
 		volumes = append(volumes, datasets[name].GetVolumes()...)
 	}
 	has := func(name string) bool { return slices.Contains(volumes, name) }
-	for _, other := range p.Operations() {
+	for _, other := range volumestatus.Operations(p.View) {
 		overlaps := slices.ContainsFunc(other.Volumes(), has) || slices.ContainsFunc(slices.Concat(o.Stop, o.Users), other.Concerns)
 		if overlaps && !other.Ended() {
-			return p.BusyError(other)
+			return volumestatus.BusyError(p, other)
 		}
 		for _, s := range other.Spares {
 			if has(s.Volume) && (s.Machine == o.To || s.Machine == o.Parts[0].Machine) {
@@ -73,7 +74,7 @@ func Cancel(p *status.Snapshot, o *registry.Operation, who string, force bool) (
 	k := newPlanner(p, o)
 	switch {
 	case k.Phase >= Start:
-		return Step{}, api.Conflict("the %s has ended, or is starting its units; see clusterctl volume operations", status.OperationTitle(p, o))
+		return Step{}, api.Conflict("the %s has ended, or is starting its units; see clusterctl volume operations", volumestatus.OperationTitle(p, o))
 	case force && k.Phase == Undo && k.Kind == Move: // the sources are whole, and the target's copies must still go
 		k.switchTo(false)
 		k.enter(Start)

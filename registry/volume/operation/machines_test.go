@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 )
 
 // ofBoth is ofRows with wal as a second part.
@@ -28,18 +29,18 @@ func (b bench) answers(task Task, r Result) *registry.Operation {
 	b.Helper()
 	for range 100 {
 		p := b.now()
-		o := p.Operation("op-1")
+		o := volumestatus.Operation(p.View, "op-1")
 		switch step := Plan(p, o, Elapsed{}); step.Task {
 		case task:
 			b.commit(Record(p, o, task, r), nil)
-			return b.now().Operation("op-1")
+			return volumestatus.Operation(b.now().View, "op-1")
 		case Task{}:
 			b.commit(step, nil)
 		default:
 			b.commit(Record(p, o, step.Task, Result{Kept: "before"}), nil)
 		}
 	}
-	b.Fatalf("want the task %v: %v", task, b.now().Operation("op-1"))
+	b.Fatalf("want the task %v: %v", task, volumestatus.Operation(b.now().View, "op-1"))
 	return nil
 }
 
@@ -117,7 +118,7 @@ func TestFailedMoveKeepsTheLastCopy(t *testing.T) {
 		}
 		b.remove(registry.MachineKey("a"))
 		b.commit(Plan(b.now(), o, Elapsed{}), nil)
-		if all := b.now().Volumes("rows"); len(all) != 1 || all[0].Machine != "b" {
+		if all := volumestatus.VolumesOf(b.now()).List("rows"); len(all) != 1 || all[0].Machine != "b" {
 			t.Errorf("after the source's removal: %+v", all)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -98,7 +99,7 @@ func (k *planner) hasSpare(m string) bool {
 func (k *planner) discardSpares() bool {
 	k.Spares = slices.DeleteFunc(k.Spares, func(s *registry.SpareReplica) bool {
 		other, whole := k.counterpart(s)
-		isLast := whole && k.removed(other) && len(k.p.Volumes(s.Volume)) == 0
+		isLast := whole && k.removed(other) && len(volumestatus.VolumesOf(k.p).List(s.Volume)) == 0
 		return k.removed(s.Machine) || isLast
 	})
 	for _, s := range k.Spares {

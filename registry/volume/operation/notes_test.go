@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 )
 
 // wantNote fails unless the operation has the note.
 func (b bench) wantNote(text string) {
 	b.Helper()
-	if notes := b.now().Operation("op-1").Notes; !slices.Contains(notes, text) {
+	if notes := volumestatus.Operation(b.now().View, "op-1").Notes; !slices.Contains(notes, text) {
 		b.Errorf("got the notes %q, want %q", notes, text)
 	}
 }
@@ -61,7 +62,7 @@ func TestWaitsThatWereGivenUpAreNotRepeated(t *testing.T) {
 		}
 	}
 	givesUpIn(Act, "earlier")
-	b.commit(Cancel(b.now(), b.now().Operation("op-1"), "ada", false))
+	b.commit(Cancel(b.now(), volumestatus.Operation(b.now().View, "op-1"), "ada", false))
 	givesUpIn(Undo, "restored")
 }
 

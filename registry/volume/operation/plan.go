@@ -58,7 +58,7 @@ type planner struct {
 }
 
 func newPlanner(p *status.Snapshot, o *registry.Operation) *planner {
-	k := &planner{Operation: proto.CloneOf(o), p: p, was: o, datasets: p.Datasets()}
+	k := &planner{Operation: proto.CloneOf(o), p: p, was: o, datasets: status.Datasets(p.View)}
 	k.markNotesRead()
 	return k
 }

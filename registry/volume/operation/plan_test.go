@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/store/mem"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -73,7 +74,7 @@ func (b bench) waitsIn(phase registry.OperationPhase, after time.Duration) *regi
 	b.Helper()
 	for range 100 {
 		p := b.now()
-		o := p.Operation("op-1")
+		o := volumestatus.Operation(p.View, "op-1")
 		step := Plan(p, o, Elapsed{after, after})
 		if after = 0; step.Task.Verb != "" {
 			step = Record(p, o, step.Task, Result{Kept: "before"})
@@ -82,7 +83,7 @@ func (b bench) waitsIn(phase registry.OperationPhase, after time.Duration) *regi
 			return o
 		}
 	}
-	b.Fatalf("want it to wait in %v: %v", phase, b.now().Operation("op-1"))
+	b.Fatalf("want it to wait in %v: %v", phase, volumestatus.Operation(b.now().View, "op-1"))
 	return nil
 }
 
@@ -143,12 +144,13 @@ func TestSourceOutlivesATargetThatDiesAtTheStart(t *testing.T) {
 	b.dbIs("b", "inactive")
 	b.waitsIn(Start, 0)
 	b.remove(registry.AliveKey("b"))
-	if o := b.waitsIn(Ended, 0); AtRest(o) || len(b.now().Volumes("rows")) > 0 || CheckVolumeFree(b.now(), "rows", "a") == nil {
+	if o := b.waitsIn(Ended, 0); AtRest(o) || len(volumestatus.VolumesOf(b.now()).List("rows")) > 0 ||
+		CheckVolumeFree(b.now(), "rows", "a") == nil {
 		t.Fatalf("the source is deleted, or counts: %v", o)
 	}
 	b.remove(registry.MachineKey("b"))
-	step := Plan(b.now(), b.now().Operation("op-1"), Elapsed{})
-	if b.commit(step, nil); len(b.now().Volumes("rows")) != 1 {
+	step := Plan(b.now(), volumestatus.Operation(b.now().View, "op-1"), Elapsed{})
+	if b.commit(step, nil); len(volumestatus.VolumesOf(b.now()).List("rows")) != 1 {
 		t.Errorf("after the target's removal: %+v", step)
 	}
 }
@@ -180,7 +182,8 @@ func TestEndedOperationsAreForgottenUnlessTheyHaveSpares(t *testing.T) {
 		b.put(registry.OperationKey(o.Id), o)
 	}
 	b.commit(Begin(b.now(), ofRows(Move)))
-	if all := b.now().Operations(); len(all) != KeptMax+1 || all[0].Id != "op-old0" || all[1].Id != "op-old6" {
+	if all := volumestatus.Operations(b.now().View); len(all) != KeptMax+1 || all[0].Id != "op-old0" ||
+		all[1].Id != "op-old6" {
 		t.Errorf("got %v", all)
 	}
 }

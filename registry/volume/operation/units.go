@@ -7,6 +7,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -22,7 +24,7 @@ func (k *planner) record(name string) *registry.Unit {
 }
 
 func (k *planner) unit(name string) api.Unit {
-	u, _ := k.p.Unit(unit.Name(name)) // one that was destroyed is on no machine
+	u, _ := unitstatus.Of(k.p).Get(unit.Name(name)) // one that was destroyed is on no machine
 	return u
 }
 
@@ -30,7 +32,7 @@ func (k *planner) full() bool { return len(k.step.Ops) >= unitsMax }
 
 func (k *planner) setTarget(name string, u *registry.Unit, target registry.Target) {
 	u.Target, u.Generation, u.Rollout = target, registry.NextGeneration(u.Generation, clusterOf(k.p)), nil
-	u.Who, u.Why, u.ChangedUnixMs = k.Who, status.OperationTitle(k.p, k.Operation), k.p.Now.UnixMilli()
+	u.Who, u.Why, u.ChangedUnixMs = k.Who, volumestatus.OperationTitle(k.p, k.Operation), k.p.Now.UnixMilli()
 	k.put(registry.UnitKey(unit.Name(name)), u)
 }
 

@@ -8,14 +8,15 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
 // DiscardedNotes warn that no backup follows a restore, so the latest one may have the discarded data.
 func DiscardedNotes(p *status.Snapshot, a volumecalls.Application, at time.Time) (notes []string) {
-	datasets, operations, advised := p.Datasets(), p.Operations(), map[string]bool{}
-	mayBackUp := !a.Foreign && !p.IsDrill()
+	datasets, operations, advised := status.Datasets(p.View), volumestatus.Operations(p.View), map[string]bool{}
+	mayBackUp := !a.Foreign && !volumestatus.IsDrill(p.View)
 	for _, b := range a.Backups {
 		isLatest := b.Of == b.Volume && (at.IsZero() || slices.Equal(b.Tags, b.LatestTags))
 		if at.IsZero() {

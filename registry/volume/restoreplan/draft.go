@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
 	"github.com/clusterd/clusterd/unit"
@@ -15,8 +16,8 @@ import (
 
 // LostOn names the former primary of a volume of which no machine that answers has a copy; empty: one has.
 func LostOn(p *status.Snapshot, volume string) string {
-	d := p.Datasets()[volume]
-	if !p.LacksCopies(d) {
+	d := status.Datasets(p.View)[volume]
+	if !volumestatus.ReplicationOf(p).LacksCopies(d) {
 		return ""
 	}
 	primary := registry.MachineID(d.Primary)
@@ -29,9 +30,9 @@ func LostOn(p *status.Snapshot, volume string) string {
 // Draft fills in the operation that restores some backups, with a part for each dataset.
 func Draft(p *status.Snapshot, o *registry.Operation, backups []volumecalls.Backup, stop bool) error {
 	o.Kind = operation.RestoreBackup
-	datasets := p.Datasets()
+	datasets := status.Datasets(p.View)
 	for _, b := range slices.SortedFunc(slices.Values(backups), func(a, b volumecalls.Backup) int { return strings.Compare(a.Volume, b.Volume) }) {
-		v, err := p.FindVolume(b.Volume, "", "")
+		v, err := volumestatus.VolumesOf(p).FindVolume(b.Volume, "", "")
 		if err == nil {
 			err = checkTarget(p, v, datasets[b.Volume], b)
 		}
@@ -81,18 +82,18 @@ func checkTarget(p *status.Snapshot, v api.Volume, d status.Dataset, b volumecal
 	if err := operation.CheckVolumeFree(p, v.Name, ""); err != nil {
 		return err
 	}
-	switch lost := p.LacksCopies(d); {
+	switch lost := volumestatus.ReplicationOf(p).LacksCopies(d); {
 	case d.Dataset == nil && p.Machine(v.Machine).Record.GetFacts()[registry.FactPool] != registry.PoolBtrfs:
 		return api.Conflict("volume %s is on %s, which can't keep its present state as a snapshot; install btrfs-progs and restic there", v.Name, v.Called())
 	case d.Dataset == nil:
-		return p.Reachable(v)
+		return volumestatus.VolumesOf(p).Reachable(v)
 	case d.Removed:
 		return api.Conflict("volume %s is being removed", v.Name)
 	case lost != (b.LostOn != ""):
 		return api.Conflict("the holder of volume %s has left or returned since the plan; repeat the command", v.Name)
 	case lost:
 		return checkDead(p, d, v.Name)
-	case d.InElection() || p.Reachable(v) != nil:
+	case d.InElection() || volumestatus.VolumesOf(p).Reachable(v) != nil:
 		return api.Conflict("volume %s has no holder, but a machine has a copy that may be newer than the backup; let that take over first: clusterctl volume problems", v.Name)
 	}
 	return nil
@@ -112,10 +113,10 @@ func checkDead(p *status.Snapshot, d status.Dataset, volume string) error {
 
 // addUnits notes who has a volume. [operation.Begin] adds the waiting units to those that it stops.
 func addUnits(p *status.Snapshot, o *registry.Operation, part *registry.OperationPart, v api.Volume, stop bool) error {
-	d := p.Datasets()[v.Name]
+	d := status.Datasets(p.View)[v.Name]
 	if _, held := p.ReplicaReport(d, d.GetPrimary()).GetHolds().GetHeld()[v.Name]; part.Lost || held {
 		for _, name := range d.Users {
-			if part.Lost || slices.Contains(p.VolumesNamedBy(unit.Name(name)), v.Name) {
+			if part.Lost || slices.Contains(volumestatus.VolumesOf(p).NamedBy(unit.Name(name)), v.Name) {
 				part.Waiting, o.Users = operation.AddUnits(part.Waiting, unit.Name(name)), operation.AddUnits(o.Users, unit.Name(name))
 			}
 		}

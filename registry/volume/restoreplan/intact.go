@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -15,12 +16,12 @@ import (
 // have their data.
 func IntactNotes(p *status.Snapshot, all []volumecalls.Application) []string {
 	var intact, waiting []string
-	datasets := p.Datasets()
+	datasets := status.Datasets(p.View)
 	for _, a := range all {
 		for _, b := range a.Backups {
 			switch d := datasets[b.Volume]; {
 			case b.Of != b.Volume:
-			case b.LostOn != "" || len(p.HeldVolumes(d)) > 0:
+			case b.LostOn != "" || len(volumestatus.BackupsOf(p).HeldVolumes(d)) > 0:
 				waiting = append(waiting, d.Users...)
 			default:
 				intact = append(intact, b.Volume)

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -40,9 +41,9 @@ type selector struct {
 
 // Select returns at least one application, unless q.MayBeEmpty, and notes about the volumes that it leaves out.
 func Select(p *status.Snapshot, q volumecalls.RestoreQuery) (all []Application, notes []string, err error) {
-	s := &selector{p: p, datasets: p.Datasets(), named: map[unit.Name][]string{}, sets: map[unit.Name]string{}}
-	for name, u := range p.StoredUnits() {
-		if volumes := p.VolumesNamedBy(name); len(volumes) > 0 {
+	s := &selector{p: p, datasets: status.Datasets(p.View), named: map[unit.Name][]string{}, sets: map[unit.Name]string{}}
+	for name, u := range p.UnitRecords.Stored() {
+		if volumes := volumestatus.VolumesOf(p).NamedBy(name); len(volumes) > 0 {
 			s.named[name], s.sets[name] = volumes, u.Set
 		}
 	}
@@ -55,7 +56,7 @@ func Select(p *status.Snapshot, q volumecalls.RestoreQuery) (all []Application, 
 	case q.From != "":
 		all = []Application{s.copyOf(q.Set, q.From)}
 	case q.Set != "":
-		all = []Application{s.application("--set "+q.Set, s.restorableFor(p.OfSet(q.Set)))}
+		all = []Application{s.application("--set "+q.Set, s.restorableFor(p.Apps.Units(q.Set)))}
 	case len(q.Units) > 0:
 		all = []Application{s.application(phrase.Join(q.Units, " "), s.restorableFor(q.Units))}
 	default:
@@ -80,7 +81,7 @@ func (s *selector) check(q volumecalls.RestoreQuery) error {
 		return api.BadRequest("--from names the set itself; leave it out to restore %s from its own backups", q.Set)
 	}
 	for _, set := range []string{q.Set, q.From} {
-		if set != "" && len(s.p.OfSet(set)) == 0 {
+		if set != "" && len(s.p.Apps.Units(set)) == 0 {
 			return api.NotFound("the cluster has no set %s; apply it first, or see clusterctl list-units", set)
 		}
 	}
@@ -105,14 +106,14 @@ func (s *selector) volumesOf(units []unit.Name) (volumes []string) {
 func (s *selector) restorableFor(units []unit.Name) []string {
 	var sets []string
 	for _, name := range units {
-		sets = append(sets, s.p.SetOf(name))
+		sets = append(sets, s.p.Apps.SetOf(name))
 	}
 	whyForeign := map[string]string{}
-	for _, v := range s.p.VolumesWithSets() {
+	for _, v := range volumestatus.VolumesOf(s.p).WithSets() {
 		whyForeign[v.Name] = cmp.Or(whyForeign[v.Name], v.WhyForeign(sets...))
 	}
 	return slices.DeleteFunc(s.withSiblings(s.volumesOf(units)), func(volume string) bool {
-		isLost := s.isBackedUp(volume) && s.p.LacksCopies(s.datasets[volume])
+		isLost := s.isBackedUp(volume) && volumestatus.ReplicationOf(s.p).LacksCopies(s.datasets[volume])
 		if whyForeign[volume] == "" || isLost {
 			return false
 		}
@@ -128,7 +129,7 @@ func (s *selector) withSiblings(volumes []string) []string {
 		for _, name := range volumes {
 			d := s.datasets[name]
 			for _, user := range d.GetUsers() {
-				if own := s.named[unit.Name(user)]; slices.Contains(own, name) || s.p.LacksCopies(d) {
+				if own := s.named[unit.Name(user)]; slices.Contains(own, name) || volumestatus.ReplicationOf(s.p).LacksCopies(d) {
 					volumes = append(volumes, own...)
 				}
 			}
@@ -193,8 +194,8 @@ func (s *selector) everything() (all []Application) {
 
 // copyOf pairs the volumes of a set with those of another.
 func (s *selector) copyOf(set, from string) Application {
-	a, theirs := Application{Name: "--set " + set + " --from " + from}, s.volumesOf(s.p.OfSet(from))
-	for _, volume := range s.volumesOf(s.p.OfSet(set)) {
+	a, theirs := Application{Name: "--set " + set + " --from " + from}, s.volumesOf(s.p.Apps.Units(from))
+	for _, volume := range s.volumesOf(s.p.Apps.Units(set)) {
 		switch of := counterpart(volume, set, from, theirs); {
 		case slices.Contains(theirs, volume):
 			s.leaveOut(volume, "set %s uses it, too", from)

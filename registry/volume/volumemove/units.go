@@ -11,6 +11,8 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container"
 )
@@ -116,7 +118,7 @@ func (u *Units) checkIdle(v api.Volume) error {
 func candidates(p *status.Snapshot, volumes []api.Volume) map[unit.Name]*candidate {
 	all, files := map[unit.Name]*candidate{}, fileCache{}
 	requires := map[*candidate][]unit.Name{}
-	for u := range p.Units(nil) {
+	for u := range unitstatus.Of(p).List(nil) {
 		c := &candidate{Unit: u}
 		for _, v := range volumes {
 			c.state = cmp.Or(c.state, u.On(v.Machine))
@@ -245,7 +247,7 @@ func (u *Units) staysBehind(c *candidate, name string) (api.Volume, bool) {
 	if c.state == nil || c.Global {
 		return api.Volume{}, false
 	}
-	copies := u.p.Volumes(name)
+	copies := volumestatus.VolumesOf(u.p).List(name)
 	i := slices.IndexFunc(copies, func(v api.Volume) bool { return v.Machine == c.state.Machine })
 	if i < 0 || slices.ContainsFunc(copies, func(v api.Volume) bool { return v.Machine == u.to }) {
 		return api.Volume{}, false
@@ -304,6 +306,6 @@ func words[S ~string](names []S) string { return strings.Trim(fmt.Sprint(names),
 func existing(p *status.Snapshot, u unit.Name, volumes []string) []string {
 	return slices.DeleteFunc(volumes, func(written string) bool {
 		name, _ := u.Expand(written) // the file has tried that
-		return len(p.Volumes(name)) == 0
+		return len(volumestatus.VolumesOf(p).List(name)) == 0
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 )
 
 // target is a repository that backups go to.
@@ -42,7 +43,7 @@ func writers(p *status.Snapshot) map[string]map[registry.MachineID]bool {
 		}
 		all[secret][m] = true
 	}
-	for volume, d := range p.Datasets() {
+	for volume, d := range status.Datasets(p.View) {
 		if secret := d.Backup.For(volume).GetSecret(); secret != "" && !d.Removed {
 			add(secret, registry.MachineID(d.Primary))
 		}
@@ -63,7 +64,7 @@ func writers(p *status.Snapshot) map[string]map[registry.MachineID]bool {
 // one. A secret that can't be read has none, and fails its backups, which status reports.
 func targets(p *status.Snapshot, open func(*status.Snapshot, string) ([]byte, error)) map[string]*target {
 	all := map[string]*target{}
-	if p.IsDrill() || !hasRecords(p.View, registry.RepositoriesPrefix) {
+	if volumestatus.IsDrill(p.View) || !hasRecords(p.View, registry.RepositoriesPrefix) {
 		return all
 	}
 	bySecret := writers(p)

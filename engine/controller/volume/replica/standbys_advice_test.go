@@ -3,11 +3,11 @@ package replica
 import (
 	"testing"
 
-	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 )
 
 func TestStatusKnowsWhenAStandbyIsReplaced(t *testing.T) {
-	if status.StandbyReplaceAfter != ReplaceAfter {
-		t.Errorf("status says %v, but it takes %v", status.StandbyReplaceAfter, ReplaceAfter)
+	if volumestatus.StandbyReplaceAfter != ReplaceAfter {
+		t.Errorf("status says %v, but it takes %v", volumestatus.StandbyReplaceAfter, ReplaceAfter)
 	}
 }

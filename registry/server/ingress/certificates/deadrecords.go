@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/records"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -15,7 +16,7 @@ import (
 // does not serve. Browsers try a name's next address, so the site seems to work; ACME servers don't.
 func withDeadRecords(p *status.Snapshot, host route.Host, refusal string) string {
 	called := addressesIn(refusal)
-	for _, id := range p.IngressMachines() {
+	for _, id := range ingressstatus.Machines(p) {
 		m := p.Machine(id)
 		state := m.State
 		if m.Reachable() {

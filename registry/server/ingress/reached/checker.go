@@ -12,7 +12,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/server/feed"
-	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -128,7 +128,7 @@ func plan(view registry.View) (open map[claim]bool, ops []registry.Op) {
 // claimOf takes only the port from the machine's API endpoint, whose host may be another.
 func claimOf(view registry.View, m registry.MachineID) (one claim, callable bool) {
 	record := registry.Lookup[registry.Machine](view, registry.MachineKey(m))
-	address, callable := status.RemoteAddress(record)
+	address, callable := ingressstatus.RemoteAddress(record)
 	api, _ := netip.ParseAddrPort(record.GetApi()) // without a port, the check fails
 	return claim{m, netip.AddrPortFrom(address, api.Port())}, callable
 }

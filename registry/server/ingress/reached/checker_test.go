@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/registry/store/mem"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -91,7 +92,7 @@ func (c *cluster) expect(m registry.MachineID, after time.Duration, want string)
 	c.Helper()
 	<-time.After(after)
 	synctest.Wait()
-	b, _ := status.New(c.cache.View(), nil, status.Health{}, time.Now()).Backend("web.service", m)
+	b, _ := ingressstatus.BackendsOf(status.New(c.cache.View(), nil, status.Health{}, time.Now())).Get("web.service", m)
 	got := map[bool]string{true: "! "}[b.Unusable] + b.Why
 	if b.Address.IsValid() {
 		got = b.Address.String()

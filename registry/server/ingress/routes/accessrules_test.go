@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -106,7 +107,7 @@ func (c *cluster) problems() (text string) {
 		for _, problem := range problemsOf(routes, p.Now) {
 			text += fmt.Sprintf("%s: %s; %s\n", problem.About, problem.Text, problem.Fix)
 		}
-		for _, site := range p.TroubledSites(routes) {
+		for _, site := range ingressstatus.SitesOf(p).Troubled(routes) {
 			text += site.Name + " is troubled\n"
 		}
 		return nil
@@ -263,7 +264,7 @@ func TestGuardGaps(t *testing.T) {
 			pass(step.after)
 			p, err := c.snapshot(c.Context())
 			c.must(err)
-			if got := fmt.Sprint(p.AccessRuleGaps().CutOff); got != step.want {
+			if got := fmt.Sprint(ingressstatus.FindAccessRuleGaps(p).CutOff); got != step.want {
 				t.Errorf("%s: got %s, want %s", step.name, got, step.want)
 			}
 		}

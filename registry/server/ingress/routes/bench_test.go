@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/server/feed"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -111,7 +112,7 @@ func BenchmarkTroubledSites(b *testing.B) {
 			x.update(p)
 			routes := x.describe(p, all)
 			for b.Loop() {
-				if sites := c.see(p.View).TroubledSites(routes); len(sites) > 0 {
+				if sites := ingressstatus.SitesOf(c.see(p.View)).Troubled(routes); len(sites) > 0 {
 					b.Fatal(sites[0])
 				}
 			}

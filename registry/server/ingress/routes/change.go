@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/evidence"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -27,7 +28,7 @@ func changeOf(p *status.Snapshot, name route.Route, units []*routed) ingress.Cha
 		return c
 	}
 	if !name.Host.IsTCP() && slices.ContainsFunc(units, (*routed).needsProbes) {
-		proxies := max(len(p.IngressMachines()), 1)
+		proxies := max(len(ingressstatus.Machines(p)), 1)
 		c.Probes = evidence.PerRoute((evidence.ProbesBefore+proxies-1)/proxies, len(units[0].claims)/2)
 	}
 	return c

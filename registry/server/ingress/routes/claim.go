@@ -54,7 +54,7 @@ func routingOf(p *status.Snapshot, name unit.Name, u *registry.Unit) (all routin
 		all.add(p, name, u.GetRollout().GetBefore().GetFile(), previous)
 		all.yieldPorts(p.Files.About(p.View, unit.Hash(u.GetFile()), name).Ports())
 	}
-	for _, k := range p.KeptRules(name, u) {
+	for _, k := range p.UnitRecords.KeptRules(name, u) {
 		all.keep(k)
 	}
 	return all
@@ -73,7 +73,7 @@ func (r *routing) keep(k status.KeptRule) {
 }
 
 func (r *routing) add(p *status.Snapshot, name unit.Name, hash string, v version) {
-	file := p.RoutingIn(name, hash)
+	file := p.UnitRecords.RoutingIn(name, hash)
 	if len(r.claims) == 0 {
 		r.certificate, r.port = file.Certificate, file.Port
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -110,7 +111,8 @@ func addConfirm(p *status.Snapshot, r *ingress.RouteState, h *host, path string)
 	for _, d := range entry.Datasets {
 		r.Datasets = append(r.Datasets, d.Name)
 		record := registry.Lookup[registry.Dataset](p.View, registry.DatasetKey(d.Name))
-		if pause := p.PauseOf(status.Dataset{Dataset: record, Name: d.Name}); pause.Why != "" && r.Ready > 0 {
+		pause := volumestatus.ConfirmationsOf(p).PauseOf(status.Dataset{Dataset: record, Name: d.Name})
+		if pause.Why != "" && r.Ready > 0 {
 			r.Pause = pause.Why + "; " + pause.Next
 			r.PauseLasts = pause.Lasts
 		}

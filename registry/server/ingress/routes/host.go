@@ -12,6 +12,8 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/inside"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
+	"github.com/clusterd/clusterd/registry/status/netstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -128,7 +130,8 @@ func claimedSince(p *status.Snapshot, name route.Host, u *routed) int64 {
 		return since
 	}
 	for _, v := range registry.Versions(registry.Lookup[registry.Unit](p.View, registry.UnitKey(u.name))) {
-		if !slices.ContainsFunc(p.RoutingIn(u.name, v.GetFile()).Routes, func(r route.Route) bool { return r.Host == name }) {
+		routes := p.UnitRecords.RoutingIn(u.name, v.GetFile()).Routes
+		if !slices.ContainsFunc(routes, func(r route.Route) bool { return r.Host == name }) {
 			break
 		}
 		since = cmp.Or(v.GetFirstUnixMs(), v.GetSubmittedUnixMs())
@@ -139,13 +142,13 @@ func claimedSince(p *status.Snapshot, name route.Host, u *routed) int64 {
 // instance is a copy as one route sees it.
 type instance struct {
 	ingress.InstanceID
-	status.Backend
+	ingressstatus.Backend
 	ready bool
 }
 
 // instancesOf returns the copies of the units that share a route, sorted.
 func instancesOf(name route.Route, units []*routed) (all []instance) {
-	best := status.Unfit
+	best := netstatus.Unfit
 	for _, u := range units {
 		claims := claimsOn(name, u)
 		rule := route.Rule{Route: claims[0].via, Options: claims[0].Options}

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress/inside"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -37,7 +38,7 @@ type routed struct {
 	target registry.Target
 	wakes  bool // it is not launched, but a launched socket unit starts it
 	routing
-	instances map[ingress.InstanceID]status.Backend // with those of its stand-in
+	instances map[ingress.InstanceID]ingressstatus.Backend // with those of its stand-in
 }
 
 // mayWake is also true for a service that is only submitted, as by apply: its socket has it loaded.
@@ -158,11 +159,11 @@ func (x *index) readUnit(p *status.Snapshot, name unit.Name, record *registry.Un
 	case len(routing.claims) == 0:
 		return
 	default:
-		u = &routed{name: name, instances: map[ingress.InstanceID]status.Backend{}}
+		u = &routed{name: name, instances: map[ingress.InstanceID]ingressstatus.Backend{}}
 		x.units[name], x.newUnits[name] = u, true
 	}
 	u.set, u.target, u.routing = ownership.SetOf(p.View, name, record.GetSet()), record.GetTarget(), routing
-	u.wakes = u.mayWake() && p.WakerOf(name, unit.Hash(record.GetFile())) != ""
+	u.wakes = u.mayWake() && ingressstatus.BackendsOf(p).WakerOf(name, unit.Hash(record.GetFile())) != ""
 	x.markHosts(u)
 	for _, r := range u.claims {
 		x.ensureHost(r.Host).units[name] = u
@@ -256,7 +257,8 @@ func (x *index) judgeInstance(p *status.Snapshot, u *routed, c ingress.InstanceI
 		}
 		return
 	}
-	now, _ := p.Backend(c.Unit, c.Machine) // one that is gone stays as a zero value: its machine may come back
+	// one that is gone stays as a zero value: its machine may come back
+	now, _ := ingressstatus.BackendsOf(p).Get(c.Unit, c.Machine)
 	now.Wanted = now.Wanted || u.wakes && now.Address.IsValid()
 	if had && now.Equal(before) {
 		return

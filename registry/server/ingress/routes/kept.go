@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 	"google.golang.org/protobuf/proto"
 )
@@ -136,7 +137,7 @@ func lacksReports(p *status.Snapshot) bool {
 	if k.Epoch <= 1 || k.Witnessed {
 		return false
 	}
-	return slices.ContainsFunc(p.IngressMachines(), func(id registry.MachineID) bool {
+	return slices.ContainsFunc(ingressstatus.Machines(p), func(id registry.MachineID) bool {
 		return p.Machine(id).State != api.StateDead && !slices.Contains(k.Reported, string(id))
 	})
 }
@@ -151,7 +152,7 @@ func (x *index) drop(p *status.Snapshot, k *registry.KeptAccessRules, names []st
 		}
 	}
 	for u := range x.units {
-		for _, kept := range p.KeptRules(u, registry.Lookup[registry.Unit](p.View, registry.UnitKey(u))) {
+		for _, kept := range p.UnitRecords.KeptRules(u, registry.Lookup[registry.Unit](p.View, registry.UnitKey(u))) {
 			if name := kept.Route.String(); slices.Contains(names, name) {
 				k.DroppedUnixMs[name], dropped[name] = max(k.DroppedUnixMs[name], kept.UnixMs), true
 			}

@@ -125,7 +125,7 @@ func TestDropGuardsOfARollback(t *testing.T) {
 		expectUsers := func(want int) {
 			p, err := c.snapshot(c.Context())
 			c.must(err)
-			if got := p.SecretUsers()["admins"]; len(got) != want {
+			if got := p.Secrets.Users()["admins"]; len(got) != want {
 				t.Errorf("the secret is used by %v", got)
 			}
 		}

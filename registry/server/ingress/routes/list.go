@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress/authroute"
 	serverroute "github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -270,7 +271,7 @@ func describeRoute(p *status.Snapshot, name route.Route, units []*routed) ingres
 	}
 	r.Total = len(r.Instances)
 	for _, u := range units {
-		if u.launched() && !slices.ContainsFunc(slices.Collect(maps.Values(u.instances)), func(b status.Backend) bool { return b.Wanted || b.Address.IsValid() }) {
+		if u.launched() && !slices.ContainsFunc(slices.Collect(maps.Values(u.instances)), func(b ingressstatus.Backend) bool { return b.Wanted || b.Address.IsValid() }) {
 			r.Total++
 		}
 	}

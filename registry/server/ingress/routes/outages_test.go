@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress/reports"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 )
 
 // proxyStory is what status says about sites and ingress machines, to a caller that sees one set.
@@ -19,7 +20,7 @@ func (c *cluster) proxyStory(set string) string {
 	c.must(c.readFresh(c.Context(), func(p *status.Snapshot) error {
 		routes := c.index.describe(p, func(name string) bool { return name == set })
 		reported := reports.Read(p)
-		problems, _ := attention.Explain(nil, reported.AddOutages(p.TroubledSites(routes), routes), p.Now)
+		problems, _ := attention.Explain(nil, reported.AddOutages(ingressstatus.SitesOf(p).Troubled(routes), routes), p.Now)
 		for _, problem := range problems {
 			told = append(told, problem.What)
 		}

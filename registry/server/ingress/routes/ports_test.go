@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -129,7 +130,7 @@ func TestReportedPortsMustFitTheFile(t *testing.T) {
 				c, a := newCluster(t), web1.with(tt.keys)
 				c.write(append(a.submitted(), other.stored(), a.assigned(registry.Target_LAUNCHED), a.reported(func(o *registry.Observed) { o.Backend = tt.report }))...)
 				got := c.portsOf()
-				if b, _ := c.see(c.cache.View()).Backend(a.name, "a"); b.Unusable {
+				if b, _ := ingressstatus.BackendsOf(c.see(c.cache.View())).Get(a.name, "a"); b.Unusable {
 					got += " ! " + b.Why
 				}
 				if !strings.HasPrefix(got, tt.want) {

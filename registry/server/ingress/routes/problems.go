@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/reports"
 	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 )
 
 func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, error) {
@@ -30,7 +31,7 @@ func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, e
 			found.Problems = append(found.Problems, problem)
 		}
 	}
-	found.Sites = h.seen.Cached().ScaledToZero(list.Routes)
+	found.Sites = ingressstatus.SitesOf(h.seen.Cached()).ScaledToZero(list.Routes)
 	if len(list.Routes) == 0 {
 		return found, nil
 	}
@@ -38,7 +39,8 @@ func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, e
 	if err != nil {
 		return nil, err
 	}
-	found.Sites = append(found.Sites, reported.AddOutages(seen.TroubledSites(list.Routes), list.Routes)...)
+	troubled := ingressstatus.SitesOf(seen).Troubled(list.Routes)
+	found.Sites = append(found.Sites, reported.AddOutages(troubled, list.Routes)...)
 	if !r.Caller.IsDeployer() {
 		found.Dead = reported.Dead
 	}

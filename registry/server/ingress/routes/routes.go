@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/feed"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	clusterversion "github.com/clusterd/clusterd/registry/version"
 )
 
@@ -24,7 +25,7 @@ type handlers struct {
 }
 
 // AccessRuleGaps finds the ingress machines that don't follow the options of routes.
-type AccessRuleGaps func(context.Context, *status.Snapshot) status.AccessRuleGaps
+type AccessRuleGaps func(context.Context, *status.Snapshot) ingressstatus.AccessRuleGaps
 
 // AddressProblems says why nothing answers at the addresses of the ingress.
 type AddressProblems func(context.Context, *status.Snapshot) []ingress.Problem

@@ -11,6 +11,8 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/attention"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -19,11 +21,11 @@ import (
 func (c *cluster) story(volumes []api.CopyProblem) string {
 	var told []string
 	c.must(c.readFresh(c.Context(), func(p *status.Snapshot) error {
-		known := attention.List(p.AllMachines(nil), slices.Collect(p.Units(nil)), p.Now)
+		known := attention.List(p.AllMachines(nil), slices.Collect(unitstatus.Of(p).List(nil)), p.Now)
 		for _, v := range volumes {
 			known = append(known, attention.OfCopies(v))
 		}
-		problems, undecided := attention.Explain(known, p.TroubledSites(c.index.describe(p, all)), p.Now)
+		problems, undecided := attention.Explain(known, ingressstatus.SitesOf(p).Troubled(c.index.describe(p, all)), p.Now)
 		for _, g := range attention.Groups(problems, 9) {
 			text := g.About
 			if g.Outage && g.Bad || g.Stopped {

@@ -10,24 +10,25 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 )
 
-// AccessRuleGaps returns a function that adds to [status.Snapshot.AccessRuleGaps] what only the proxies know:
+// AccessRuleGaps returns a function that adds to [ingressstatus.FindAccessRuleGaps] what only the proxies know:
 // one may get no tables although its machine is alive.
 func AccessRuleGaps(
 	e *control.Env, remote *control.Remote, local ingress.Local,
-) func(context.Context, *status.Snapshot) status.AccessRuleGaps {
+) func(context.Context, *status.Snapshot) ingressstatus.AccessRuleGaps {
 	h := handlers{Env: e, remote: remote, local: local}
-	return func(ctx context.Context, p *status.Snapshot) status.AccessRuleGaps {
+	return func(ctx context.Context, p *status.Snapshot) ingressstatus.AccessRuleGaps {
 		var asked []ingress.Machine
-		for _, id := range p.IngressMachines() {
+		for _, id := range ingressstatus.Machines(p) {
 			if p.Machine(id).Reachable() && len(asked) < ingress.AskedMax {
 				asked = append(asked, ingress.Machine{MachineName: api.MachineName{Machine: id, Hostname: p.Called(id)}})
 			}
 		}
 		ctx, cancel := context.WithTimeout(ctx, holderWait)
 		defer cancel()
-		gaps := p.AccessRuleGaps()
+		gaps := ingressstatus.FindAccessRuleGaps(p)
 		for i, a := range h.ask(ctx, p, asked) {
 			if a.Status != nil && a.Status.Revision != 0 && a.Status.Silent > ingress.SilenceMax {
 				gaps.CutOff = append(gaps.CutOff, asked[i].Hostname)
@@ -44,7 +45,7 @@ func Unconfirmed(
 	h := handlers{Env: e, remote: remote, local: local}
 	return func(ctx context.Context, p *status.Snapshot, guards ingress.AccessRuleSum) (hosts []string, mayFollow bool) {
 		var asked []ingress.Machine
-		for _, id := range p.IngressMachines() {
+		for _, id := range ingressstatus.Machines(p) {
 			if !registry.Lookup[registry.Away](p.View, registry.AwayKey(id)).GetShutdown() {
 				asked = append(asked, ingress.Machine{MachineName: api.MachineName{Machine: id}})
 			}

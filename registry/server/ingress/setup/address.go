@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/lazy"
 )
@@ -73,7 +74,7 @@ func (h handlers) setAddressUnit(r *handler.Request, p *status.Snapshot, next *r
 
 // holderOf returns the live machine that has the addresses of the ingress; zero: none.
 func holderOf(p *status.Snapshot, r *registry.Ingress) api.MachineName {
-	u, _ := p.Unit(unit.IngressAddress)
+	u, _ := unitstatus.Of(p).Get(unit.IngressAddress)
 	for _, s := range u.States {
 		if len(r.GetAddresses()) > 0 && s.Assigned == api.TargetLaunched && s.Active == "active" && p.Machine(s.Machine).Reachable() {
 			return api.MachineName{Machine: s.Machine, Hostname: s.Hostname}

@@ -70,8 +70,8 @@ func admitDNS01(p *status.Snapshot, next *registry.Ingress) ([]registry.Precondi
 func checkCredentials(p *status.Snapshot, next *registry.Ingress) error {
 	const fix = "store the credentials under a new name, without --set: clusterctl secret set NAME FILE"
 	name := next.DnsSecret
-	secret := p.Secret(name)
-	switch users := p.SecretUsers()[name]; {
+	secret := p.Secrets.Record(name)
+	switch users := p.Secrets.Users()[name]; {
 	case secret == nil: // the text is not repeated, since it may be the token itself
 		return api.BadRequest("--acme-dns-secret names no secret of the cluster; store the credentials first: clusterctl secret set NAME FILE")
 	case secret.Set != "" || secret.Claimed:

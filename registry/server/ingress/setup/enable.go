@@ -18,6 +18,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -137,7 +138,7 @@ func (h handlers) checkPorts(
 
 // unitWithPort finds a unit on a machine that has a port of the ingress.
 func unitWithPort(p *status.Snapshot, m registry.MachineID, wanted registry.IngressPorts) (unit.Name, uint16, bool) {
-	for _, name := range p.On(m) {
+	for _, name := range unitstatus.Of(p).On(m) {
 		file := registry.Lookup[registry.Assignment](p.View, registry.AssignmentKey(m, name)).GetFile()
 		ports := p.Files.About(p.View, unit.Hash(file), name).Ports()
 		for _, port := range wanted.Numbers() {

@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress/inside"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/netstatus"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
@@ -43,7 +44,7 @@ func trustedContainers(p *status.Snapshot, proxies []netip.Prefix) (warnings []s
 			sources[netip.PrefixFrom(a, a.BitLen())] = "the address of " + m.Hostname
 		}
 	}
-	for _, name := range p.Networks() { // beside a machine's routes, they leave the default range
+	for _, name := range netstatus.NetworksOf(p).List() { // beside a machine's routes, they leave the default range
 		text := registry.Lookup[registry.Network](p.View, registry.NetworkKey(name)).GetRange()
 		if from, err := netip.ParsePrefix(text); err == nil {
 			sources[from] = "the range " + text + " of overlay networks"

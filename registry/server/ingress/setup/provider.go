@@ -36,7 +36,7 @@ func setProvider(r *registry.Ingress, p *status.Snapshot, asked *floating.Provid
 	if err := floating.CheckCommand(asked.Command); asked.Command != "" && err != nil {
 		return api.BadRequest("--address-command: %v", err)
 	}
-	switch secret := p.Secret(asked.Secret); {
+	switch secret := p.Secrets.Record(asked.Secret); {
 	case len(r.Addresses) == 0 && !asked.IsZero():
 		return api.BadRequest("a link, a command and its secret are for a floating address; name one with --address")
 	case asked.Secret == "":

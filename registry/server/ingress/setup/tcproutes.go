@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress/tcpports"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -109,7 +110,7 @@ func (h handlers) checkTCPRoutes(
 	}
 	facts.Machines, warnings = PortInspector{h.Machine, h.local, h.remote}.machinesOf(ctx, p, next, ports)
 	if losesFloating := len(recordOf(p).GetAddresses()) > 0 && !facts.HasFloating; !losesFloating {
-		present := p.IngressMachines()
+		present := ingressstatus.Machines(p)
 		isPresent := func(m tcpports.Machine) bool { return slices.Contains(present, m.ID) }
 		facts.Machines = slices.DeleteFunc(facts.Machines, isPresent)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress/traffic"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 )
 
 // answerMax is how long a proxy that hangs delays the answer.
@@ -65,7 +66,7 @@ func (h handlers) report(r *handler.Request, _ api.None) (*traffic.Report, error
 func (h handlers) gather(ctx context.Context, p *status.Snapshot) (answers []traffic.Counted, missing []string) {
 	ctx, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()
-	machines := p.IngressMachines()
+	machines := ingressstatus.Machines(p)
 	counted := make([]*traffic.Counted, len(machines))
 	var asking sync.WaitGroup
 	for i, m := range machines {

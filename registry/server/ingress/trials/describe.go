@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/ingress/evidence"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -66,7 +67,7 @@ func upstreamOf(p *status.Snapshot, name unit.Name, u *registry.Unit, release *r
 		}
 		template, _ := names[i].Template()
 		family := cmp.Or(template, names[i])
-		described, _ := p.Unit(names[i])
+		described, _ := unitstatus.Of(p).Get(names[i])
 		serves[family] = serves[family] || slices.ContainsFunc(described.States, isServing)
 		for _, s := range described.States {
 			all.LastStart = max(all.LastStart, s.MainStarted.UnixMicro())

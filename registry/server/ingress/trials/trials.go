@@ -17,6 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress/evidence"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 )
 
 const (
@@ -70,7 +71,7 @@ func (h handlers) report(r *handler.Request, in evidence.Request) (*evidence.Rep
 	for _, f := range found {
 		report.Add(f)
 	}
-	switch b, _ := p.Backend(c.Unit, c.Machine); {
+	switch b, _ := ingressstatus.BackendsOf(p).Get(c.Unit, c.Machine); {
 	case len(report.Routes) > 0:
 	case b.Unusable:
 		report.Missing = "the ingress can't call it: " + b.Why
@@ -88,7 +89,7 @@ type source func(context.Context, evidence.Query) (evidence.Findings, error)
 
 // sources are the ingress machines that can be asked. This one is first, if it is among them.
 func (h handlers) sources(p *status.Snapshot) (all []source) {
-	for _, m := range p.IngressMachines() {
+	for _, m := range ingressstatus.Machines(p) {
 		switch {
 		case m == h.Machine:
 			all = slices.Insert(all, 0, h.askProxy)

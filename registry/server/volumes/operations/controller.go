@@ -9,6 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -53,7 +54,7 @@ func (c Controller) Run(ctx context.Context) {
 		if last, _ := c.Cache.Get(registry.LastOperationKey); last.Modified != known && c.Cache.Revision() > 0 {
 			before := driven
 			known, driven = last.Modified, map[string]bool{}
-			for _, o := range c.Cached().Operations() {
+			for _, o := range volumestatus.Operations(c.Cached().View) {
 				if driven[o.Id] = true; !before[o.Id] {
 					drivers.Go(func() { (&driver{Controller: c, id: o.Id}).run(ctx) })
 				}
@@ -84,7 +85,7 @@ func (d *driver) run(ctx context.Context) {
 	defer d.setTask(ctx, operation.Task{})
 	for backoff.Sleep(ctx, coalesce) {
 		changed, p := d.Cache.Changed(), d.Cached()
-		o := p.Operation(d.id)
+		o := volumestatus.Operation(p.View, d.id)
 		if o == nil || operation.AtRest(o) {
 			return
 		}
@@ -131,8 +132,8 @@ func (d *driver) logEnd(ctx context.Context, before *registry.Operation) {
 	if err != nil {
 		return
 	}
-	if o := p.Operation(d.id); o != nil && o.Ended() && !before.Ended() {
-		d.Log.Info("operation ended", "operation", d.id, "what", status.OperationTitle(p, o), "failure", o.Failure)
+	if o := volumestatus.Operation(p.View, d.id); o != nil && o.Ended() && !before.Ended() {
+		d.Log.Info("operation ended", "operation", d.id, "what", volumestatus.OperationTitle(p, o), "failure", o.Failure)
 		logEvents(d.Log, p, o)
 	}
 }
@@ -165,10 +166,10 @@ func (c Controller) work(ctx context.Context, id string, t operation.Task) {
 	var failedAt time.Time
 	for pause := tick; ctx.Err() == nil; backoff.Sleep(ctx, pause) {
 		p, err := c.Fresh(ctx) // a leader that is cut off begins nothing
-		if err != nil || !wanted(p, p.Operation(id)) {
+		if err != nil || !wanted(p, volumestatus.Operation(p.View, id)) {
 			continue
 		}
-		r := c.Do(ctx, p.Operation(id), t, record)
+		r := c.Do(ctx, volumestatus.Operation(p.View, id), t, record)
 		if ctx.Err() != nil {
 			return
 		}
@@ -189,7 +190,7 @@ var errUnchanged = errors.New("the record stays as it is")
 // Record stores a task's result, if the operation still wants it.
 func Record(ctx context.Context, w *control.Writer, id string, t operation.Task, r operation.Result, wanted func(*status.Snapshot, *registry.Operation) bool) error {
 	return Update(ctx, w, func(p *status.Snapshot) (operation.Step, error) {
-		if o := p.Operation(id); o != nil && wanted(p, o) {
+		if o := volumestatus.Operation(p.View, id); o != nil && wanted(p, o) {
 			return operation.Record(p, o, t, r), nil
 		}
 		return operation.Step{}, ErrOutdated

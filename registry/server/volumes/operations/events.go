@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit"
 )
@@ -27,13 +28,13 @@ func logEvents(log *slog.Logger, p *status.Snapshot, o *registry.Operation) {
 }
 
 func describeResult(p *status.Snapshot, o *registry.Operation) string {
-	title := status.OperationTitle(p, o) + " by " + o.Who
+	title := volumestatus.OperationTitle(p, o) + " by " + o.Who
 	if o.Failure != "" {
 		return title + " failed: " + o.Failure
 	}
 	facts := []string{title + " is done"}
 	for _, part := range o.Parts {
-		for _, b := range status.BackupsOfPart(part) {
+		for _, b := range volumestatus.BackupsOfPart(part) {
 			facts = append(facts, fmt.Sprintf("from backup %.8s of %s (%s)", b.ID, b.Of, b.Time.UTC().Format("2006-01-02 15:04:05 MST")))
 		}
 		if o.Kind == operation.Restore {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
@@ -72,7 +73,7 @@ func faults() []fault {
 		{"somebody cancels", false, func(w *world) {
 			w.running.Go(func() {
 				_ = Update(w.ctx, w.writer, func(p *status.Snapshot) (operation.Step, error) { // it may be too late
-					return operation.Cancel(p, p.Operation(id), "eve", false)
+					return operation.Cancel(p, volumestatus.Operation(p.View, id), "eve", false)
 				})
 			})
 		}},

@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 )
 
@@ -34,7 +35,7 @@ func Routes(e *control.Env, w *control.Writer) []handler.Route {
 
 // Find returns the operation with an ID.
 func Find(p *status.Snapshot, id string) (*registry.Operation, error) {
-	if o := p.Operation(id); o != nil {
+	if o := volumestatus.Operation(p.View, id); o != nil {
 		return o, nil
 	}
 	return nil, api.NotFound("there is no operation %s; see clusterctl volume operations", id)
@@ -50,7 +51,7 @@ func Describe(ctx context.Context, e *control.Env, id string) (*volumecalls.Oper
 	if err != nil {
 		return nil, err
 	}
-	return new(p.DescribeOperation(o)), nil
+	return new(volumestatus.DescribeOperation(p, o)), nil
 }
 
 func (h handlers) list(r *handler.Request, _ api.None) (*volumecalls.OperationList, error) {
@@ -59,8 +60,8 @@ func (h handlers) list(r *handler.Request, _ api.None) (*volumecalls.OperationLi
 		return nil, err
 	}
 	list := &volumecalls.OperationList{Operations: []volumecalls.Operation{}, Stale: p.Stale}
-	for _, o := range p.Operations() {
-		list.Operations = append(list.Operations, p.DescribeOperation(o))
+	for _, o := range volumestatus.Operations(p.View) {
+		list.Operations = append(list.Operations, volumestatus.DescribeOperation(p, o))
 	}
 	return list, nil
 }

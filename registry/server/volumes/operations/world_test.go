@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/store/mem"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -214,10 +215,10 @@ func (w *world) apply(o *registry.Operation, t operation.Task) (r operation.Resu
 
 func (w *world) beginRelease(ctx context.Context, t operation.Task) error {
 	return Update(ctx, w.writer, func(p *status.Snapshot) (operation.Step, error) {
-		if operation.Plan(p, p.Operation(id), operation.Elapsed{}).Task != t {
+		if operation.Plan(p, volumestatus.Operation(p.View, id), operation.Elapsed{}).Task != t {
 			return operation.Step{}, ErrOutdated
 		}
-		step := operation.Record(p, p.Operation(id), t, operation.Result{Released: []byte("{}")})
+		step := operation.Record(p, volumestatus.Operation(p.View, id), t, operation.Result{Released: []byte("{}")})
 		set := &registry.Set{Releases: []*registry.Release{{Id: id, Phase: registry.ReleasePhase_RELEASE_FORWARD}}}
 		step.Ops = append(step.Ops, registry.Op{Key: registry.SetKey("shop"), Value: registry.Encode(set)})
 		return step, nil

@@ -158,7 +158,7 @@ func (l Lister) answer(r *handler.Request, p *status.Snapshot) (*backupcalls.Lis
 	if strings.HasPrefix(asked.Get("secret"), registry.LoginSecretPrefix) { // only admins may pass those on
 		return nil, api.BadRequest("the secret %s is a login for images; name one that describes a repository", asked.Get("secret"))
 	}
-	queries := queriesFor(p.Datasets(), asked.Get("volume"), asked.Get("secret"))
+	queries := queriesFor(status.Datasets(p.View), asked.Get("volume"), asked.Get("secret"))
 	if name := asked.Get("machine"); name != "" {
 		m, err := p.Find(name)
 		if err != nil {

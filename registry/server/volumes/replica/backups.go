@@ -5,16 +5,17 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/repository"
 )
 
 // FindBackedUp returns the dataset of a volume whose unit has Backup=.
 func FindBackedUp(p *status.Snapshot, volume string) (status.Dataset, error) {
-	d := p.Datasets()[volume]
+	d := status.Datasets(p.View)[volume]
 	if d.GetBackup() != nil {
 		return d, nil
 	}
-	if len(p.Volumes(volume)) == 0 {
+	if len(volumestatus.VolumesOf(p).List(volume)) == 0 {
 		return d, api.NotFound("no machine has a volume %s; see clusterctl volume list, or load a unit that has it and Backup=", volume)
 	}
 	return d, api.Conflict("no unit on a machine asks for backups of volume %s; give its unit Backup= in [X-Cluster], and load or start it", volume)
@@ -46,7 +47,8 @@ func (h handlers) checkBackup(r *handler.Request, in api.BackupCheck) (*api.Back
 		return nil, err
 	}
 	in.Units = d.UnitNames()
-	for _, v := range p.Volumes(in.Volume) { // with Backup= in a .volume file, the container is another unit
+	// With Backup= in a .volume file, the container is another unit.
+	for _, v := range volumestatus.VolumesOf(p).List(in.Volume) {
 		in.Units = append(in.Units, v.Units...)
 	}
 	out, err := AskPrimary(r.Context(), h.Remote, p, d, calls.LocalCheckBackupCall, in)

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/setbackup"
 )
@@ -55,11 +56,11 @@ func Relay[In, Out any](replicator *api.Client, call rpc.Call[In, Out]) handler.
 
 // Find returns the dataset of a volume.
 func Find(p *status.Snapshot, volume string) (status.Dataset, error) {
-	d, pooled := p.Datasets()[volume]
+	d, pooled := status.Datasets(p.View)[volume]
 	switch {
 	case pooled:
 		return d, nil
-	case len(p.Volumes(volume)) == 0:
+	case len(volumestatus.VolumesOf(p).List(volume)) == 0:
 		return d, api.NotFound("no machine has a volume %s; see clusterctl volume list", volume)
 	}
 	return d, api.Conflict("volume %s is a plain directory; give its unit Copies= in [X-Cluster]", volume)
@@ -113,13 +114,14 @@ func (h handlers) promote(r *handler.Request, _ api.None) error {
 		case d.InElection(), d.RunsOnGrant(), p.ReplicaReport(d, d.Primary).GetSetBack() != nil:
 			d.AcceptLoss = true
 			return nil
-		case p.StallOf(d, d.Primary) != nil && len(d.Standbys) > 0:
+		case volumestatus.ReplicationOf(p).StallOf(d, d.Primary) != nil && len(d.Standbys) > 0:
 			d.AcceptLoss = true
 			return nil
-		case p.OnlyBackupIsLeft(d):
-			return api.Conflict("volume %s has no standby copy; bring %s back, or restore its backup: %s", r.PathValue("volume"), primary, p.RestoreCommand(d))
-		case slices.Contains(p.HeldVolumes(d), r.PathValue("volume")):
-			d.Accepted = slices.Compact(slices.Sorted(slices.Values(append(d.Accepted, p.HeldVolumes(d)...))))
+		case volumestatus.BackupsOf(p).OnlyBackupIsLeft(d):
+			return api.Conflict("volume %s has no standby copy; bring %s back, or restore its backup: %s", r.PathValue("volume"), primary, volumestatus.BackupsOf(p).RestoreCommand(d))
+		case slices.Contains(volumestatus.BackupsOf(p).HeldVolumes(d), r.PathValue("volume")):
+			accepted := append(d.Accepted, volumestatus.BackupsOf(p).HeldVolumes(d)...)
+			d.Accepted = slices.Compact(slices.Sorted(slices.Values(accepted)))
 			return nil
 		case p.Machine(registry.MachineID(d.Primary)).Reachable():
 			return api.Conflict("%s holds volume %s, and is alive; to choose another holder: clusterctl volume move %[2]s MACHINE", primary, r.PathValue("volume"))

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/history"
 	"github.com/clusterd/clusterd/registry/volume/operation"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
@@ -129,7 +130,7 @@ func volumesToRestore(volume string, p *status.Snapshot, d status.Dataset, in ap
 		} else if other.Name != d.Name {
 			return nil, api.BadRequest("%s and %s have separate snapshots; restore them one after the other", volume, name)
 		}
-		volumes = append(volumes, p.Volumes(name)...)
+		volumes = append(volumes, volumestatus.VolumesOf(p).List(name)...)
 	}
 	return volumes, operation.CheckVolumeFree(p, volume, "")
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/secrets"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/setbackup"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -50,10 +51,10 @@ func WaivesLastBackup(r *handler.Request) bool {
 // NeedLastBackup returns those of some volumes that have backups, or were to have some. A drill has
 // only copies of production's data, and must not write to its repositories.
 func NeedLastBackup(p *status.Snapshot, volumes []string) []string {
-	if p.IsDrill() {
+	if volumestatus.IsDrill(p.View) {
 		return nil
 	}
-	datasets := p.Datasets()
+	datasets := status.Datasets(p.View)
 	return slices.DeleteFunc(slices.Clone(volumes), func(volume string) bool {
 		d := datasets[volume]
 		return d.Dataset == nil || d.Removed || backupSecretOf(d, volume) == ""
@@ -87,13 +88,14 @@ func (l LastBackups) TakeIfChanged(
 func (l LastBackups) ask(
 	ctx context.Context, p *status.Snapshot, volumes []string, order volumecalls.LastBackupOrder,
 ) (api.VolumeBackups, error) {
-	datasets := p.Datasets()
+	datasets := status.Datasets(p.View)
 	byDataset := map[string][]string{}
 	order.Mark = setbackup.Mark{Instant: p.Now}
 	for _, volume := range slices.Compact(slices.Sorted(slices.Values(NeedLastBackup(p, volumes)))) {
 		d := datasets[volume]
 		byDataset[d.Name] = append(byDataset[d.Name], volume)
-		if p.HasOwnBackup(d, volume) { // the others may be empty, and the mark would then be incomplete
+		// The other volumes may be empty, and the mark would then be incomplete.
+		if volumestatus.BackupsOf(p).HasOwnBackup(d, volume) {
 			order.Mark.Volumes = append(order.Mark.Volumes, volume)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
+	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/history"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
@@ -47,13 +48,13 @@ type setDataset struct {
 
 // datasets includes those of units that the release leaves alone: a new client may migrate their data.
 func (r Release) datasets(p *status.Snapshot) (found []*setDataset) {
-	all := p.Datasets()
+	all := status.Datasets(p.View)
 	if len(all) == 0 {
 		return nil
 	}
-	units, named := p.OfSet(r.Set), r.Volumes(p)
+	units, named := p.Apps.Units(r.Set), r.Volumes(p)
 	inSet := func(name unit.Name) bool { return slices.Contains(units, name) }
-	for _, v := range p.Volumes("") {
+	for _, v := range volumestatus.VolumesOf(p).List("") {
 		d := all[v.Name]
 		hasData := d.GetStarted() && !d.GetRemoved()
 		isUsed := named[v.Name] || !slices.Contains(d.GetUnused(), v.Name) && slices.ContainsFunc(v.Units, inSet)

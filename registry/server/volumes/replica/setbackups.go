@@ -24,7 +24,7 @@ import (
 // setsOf returns the sets that use a dataset.
 func setsOf(p *status.Snapshot, d status.Dataset) (sets []string) {
 	for _, name := range slices.Concat(d.Units, d.Users) {
-		if set := p.SetOf(unit.Name(name)); set != "" {
+		if set := p.Apps.SetOf(unit.Name(name)); set != "" {
 			sets = append(sets, set)
 		}
 	}
@@ -39,7 +39,7 @@ func withItsSet(p *status.Snapshot, own status.Dataset) []status.Dataset {
 		return []status.Dataset{own}
 	}
 	bySet := map[string][]status.Dataset{}
-	for volume, d := range p.Datasets() {
+	for volume, d := range status.Datasets(p.View) {
 		if volume == d.Volumes[0] && d.Backup != nil && !d.Removed {
 			for _, set := range setsOf(p, d) {
 				bySet[set] = append(bySet[set], d)
@@ -59,7 +59,7 @@ func withItsSet(p *status.Snapshot, own status.Dataset) []status.Dataset {
 
 // PartialNotes warn of a restore that takes only some of a set's volumes with Backup=.
 func PartialNotes(p *status.Snapshot, restored []string) []string {
-	datasets := p.Datasets()
+	datasets := status.Datasets(p.View)
 	left := map[string]bool{}
 	for _, name := range restored {
 		own := datasets[name]
@@ -126,7 +126,7 @@ func findHeld(r *handler.Request, e *control.Env, volume string) (*status.Snapsh
 	if err != nil {
 		return nil, status.Dataset{}, err
 	}
-	d := p.Datasets()[volume]
+	d := status.Datasets(p.View)[volume]
 	if d.GetBackup() == nil || d.Primary != r.Caller.ID.Name {
 		return nil, d, api.Conflict("this machine holds no volume %s with Backup=", volume)
 	}
