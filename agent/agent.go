@@ -198,7 +198,7 @@ func New(c Config) (*Agent, error) {
 		health:         map[unit.Name]Health{},
 		files:          fileCache{content: map[unit.Hash][]byte{}, asked: map[unit.Hash]bool{}, missing: map[unit.Hash]error{}},
 		admitted:       make(chan struct{}),
-		frozen:         "the registry was not read yet",
+		frozen:         "the cluster store was not read yet",
 	}
 	a.records = newHookStore(c.Store)
 	if c.Hooks != nil {
@@ -219,9 +219,9 @@ func New(c Config) (*Agent, error) {
 	a.rebooter = &rebooter{Config: &a.Config, orders: make(chan bool, 1), withdrawAll: a.withdrawAll}
 	a.leftovers = true // of an earlier boot
 	a.cluster.restored = func() {
-		a.Log.Warn("the registry was restored: units stay as they are, and the agent continues from the restored state")
+		a.Log.Warn("the cluster store was restored: units stay as they are, and the agent continues from the restored state")
 		if err := l.restored(); err != nil {
-			a.Log.Error("units may return to their state in the registry", "error", err)
+			a.Log.Error("units may return to their state in the cluster store", "error", err)
 		}
 	}
 	for _, u := range schedules.Timers() {

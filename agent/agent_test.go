@@ -510,7 +510,7 @@ func TestEmptiedRegistryStopsNothing(t *testing.T) {
 		w.commit(registry.Op{Delete: registry.Everything()})
 		w.settle()
 		w.want("steps", w.manager.took(), "")
-		if got := w.observed(web); !strings.HasPrefix(got, "loaded/active/running generation 1 unclaimed: frozen: the registry has no cluster record") {
+		if got := w.observed(web); !strings.HasPrefix(got, "loaded/active/running generation 1 unclaimed: frozen: the cluster store has no cluster record") {
 			t.Error(got)
 		}
 		_ = w.stop()
@@ -569,7 +569,7 @@ func TestGarbageKeepsWhatRuns(t *testing.T) {
 		if got := w.observed(web); !strings.HasPrefix(got, "loaded/active/running generation 2: fetch unit file abc: unreadable record") {
 			t.Error(got)
 		}
-		if got := w.observed("x.service"); !strings.Contains(got, "generation 2: fetch unit file 0123456: not in the registry; submit the unit again") {
+		if got := w.observed("x.service"); !strings.Contains(got, "generation 2: fetch unit file 0123456: not in the cluster store; submit the unit again") {
 			t.Error(got)
 		}
 	})
@@ -582,7 +582,7 @@ func TestFreezesOnAnotherCluster(t *testing.T) {
 		says string
 	}{
 		{"another id", &registry.Cluster{Id: "c2", Epoch: 1}, ""},
-		{"a lower epoch", &registry.Cluster{Id: "c1", Epoch: 0}, "generation 1: frozen: the registry is at epoch 0, this machine has seen 1"},
+		{"a lower epoch", &registry.Cluster{Id: "c1", Epoch: 0}, "generation 1: frozen: the cluster store is at epoch 0, this machine has seen 1"},
 		{"a newer schema", &registry.Cluster{Version: 2, Id: "c1", Epoch: 1}, "generation 1: frozen: read record cluster/id: unreadable record: its version is 2, this software knows 1; upgrade this machine's clusterd"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

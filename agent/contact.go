@@ -27,6 +27,6 @@ func (p *presence) noteContact(sent time.Time, err error) {
 	c.isCutOff = isCutOff
 	c.isReported = true
 	if err := p.CutOff(isCutOff); err != nil {
-		p.Log.Warn("floating addresses not told whether the registry answers", "error", err)
+		p.Log.Warn("floating addresses not told whether the cluster store answers", "error", err)
 	}
 }

@@ -74,9 +74,9 @@ func (a *Agent) follow(ctx context.Context, stop context.CancelCauseFunc) {
 			case errors.Is(err, registry.ErrRemoved):
 				stop(err)
 			case err != nil:
-				a.Log.Warn("registry can't be followed; units stay as they are", "error", err)
+				a.Log.Warn("cluster store can't be followed; units stay as they are", "error", err)
 			default:
-				a.Log.Info("registry followed")
+				a.Log.Info("cluster store followed")
 			}
 		},
 	}, a.Log)
@@ -136,7 +136,7 @@ func (a *Agent) updateFrozen(ctx context.Context) {
 	frozen := ""
 	switch {
 	case !a.synced:
-		frozen = "the registry was not read yet"
+		frozen = "the cluster store was not read yet"
 	case a.cluster.foreign:
 		frozen = "frozen: " + a.cluster.frozen
 	case !a.verified:

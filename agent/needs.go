@@ -138,7 +138,7 @@ func (m *managed) recorded(e entry, ours, canFence bool) Observed {
 		o.Unfenced = bound == fence.Unbound
 	}
 	if e.Cut && e.Outlived && o.Again == "" {
-		o.Again = "it was stopped for a change that was lost with the registry"
+		o.Again = "it was stopped for a change that was lost with the cluster store"
 	}
 	return o
 }

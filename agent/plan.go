@@ -386,7 +386,7 @@ func (p *planner) plan() {
 		case p.has.Again != "":
 			p.again()
 		case p.want.Generation < p.has.Done: // otherwise the next change would look like one that was carried out
-			p.add(Done, "the registry was restored, and generations continue from it")
+			p.add(Done, "the cluster store was restored, and generations continue from it")
 		}
 		return
 	}

@@ -69,7 +69,7 @@ func TestSlowReportOfAVolumeFailsNoStart(t *testing.T) {
 }
 
 func TestSlowSecretsFailNoStart(t *testing.T) {
-	for _, silence := range []error{context.DeadlineExceeded, api.NoAnswer("the registry is slow")} {
+	for _, silence := range []error{context.DeadlineExceeded, api.NoAnswer("the cluster store is slow")} {
 		inWorld(t, func(t *testing.T, w *world) {
 			back := time.Now().Add(12 * time.Second)
 			w.secrets = func(context.Context, unit.Name) (map[string]secrets.Secret, error) {

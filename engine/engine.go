@@ -209,4 +209,4 @@ func (l inspection) run(x *index) {
 }
 
 // errUnread says that there is nothing to look at.
-var errUnread = fmt.Errorf("read the engine's index: the registry was not read yet: %w", registry.ErrNoAnswer)
+var errUnread = fmt.Errorf("read the engine's index: the cluster store was not read yet: %w", registry.ErrNoAnswer)

@@ -97,7 +97,7 @@ func TestOverlayFollowsItsMembers(t *testing.T) {
 		}, {}}},
 		{"it waits with a member that may run elsewhere after a restore", []step{{
 			given: "machine m1\nmachine m2\nmachine m3 dead\n" + shopNetwork + "unit db.service launched" + inShop + "\nrestored",
-			want:  "put pending/db.service m3 is silent, and may run it: the restored registry doesn't know; once that machine is off, confirm it: clusterctl machine confirm-dead m3",
+			want:  "put pending/db.service m3 is silent, and may run it: the restored cluster store doesn't know; once that machine is off, confirm it: clusterctl machine confirm-dead m3",
 		}, {}, {
 			after: 31 * time.Second,
 			want: `put assignments/m1/shop-network.service launched g1

@@ -74,7 +74,9 @@ func (r *rotation) run(fails string, fickle bool) {
 		}
 		r.feed(x, r.now)
 		changes := x.decided(r.now)
-		last := slices.IndexFunc(changes, func(c state.Change) bool { return c.Note == "secret taken back" || c.Note == "new version taken back" })
+		last := slices.IndexFunc(changes, func(c state.Change) bool {
+			return c.Note == "secret rolled back" || c.Note == "new version rolled back"
+		})
 		if fickle && last >= 0 {
 			changes, x = changes[last:last+1], nil
 		}

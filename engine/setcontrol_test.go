@@ -8,9 +8,9 @@ func TestSetStaysOffControlMachines(t *testing.T) {
 	const cluster = "machine m1\nmachine m2\ncontrols m1\nkeep-off shop\n"
 	const pinned = "unit web.service launched g1 set:shop MachineMetadata=hostname=m1"
 	for name, steps := range map[string][]step{
-		"a unit of the set": {{given: cluster + "unit web.service launched g1 set:shop", want: "put assignments/m2/web.service launched g1"}},
-		"one of another":    {{given: cluster + "unit web.service launched g1 set:blog", want: "put assignments/m1/web.service launched g1"}},
-		"a global one":      {{given: cluster + "unit web.service launched g1 set:shop Global=yes", want: "put assignments/m2/web.service launched g1"}},
+		"a unit of the application": {{given: cluster + "unit web.service launched g1 set:shop", want: "put assignments/m2/web.service launched g1"}},
+		"one of another":            {{given: cluster + "unit web.service launched g1 set:blog", want: "put assignments/m1/web.service launched g1"}},
+		"a global one":              {{given: cluster + "unit web.service launched g1 set:shop Global=yes", want: "put assignments/m2/web.service launched g1"}},
 		"an instance without a set": {
 			{given: cluster + "unit web@.service inactive set:shop\nunit web@1.service launched g1", want: "put assignments/m2/web@1.service launched g1"},
 		},

@@ -24,7 +24,7 @@ const shopIsFull = `machine m1
 	`
 
 const (
-	overBy1G   = "set shop is limited to 3 GiB of memory, uses 3 GiB, and would need 1 GiB more"
+	overBy1G   = "application shop is limited to 3 GiB of memory, uses 3 GiB, and would need 1 GiB more"
 	newWaits   = "put pending/new.service [set-limit m1 m2] " + overBy1G
 	newUnit    = "unit new.service launched g1 set:shop MemoryMax=1G"
 	newStarted = "put assignments/m1/new.service launched g1 + delete pending/new.service"
@@ -49,7 +49,7 @@ func TestSetLimit(t *testing.T) {
 			{given: shopIsFull},
 			{given: "unit web.service launched g2 set:shop restored", want: "put assignments/m2/web.service launched g2"},
 		},
-		"other sets are not limited": {
+		"other applications are not limited": {
 			{given: shopIsFull + "unit blog.service launched set:blog", want: "put assignments/m1/blog.service launched g1"},
 		},
 		"a new limit counts the units that run, and stops none": {
@@ -59,29 +59,29 @@ func TestSetLimit(t *testing.T) {
 		},
 		"a unit without a hard limit is not placed": {
 			{given: "machine m1\nlimit shop 3G\nunit a.service launched set:shop Requests=memory=1G",
-				want: "put pending/a.service [set-limit m1] set shop is limited to 3 GiB of memory, and a.service has no limit of its own; give it MemoryMax= in bytes"},
+				want: "put pending/a.service [set-limit m1] application shop is limited to 3 GiB of memory, and a.service has no limit of its own; give it MemoryMax= in bytes"},
 		},
-		"an instance counts for the set of its template": {
+		"an instance counts for the application of its template": {
 			{given: shopIsFull + "unit w@.service inactive set:shop MemoryMax=1G\nunit w@1.service launched MemoryMax=1G",
 				want: "put pending/w@1.service [set-limit m1 m2] " + overBy1G},
 		},
 		"units that require each other wait together": {
 			{given: "machine m1\nlimit shop 1536M\nunit a.service launched set:shop MemoryMax=1G Requires=b.service\nunit b.service inactive set:shop MemoryMax=1G", want: `
-				put pending/a.service [set-limit m1] set shop is limited to 1.5 GiB of memory, uses 0 B, and would need 2 GiB more
-				put pending/b.service [set-limit m1] set shop is limited to 1.5 GiB of memory, uses 0 B, and would need 2 GiB more`},
+				put pending/a.service [set-limit m1] application shop is limited to 1.5 GiB of memory, uses 0 B, and would need 2 GiB more
+				put pending/b.service [set-limit m1] application shop is limited to 1.5 GiB of memory, uses 0 B, and would need 2 GiB more`},
 		},
 		"each copy of a global unit counts": {
 			{given: "machine m1\nmachine m2\nmachine m3\nlimit shop 2G\nunit log.service launched set:shop Global=yes MemoryMax=1G", want: `
 				put assignments/m1/log.service launched g1
 				put assignments/m2/log.service launched g1
-				put pending/log.service [set-limit m3] set shop is limited to 2 GiB of memory, uses 2 GiB, and would need 1 GiB more`},
+				put pending/log.service [set-limit m3] application shop is limited to 2 GiB of memory, uses 2 GiB, and would need 1 GiB more`},
 			{},
 			{given: "limit shop 3G", want: "put assignments/m3/log.service launched g1\ndelete pending/log.service"},
 		},
 		"a handler counts": {
 			{given: "machine m1\nlimit shop 1G\nunit a.service launched set:shop MemoryMax=1G OnFailure=h.service\nunit h.service inactive set:shop MemoryMax=1G", want: `
 				put assignments/m1/a.service launched g1
-				put pending/h.service [set-limit m1] set shop is limited to 1 GiB of memory, uses 1 GiB, and would need 1 GiB more`},
+				put pending/h.service [set-limit m1] application shop is limited to 1 GiB of memory, uses 1 GiB, and would need 1 GiB more`},
 			{given: "limit shop 2G", want: "put assignments/m1/h.service loaded g1 + delete pending/h.service"},
 			{given: "limit shop 1G\nobserved m1 h.service inactive"},
 		},

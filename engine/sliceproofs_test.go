@@ -58,7 +58,7 @@ func TestSliceThatTheBackupLacksNeedsAProof(t *testing.T) {
 					t.Errorf("m2 has changed the network: %v, %v", s.Blocks, s.Addresses)
 				}
 				problems := netstatus.NetworksOf(status.New(w.copied(), nil, status.Health{}, w.now)).Problems()
-				if named := len(problems) == 1 && strings.Contains(problems[0].Text, "m2 reports a slice that it was not given"); named == believed {
+				if named := len(problems) == 1 && strings.Contains(problems[0].Text, "m2 reports a subnet that it was not given"); named == believed {
 					t.Errorf("the problems are %v", problems)
 				}
 				w.say("assigned m2 shop-network.service loaded")

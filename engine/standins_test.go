@@ -141,7 +141,7 @@ func (w *world) decideAt(x *index, after time.Duration, given string) []state.Ch
 
 func TestUnitSaysWhyItStopsFirst(t *testing.T) {
 	for given, want := range map[string]string{
-		webChanged + " MemoryMax=3G": "it stops first: for a second copy, m1 has 1 GiB of memory free, and the unit needs 3 GiB",
+		webChanged + " MemoryMax=3G": "it stops first: for a surge instance, m1 has 1 GiB of memory free, and the unit needs 3 GiB",
 		webChanged + " Type=oneshot": "it stops first: a job must run only once",
 	} {
 		w, x := webWorld(t)
@@ -180,7 +180,7 @@ func TestWhichRoutedUnitsStartFirst(t *testing.T) {
 			file := unit.HashOf([]byte(c.text + routed))
 			w.commit(registry.Op{Key: registry.FileKey(file), Value: []byte(c.text + routed)})
 			got := w.decideAt(x, 0, "unit "+c.name+".service launched g2 file="+string(file))
-			if len(got) != 1 || got[0].Note != map[bool]string{true: "stand-in assigned", false: "assignment updated"}[c.first] {
+			if len(got) != 1 || got[0].Note != map[bool]string{true: "surge instance assigned", false: "assignment updated"}[c.first] {
 				t.Errorf("got %v, want a stand-in: %t", got, c.first)
 			}
 		})

@@ -115,7 +115,7 @@ func (s *stateLog) logFailures(now time.Time) (next time.Time) {
 func (s *stateLog) logEvent(place, event, reason string) {
 	m, name, _ := registry.CutMachineUnit(place)
 	if of, standsIn := name.StandsInFor(); standsIn {
-		name, reason = of, strings.TrimSuffix("its stand-in: "+reason, ": ")
+		name, reason = of, strings.TrimSuffix("its surge instance: "+reason, ": ")
 	}
 	attrs := []any{"unit", name, "machine", m}
 	if reason != "" {

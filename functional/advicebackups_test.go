@@ -56,5 +56,5 @@ func TestAdviceForBackups(t *testing.T) {
 	c.cutPower("m2")
 	c.awaitState("m2", "dead")
 	c.ctl("machine", "remove", "--yes", "m2")
-	c.adviceShows("rows has no holder", "clusterctl restore --help", "Backup=")
+	c.adviceShows("rows has no primary", "clusterctl restore --help", "Backup=")
 }

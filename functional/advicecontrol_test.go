@@ -29,5 +29,5 @@ func TestAdviceForControlMachines(t *testing.T) {
 
 	c.cutPower("m4", "m5")
 	c.awaitState("m4", "suspect")
-	c.adviceShows("the registry doesn't answer", "clusterctl doctor", "clusterd recover")
+	c.adviceShows("the cluster store doesn't answer", "clusterctl doctor", "clusterd recover")
 }

@@ -38,7 +38,7 @@ func TestMigrationIsNotLostInAFailover(t *testing.T) {
 	c.refused(1, []string{"volume rows has no snapshot", "--allow-no-snapshot"}, apply("four", "2", "--interrupt")...)
 
 	prints("rolled back", "history", "--set", "shop")
-	prints("volume rows lost its holder", "history", "--set", "shop", "-o", "wide")
+	prints("volume rows lost its primary", "history", "--set", "shop", "-o", "wide")
 	prints("two", "exec", "db", "cat", "/rows/schema")
 	c.ctl(apply("three", "2")...)
 	prints("three", "exec", "db", "cat", "/rows/schema")

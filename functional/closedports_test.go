@@ -127,7 +127,7 @@ func (v visitor) keptGuardClosesItsPort() {
 	v.gets("https://ann:password@kept.example.org/", "kept")
 	v.meetsStatus("https://kept.example.org/", http.StatusUnauthorized)
 	if open := v.fromOutside(direct); open != "" {
-		v.Errorf("after the rollback, %s leads around the guard", open)
+		v.Errorf("after the rollback, %s leads around the access rule", open)
 	}
 	v.ctl("ingress", "drop-guards", "kept.example.org")
 	v.eventually("the port opens with the route", soon, func() (string, bool) {

@@ -40,7 +40,7 @@ UpdateSettle=1
 	write("kiosk.network", "[Network]\nNetworkDeleteOnStop=yes\n[X-Cluster]\nUpdateSettle=1\n")
 	write("motto", " open\n")
 	write("kiosk.container", confined)
-	ci(5, "verify kiosk", "kiosk/kiosk.container:5: the set kiosk has no secret kiosk-key")
+	ci(5, "verify kiosk", "kiosk/kiosk.container:5: the application kiosk has no secret kiosk-key")
 	ci(0, "secret set --set kiosk kiosk-key key", "")
 	ci(0, "apply --yes kiosk", "kiosk.service")
 	has := regexp.MustCompile(`has sesame open 0 [1-9][0-9]+ 65536\n?`)

@@ -72,7 +72,7 @@ func TestCommandLineConventions(t *testing.T) {
 
 		{"6 exit codes", "clusterctl list-units --nosuch", atOnce, 2, "unknown flag"},
 		{"", "clusterctl submit week-nowhere.service; clusterctl is-active week-nowhere", atOnce, 3, "inactive"},
-		{"", "clusterctl status week-nobody", atOnce, 4, "not in the registry"},
+		{"", "clusterctl status week-nobody", atOnce, 4, "not in the cluster store"},
 		{"", "clusterctl --endpoint https://10.77.0.11:7421 list-units", atOnce, 5, "no client certificate; give one"},
 		{"", "clusterctl start week-nowhere", atOnce, 6, "lacks disk=tape"},
 		{"", "clusterctl --endpoint unix://$PWD/none list-units", atOnce, 7, "is clusterd running"},
@@ -81,7 +81,7 @@ func TestCommandLineConventions(t *testing.T) {
 		{"", "for i in {1..5}; do clusterctl start week-ends.service >/dev/null 2>&1; echo $?; clusterctl destroy week-ends >/dev/null 2>&1; done", soon, 0, "^(1\n){5}$"},
 
 		{"7 errors say why and what to do", "clusterctl destroy week-ends >/dev/null 2>&1; clusterctl start week-ends.service", soon, 1, "see clusterctl journal week-ends.service.*no such disk"},
-		{"", "clusterctl destroy week-nobody", atOnce, 4, "not in the registry; clusterctl list-unit-files"},
+		{"", "clusterctl destroy week-nobody", atOnce, 4, "not in the cluster store; clusterctl list-unit-files"},
 		{"", "script -qec 'clusterctl start week-nobody' /dev/null; clusterctl errors no-such-unit", atOnce, 0, `clusterctl \(no-such-unit\): .*no-such-unit, exit code 4: .*list-unit-files`},
 		{"", "clusterctl shell m1 -- curl -s --unix-socket /run/clusterd/clusterd.sock http://c/clusterd/v1/units/week-nobody.service", atOnce, 0, `"id":"no-such-unit"`},
 

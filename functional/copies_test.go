@@ -176,7 +176,7 @@ func (l ledger) waitsForAnOperator() {
 	l.reports("has writes on " + primary)
 	l.must(primary, "sh", "-c", "grep unsent /var/lib/nsrun/pool/*/kept/*/rows/log")
 	if out, code := l.on(primary, "nsrun", "run", "--rm", "--volume=wal:/wal", "busybox", "true"); code == 0 || !strings.Contains(out, "does not hold it") {
-		l.Errorf("the former holder serves its old data: exit code %d, %s", code, out)
+		l.Errorf("the former primary serves its old data: exit code %d, %s", code, out)
 	}
 }
 

@@ -70,7 +70,7 @@ func TestDeployerKeepsProtectedData(t *testing.T) {
 		{"", "ci rollback --set desk && ci exec desk-db -- stat -c %u /data/row", atOnce, 0, "999\n$"},
 		{"", "clusterctl grant --set desk --host desk.test && clusterctl ingress declare middleware office@file allow=192.0.2.0/24", atOnce, 0, ""},
 		{"its labels become guards", "ci apply -y $both desk/site.yaml desk/private.yaml && ci cat desk-db", atOnce, 0, "allow=192.0.2.0/24 password=desk-users"},
-		{"CI forgets their file", "ci apply -y $both desk/site.yaml", atOnce, 5, "which guards it now"},
+		{"CI forgets their file", "ci apply -y $both desk/site.yaml", atOnce, 5, "which protects it now"},
 		{"a push ends at the limit", "clusterctl grant --set desk --images 100 && ci image push app1.tar", atOnce, 5, "exceeds their limit"},
 		{"", "clusterctl grant --set desk --images 1G && ci image push app1.tar && ci grant list --fields images", atOnce, 0, "iB of 1"},
 		{"above it, no push begins", "clusterctl grant --set desk --images 100 && ci image push app2.tar", atOnce, 5, "image rm"},

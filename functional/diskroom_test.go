@@ -111,8 +111,8 @@ func (c smallDisks) oldReleasesGiveWay() {
 	c.Log(c.ctl("image", "list"), c.try("events").stdout)
 
 	before := c.identity("m1", "shop.service")
-	c.refused(1, []string{"given up for lack of room"}, "rollback", "--set", "shop", "1", "--yes")
-	c.refused(1, []string{"given up for lack of room"}, "rollback", "shop", "1")
+	c.refused(1, []string{"given up for lack of space"}, "rollback", "--set", "shop", "1", "--yes")
+	c.refused(1, []string{"given up for lack of space"}, "rollback", "shop", "1")
 	if c.identity("m1", "shop.service") != before {
 		c.Error("a refused rollback has restarted the unit")
 	}

@@ -85,7 +85,7 @@ func (s flooredSite) refusesNewDefinitions(old ...string) {
 
 func (s flooredSite) hasNoNewFloor() {
 	s.Helper()
-	if said := s.try("status", s.primary); !strings.Contains(said.stdout, "Floor: 0.5") {
+	if said := s.try("status", s.primary); !strings.Contains(said.stdout, "Min version: 0.5") {
 		s.Fatalf("without a new definition, status must show the floor of the last release: %v", said)
 	}
 }
@@ -134,7 +134,7 @@ func (s flooredSite) raisesFloor() {
 	crowd := s.near.admit(s.primary, fewCustomers)
 	s.awaitOrders(1, crowd)
 	s.ctl("start", s.newUnit())
-	s.alerts("the floor is 0.6")
+	s.alerts("the minimum version is 0.6")
 	s.awaitOrders(3, crowd)
 	s.orders = append(s.orders, s.allConfirmed("while the floor rises", crowd)...)
 }
@@ -163,7 +163,7 @@ func (s flooredSite) returns() {
 		state, _ := s.on(s.third, "systemctl", "is-active", "rover")
 		return state, state == "inactive"
 	})
-	s.comesToHaveProblem("0.5 is below the cluster's floor")
+	s.comesToHaveProblem("0.5 is below the cluster's minimum version")
 	s.ctl("start", "--no-block", "later")
 	s.steadily(s.third+" gets no new unit", pastDeadlines, s.placesAUnit, func() (string, bool) {
 		state, _ := s.on(s.third, "systemctl", "is-active", "later")
@@ -179,7 +179,7 @@ func (s flooredSite) heals() {
 	s.becomeActive("later.service")
 	s.eventually("status no longer names the floor as a problem", soon, func() (string, bool) {
 		said := s.try("status", "--output", "json")
-		return said.String(), said.stdout != "" && !strings.Contains(said.stdout, "below the cluster's floor")
+		return said.String(), said.stdout != "" && !strings.Contains(said.stdout, "below the cluster's minimum version")
 	})
 	s.must(s.standby, "systemctl", "stop", "clusterd") // so that the quorum needs the third machine
 	s.at = s.primary

@@ -224,7 +224,7 @@ func (g guestbook) restoresRegistry() {
 	g.inSample("rm -r /var/lib/clusterd; clusterd restore --yes --key backup.key cluster.backup")
 	g.everywhere("systemctl", "start", "clusterd")
 	for _, m := range g.running() {
-		g.eventually(m+" answers from the restored registry", copyFailover, func() (string, bool) {
+		g.eventually(m+" answers from the restored cluster store", copyFailover, func() (string, bool) {
 			r := g.with("", m).try("secret", "list")
 			return r.String(), r.code == 0 && strings.Contains(r.stdout, "backup") && !strings.Contains(r.stdout, "later")
 		})
@@ -233,5 +233,5 @@ func (g guestbook) restoresRegistry() {
 	g.inSync("book_data")
 	g.becomeActive("book-front.service", "book-store.service")
 	g.serves("first")
-	g.hasGuests("after the restore of the registry", guests)
+	g.hasGuests("after the restore of the cluster store", guests)
 }

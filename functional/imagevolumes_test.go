@@ -65,7 +65,7 @@ func TestApplyDestroysNothingInSilence(t *testing.T) {
 		{"an image that can't be read", "clusterctl apply --dry-run --image db=127.0.0.1:1/store stacks/wiki.yml", atOnce, 8, "not known whether.*/data of db is kept"},
 		{"and a move", "clusterctl volume move stacks_service.db.data m1 --stop && has", atOnce, 0, "\na b c\n$"},
 		{"a second file of the directory is refused", "clusterctl apply --dry-run stacks/blog.yml", atOnce, 5, "came from wiki.yml"},
-		{"unless the set is named", "clusterctl apply --dry-run --set stacks stacks/blog.yml", atOnce, 8, "removed"},
+		{"unless the application is named", "clusterctl apply --dry-run --set stacks stacks/blog.yml", atOnce, 8, "removed"},
 
 		{"unit files name no volume", "clusterctl convert old -o units && clusterctl apply -y --set old units && writes old-db d", atOnce, 0, ""},
 		{"but the machine keeps the data", "clusterctl restart old-db && has old-db", atOnce, 0, "\nd\n$"},

@@ -156,7 +156,7 @@ func (c *cluster) staysWithItsUnit(m string) {
 		}
 	}
 	c.must(m, "systemctl", "kill", "--signal=KILL", holder)
-	c.eventually("a new holder", soon, func() (string, bool) {
+	c.eventually("a new primary", soon, func() (string, bool) {
 		return "", c.identity(m, holder) != before && c.show(m, holder, "ActiveState")["ActiveState"] == "active"
 	})
 	c.floatsAwayFrom("")

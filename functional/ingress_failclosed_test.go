@@ -105,7 +105,7 @@ func (o backOffice) updates() {
 	o.refused(9, nil, o.apply("v3 99999", "m2", officeGuards+"Route=shop.example.org/new allow=none\n")...)
 	o.admits("bob", "v2")
 	o.m1.meetsStatus(shopURL+"new", http.StatusForbidden)
-	o.adviceEnds("keeps the guards", "clusterctl ingress drop-guards shop.example.org/new")
+	o.adviceEnds("keeps the access rules", "clusterctl ingress drop-guards shop.example.org/new")
 	o.m2.gets(shopURL+"new", "v2")
 }
 
@@ -134,7 +134,7 @@ func (o backOffice) failsOver() {
 		o.ctl("move", "shop", "m2")
 	}
 	o.cutPower("m2")
-	o.reports("new guards and passwords don't reach m2")
+	o.reports("new access rules and passwords don't reach m2")
 	o.m1.gets(adminURL("bob"), "v4")
 }
 

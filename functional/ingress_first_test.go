@@ -66,7 +66,7 @@ func (l lone) updates() {
 	if got := l.must("m1", "nsrun", "exec", "front", "sh", "-c", "echo $VERSION"); got != "2" {
 		l.Errorf("web runs version %q", got)
 	}
-	if events := l.ctl("events", "web"); !strings.Contains(events, "as a stand-in") {
+	if events := l.ctl("events", "web"); !strings.Contains(events, "as a surge instance") {
 		l.Errorf("no event tells of the stand-in:\n%s", events)
 	}
 }

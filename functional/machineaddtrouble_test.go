@@ -56,7 +56,7 @@ func TestMachineAddInTrouble(t *testing.T) {
 	f.answers(machineAdd+second, 0, "join the cluster at fd77::2")
 
 	// The second machine has the cluster's keys, but a client can't work through it.
-	f.eventually("m2 keeps a copy of the registry", 3*soon, func() (string, bool) {
+	f.eventually("m2 keeps a copy of the cluster store", 3*soon, func() (string, bool) {
 		seen := f.must("m1", "clusterctl", "list-machines", "-o", "json")
 		return seen, strings.Contains(seen, `"registryCopy"`)
 	})

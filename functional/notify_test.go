@@ -111,7 +111,7 @@ func TestNotifications(t *testing.T) {
 		"wiki.service": "[Unit]\nAfter=db.service\n[Service]\nExecStart=/var/lib/site wiki\n" + routed("wiki.example.org") + "MachineID=" + stays + "\n",
 		"db.container": site("db", "Volume=pages:/data\n[X-Cluster]\nPrefer=hostname="+leader+"\n"),
 	}))
-	in.with(c, "phone", "set shop release 2 was rolled back: new")
+	in.with(c, "phone", "application shop release 2 was rolled back: new")
 	c.eventually("both messages are recorded", soon, func() (string, bool) {
 		out := c.ctl("notify", "list", "--output=json")
 		return out, strings.Count(out, `"sent"`) == 2
@@ -155,7 +155,7 @@ func TestNotifications(t *testing.T) {
 	})
 	for _, name := range []string{"phone", "team"} {
 		in.with(c, name, "Over: "+leader+" dead")
-		for _, once := range []string{"set shop needs attention", "clusterd: " + outage, "Over: " + outage, "Over: " + leader + " dead"} {
+		for _, once := range []string{"application shop needs attention", "clusterd: " + outage, "Over: " + outage, "Over: " + leader + " dead"} {
 			if got := in.with(c, name, once); len(got) != 1 {
 				t.Errorf("%s was told %d times: %q", name, len(got), got)
 			}

@@ -85,7 +85,7 @@ func TestPreviews(t *testing.T) {
 	c.ctl("apply", "--yes", "--as", "pr-b", "--lifetime", "12s", units)
 	c.awaitEndOfSet("pr-b")
 	events := c.ctl("events", "-n", "300")
-	for _, want := range []string{"set pr-b will be purged", "set pr-b has reached the end", "set pr-b is purged"} {
+	for _, want := range []string{"application pr-b will be purged", "application pr-b has reached the end", "application pr-b is purged"} {
 		if !strings.Contains(events, want) {
 			t.Errorf("no event says %q:\n%s", want, events)
 		}

@@ -42,7 +42,7 @@ func (c *cluster) openRegistry(edit func(ctx context.Context, kv clientv3.KV)) {
 	select {
 	case <-member.Server.ReadyNotify():
 	case <-time.After(soon):
-		c.Fatal("the registry's etcd doesn't begin")
+		c.Fatal("the cluster store's etcd doesn't begin")
 	}
 	client := v3client.New(member.Server)
 	defer client.Close()
@@ -79,7 +79,7 @@ func TestSpoiledRegistry(t *testing.T) {
 		c.editRegistry(func(ctx context.Context, kv clientv3.KV) { c.remove(ctx, kv, "") })
 		before := c.identities(where)
 		knows := func() {
-			if p := c.show("m1", "clusterd.service", "StatusText"); !strings.Contains(p["StatusText"], "the registry has no cluster record") {
+			if p := c.show("m1", "clusterd.service", "StatusText"); !strings.Contains(p["StatusText"], "the cluster store has no cluster record") {
 				c.Errorf("clusterd doesn't say that its registry is empty: %v", p)
 			}
 		}

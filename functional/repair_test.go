@@ -37,7 +37,7 @@ func TestProblemsEndWhenRepaired(t *testing.T) {
 		{"", "verdict", atOnce, 1, "was rolled back"},
 		{"the good files", "sed -i s/false/sleep/ shop/* && apply && verdict", atOnce, 0, ""},
 		{"a bad new unit", "cp extra.service shop; apply", atOnce, 9, ""},
-		{"", "verdict", soon, 1, "set shop release 3 was rolled back"},
+		{"", "verdict", soon, 1, "application shop release 3 was rolled back"},
 		{"the files without it", "rm shop/extra.service && apply && verdict", atOnce, 0, ""},
 
 		{"a failure", "clusterctl start ./extra.service; verdict", atOnce, 1, "extra"},

@@ -116,7 +116,7 @@ func (r restoreCases) primaryIsRemoved() {
 	r.Log(r.ctl("restore", "--set", "forge", "--yes"))
 	r.has("forge-db", "2021")
 	r.ctl("volume", "backup", "--all", "--take-over", "--yes")
-	r.eventually("no problem of the set is left", time.Minute, func() (string, bool) {
+	r.eventually("no problem of the application is left", time.Minute, func() (string, bool) {
 		text := r.try("volume", "problems").String()
 		return text, !strings.Contains(text, "forge")
 	})

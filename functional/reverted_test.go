@@ -45,7 +45,7 @@ func TestNothingStartsOnOldData(t *testing.T) {
 	l.bring("m1", "phrase", phrase)
 	l.must("m1", "sh", "-ec", `systemctl stop clusterd; rm -r /var/lib/clusterd
 		clusterd restore --yes --passphrase-file /root/phrase /root/saved; systemctl start clusterd`)
-	l.eventually("the restored registry takes the unit", soon, func() (string, bool) {
+	l.eventually("the restored cluster store takes the unit", soon, func() (string, bool) {
 		r := l.try("start", "--no-block", l.file("ledger.container", strings.Replace(text, "m3", "m1", 1)))
 		return r.String(), r.code == 0
 	})

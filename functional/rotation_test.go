@@ -261,7 +261,7 @@ func TestKeysAreReplacedOnTwoMachines(t *testing.T) {
 	awaitCopy := func() {
 		c.must(second, "touch", "/run/asked")
 		c.setSecret("news", time.Now().String())
-		c.eventually(second+" has the present keys, and an up-to-date copy of the registry", 2*time.Minute, func() (string, bool) {
+		c.eventually(second+" has the present keys, and an up-to-date copy of the cluster store", 2*time.Minute, func() (string, bool) {
 			keys, _ := c.on(second, "cat", "/var/lib/clusterd/pki/ca.key")
 			stamp, _ := c.on(second, "sh", "-c", "find /var/lib/clusterd/etcd.copy -maxdepth 1 -type f -newer /run/asked")
 			return stamp, keys == c.must(first, "cat", "/var/lib/clusterd/pki/ca.key") && strings.HasPrefix(stamp, "/var")

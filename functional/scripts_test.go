@@ -36,7 +36,7 @@ func TestScriptsOfTheManual(t *testing.T) {
 	run(good, deploy, 0, `^deployed: release 1\n$`)
 	run(good, deploy, 0, `^unchanged\n$`)
 	run("ExecStart=sleep infinity\n", deploy, 2, `^invalid input: .*web.service:1`)
-	run(good, deploy+" --set blog", 1, `^failed: .*belongs to the set shop`)
+	run(good, deploy+" --set blog", 1, `^failed: .*belongs to the application shop`)
 	run(good+"MachineMetadata=region=mars\n", deploy, 6, `^not placeable: web.service\n$`)
 	run(good, deploy, 0, `^unchanged\n$`) // none of these has changed anything
 	run(strings.Replace(good, "sleep infinity", "false", 1), deploy, 9, `^rolled back: web.service\n$`)

@@ -214,7 +214,7 @@ func (c *cluster) badSecretsAreTakenBack() {
 		before[m] = c.identity(m, proxy)
 	}
 	otherOn := c.active(other)[other].Hostname // later it may be restarting
-	c.refused(9, []string{"d07-cert: revision 2 was taken back", "d07-key: revision 2 was taken back"},
+	c.refused(9, []string{"d07-cert: revision 2 was rolled back", "d07-key: revision 2 was rolled back"},
 		"secret", "set", "d07-cert="+b, "d07-key="+c.file("c", "c"))
 	if restarted := slices.DeleteFunc(slices.Clone(machines), func(m string) bool { return c.identity(m, proxy) == before[m] }); len(restarted) != 1 {
 		c.Errorf("the copies on %v were restarted; only one had the bad values", restarted)
@@ -226,7 +226,7 @@ func (c *cluster) badSecretsAreTakenBack() {
 	c.ctl("start", c.file(late, strict))
 	c.printed(c.active(late)[late].Hostname, late, "has aa", 1)
 	if said := c.ctl("secret", "set", "d07-cert="+b, "d07-key="+b); !strings.Contains(said, "d07-cert set, revision 3") {
-		c.Errorf("a value that was taken back is set again: %s", said)
+		c.Errorf("a value that was rolled back is set again: %s", said)
 	}
 	for _, m := range machines {
 		c.printed(m, proxy, "has bb", 1)

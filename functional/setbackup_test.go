@@ -58,7 +58,7 @@ func TestRepositoryOfASetBesideAnOldOrCutOffPrimary(t *testing.T) {
 	b.writeBlog("discarded")
 	b.ctl("restore", "--set", "blog", "--yes")
 	b.blogHas("mixed")
-	b.warns("leaves out html of the same set", "volume", "restore", "db", "--from-backup", "--replace", "--stop")
+	b.warns("leaves out html of the same application", "volume", "restore", "db", "--from-backup", "--replace", "--stop")
 
 	b.upgrade("m2")
 	b.writeBlog("whole")

@@ -84,7 +84,7 @@ func TestRestoreFromTheLaptopIsKilledAtEachStep(t *testing.T) {
 			targets = append(targets[1:], targets[0])
 		}
 	}
-	kill(": restore the cluster", ": start clusterd", ": join the cluster", "Restore set shop", "Change your DNS")
+	kill(": restore the cluster", ": start clusterd", ": join the cluster", "Restore application shop", "Change your DNS")
 	f.writesPage("shop", "new shop")
 	f.answers(restoreSite+strings.Join(targets, " "), 1, "shop.example.org  A     10.77.0.12", "Cluster backed up",
 		"is restored, but has problems with", "notes_pages")

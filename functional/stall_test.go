@@ -110,7 +110,7 @@ func (s *grantedSite) replacesPrimary(fault string, freeze func(machine string) 
 	hung := s.primary
 	s.check(freeze(hung))
 	begun := time.Now()
-	s.alerts("has a stalled holder: the disk of " + hung)
+	s.alerts("has a stalled primary: the disk of " + hung)
 	s.Logf("status names %s after %v", fault, time.Since(begun))
 	s.awaitOrders(3, crowds...) // this includes the customers whose calls were stuck in the old database
 	s.Logf("orders are taken again after %v", time.Since(begun))

@@ -13,7 +13,7 @@ const copyDir = "/var/lib/clusterd/etcd.copy"
 // keepsCopy waits until exactly these machines have a complete copy of the registry.
 func (c *cluster) keepsCopy(want string) {
 	c.Helper()
-	c.eventually("the copy of the registry is on "+want, copyFailover, func() (string, bool) {
+	c.eventually("the copy of the cluster store is on "+want, copyFailover, func() (string, bool) {
 		all, have := c.machines(), ""
 		for _, m := range all {
 			if m.RegistryCopy {

@@ -21,7 +21,7 @@ func (c *cluster) copyFollows(machine, mark string) {
 func (l ledger) neverStartedOn(machine string) {
 	l.Helper()
 	if began := l.show(machine, "ledger.service", "ExecMainStartTimestampMonotonic"); began["ExecMainStartTimestampMonotonic"] != "0" {
-		l.Errorf("the former holder has started the unit: %v", began)
+		l.Errorf("the former primary has started the unit: %v", began)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestTwoMachinesMeetAfterBothHaveLed(t *testing.T) {
 		}
 		l.copyFollows("m1", "met")
 		l.controls("m2")
-		l.eventually("the former holder stops the unit", copyFailover, func() (string, bool) {
+		l.eventually("the former primary stops the unit", copyFailover, func() (string, bool) {
 			out, code := l.on("m1", "systemctl", "is-active", "ledger.service")
 			return out, code != 0
 		})

@@ -103,7 +103,7 @@ func (c *cluster) upgradeAll(controlFirst bool) {
 	c.ctl(c.setOfOne("3")...)
 	c.ctl("rollback", "--set", "older")
 	if got := c.ctl("cat", "in-set"); !strings.Contains(got, "VERSION=2") {
-		c.Errorf("after the rollback, the unit of a set from before the upgrade is:\n%s", got)
+		c.Errorf("after the rollback, the unit of an application from before the upgrade is:\n%s", got)
 	}
 	c.ctl("destroy", "--set", "older")
 	c.ctl("destroy", "d14*")

@@ -77,7 +77,7 @@ func TestAllKindsOfContainersAreWatched(t *testing.T) {
 	}
 	c.types(watchedKindFiles, []typed{
 		{"", "echo good | clusterctl secret set word && clusterctl apply -y reloads.container", atOnce, 0, ""},
-		{"a reload with a bad secret", "echo bad | clusterctl secret set word", atOnce, 9, "was taken back"},
+		{"a reload with a bad secret", "echo bad | clusterctl secret set word", atOnce, 9, "was rolled back"},
 		{"", "clusterctl wait --for=healthy --timeout 1m reloads", atOnce, 0, ""},
 		{"and with a good one", "echo good too | clusterctl secret set word", atOnce, 0, ""},
 	})

@@ -45,7 +45,7 @@ func TestVolumesOfOtherApplications(t *testing.T) {
 	const rows = "clusterctl exec pr-1-blog cat /d/rows && clusterctl exec pr-2-blog cat /d/rows"
 	c.types(ownerFiles, []typed{
 		{"the owner", "clusterctl apply -y shop", atOnce, 0, ""},
-		{"another application", "clusterctl apply -y blog", atOnce, 5, "blog.container:6: the volume data belongs to the set shop"},
+		{"another application", "clusterctl apply -y blog", atOnce, 5, "blog.container:6: the volume data belongs to the application shop"},
 		{"declares it external", "echo ExternalVolume=data >>blog/blog.container; clusterctl apply -y blog", atOnce, 0, ""},
 		{"two previews", "clusterctl apply -y --as pr-1 blog && clusterctl apply -y --as pr-2 blog", atOnce, 0, ""},
 		{"", rows, atOnce, 0, "42\n.*42\n$"},
@@ -107,7 +107,7 @@ func TestGoingBackSparesAnExternalVolume(t *testing.T) {
 	c.types(sharingFiles, []typed{
 		{"", repository + " && clusterctl apply -y shop && clusterctl apply -y report", atOnce, 0, ""},
 		{"", "writes one && clusterctl volume backup --all && writes two", soon, 0, ""},
-		{"a restore", "clusterctl restore --set report --yes", atOnce, 0, "data is left out: it belongs to the set shop"},
+		{"a restore", "clusterctl restore --set report --yes", atOnce, 0, "data is left out: it belongs to the application shop"},
 		{"", "rows", soon, 0, "^one two\n$"},
 		{"of one volume", "writes three && clusterctl volume restore report_own --from-backup --replace --stop", atOnce, 0, ""},
 		{"", "rows", soon, 0, "^one three\n$"},

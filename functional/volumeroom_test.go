@@ -39,7 +39,7 @@ func TestAProgramFindsItsRoom(t *testing.T) {
 		{"a move", "clusterctl volume move queue_store m2", atOnce, 0, ""},
 		{"", "saw", soon, 0, "saw 20 GiB"},
 		{"too much", "with 'Copies: 2, MaxLoss: 1min, DataFree: 50G'", atOnce, 0, "the standby m1 can spare.*: m2 can spare"},
-		{"", "clusterctl status || true", soon, 0, "lacks its 50 GiB of free room on m1"},
+		{"", "clusterctl status || true", soon, 0, "lacks its 50 GiB of free space on m1"},
 		{"less", "with 'Copies: 2, MaxLoss: 1min'", atOnce, 0, ""},
 		{"the standby's disk gets it back", "ssh m1 'df -BG --output=avail /var/lib/nsrun/pool'", failover, 0, " 9G"},
 	})

@@ -95,7 +95,7 @@ func (t *tab) keepsRelease() {
 
 	t.open("/")
 	t.sees(".problems", "was rolled back")
-	t.click("set till")
+	t.click("application till")
 	t.sees(".head", good+" runs")
 	t.click("Keep " + good + "…")
 	t.click("Roll back")

@@ -118,7 +118,7 @@ func TestWebViews(test *testing.T) {
 	if err := c.lab.Kill("m3"); err != nil {
 		c.Fatal(err)
 	}
-	t.sees("#stale", "The registry does not answer")
+	t.sees("#stale", "The cluster store does not answer")
 	t.click("Overview")
 	t.sees("main", "doesn't answer, so this information may be out of date")
 	t.sees(".problems code", "clusterctl doctor", "clusterd recover") // not only the last command

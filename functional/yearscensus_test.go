@@ -76,7 +76,7 @@ func (y *years) census() (counted census.Census) {
 func (y *years) outlivePreviews() {
 	y.check(y.calendar.Advance(4 * calendar.Day))
 	if isForgotten := y.previews%2 == 0; isForgotten {
-		notice := fmt.Sprintf("set pr-%d will be purged", y.previews)
+		notice := fmt.Sprintf("application pr-%d will be purged", y.previews)
 		y.eventually("an event says: "+notice, 3*time.Minute, func() (string, bool) {
 			events := y.ctl("events")
 			return events, strings.Contains(events, notice)

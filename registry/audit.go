@@ -121,7 +121,7 @@ func (a *audit) touch(s *span, events []Event) {
 // receive handles the registry's answer to a look. Its only error is ErrRestored.
 func (a *audit) receive(ctx context.Context, l *comparison) error {
 	if l.err != nil {
-		a.log.Debug("audit of the registry postponed", "error", l.err)
+		a.log.Debug("audit of the cluster store postponed", "error", l.err)
 		a.now = nil
 		a.wait(l.took)
 		return nil
@@ -175,14 +175,14 @@ func (a *audit) repair(l *comparison, differ []Event) {
 	known := maps.Collect(l.span.known(l.part))
 	for i, e := range differ {
 		if i == auditLogged {
-			a.log.Warn("more of the copy of the registry was wrong; corrected, too", "records", len(differ)-auditLogged)
+			a.log.Warn("more of the copy of the cluster store was wrong; corrected, too", "records", len(differ)-auditLogged)
 			break
 		}
 		has, had := e.Modified, known[e.Key]
 		if e.Deleted {
 			has = 0
 		}
-		a.log.Warn("the copy of the registry was wrong, though it was watched; corrected", "key", e.Key,
+		a.log.Warn("the copy of the cluster store was wrong, though it was watched; corrected", "key", e.Key,
 			"known_revision", int64(had), "registry_revision", int64(has), "listed_at", int64(l.revision))
 	}
 	a.deliver(l.span, Changes{Events: differ, Revision: l.span.revision})
@@ -204,7 +204,7 @@ func (a *audit) next(l *comparison) {
 func (a *audit) late(ctx context.Context) {
 	l := a.now
 	a.now = nil
-	a.log.Warn("a watch of the registry is stuck; watching again", "range", l.part.From,
+	a.log.Warn("a watch of the cluster store is stuck; watching again", "range", l.part.From,
 		"told_up_to", int64(l.span.revision), "registry_revision", int64(l.revision))
 	l.span.endWatch()
 	a.watch(ctx, l.span)

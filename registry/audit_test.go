@@ -146,7 +146,7 @@ func TestAudit_WatchesAgainWhereAWatchIsStuck(t *testing.T) {
 		told.want(t)
 		time.Sleep(30 * time.Minute)
 		told.want(t, "b/1=y")
-		if !strings.Contains(log.String(), "watch of the registry is stuck") {
+		if !strings.Contains(log.String(), "watch of the cluster store is stuck") {
 			t.Errorf("the log doesn't tell:\n%s", log)
 		}
 		commit(t, store, put("b/1", "z"))

@@ -43,11 +43,11 @@ func Batches(ops []Op) iter.Seq[[]Op] {
 // at once.
 func CheckTransaction(preconditions []Precondition, ops []Op, most int) error {
 	if len(preconditions) > most || len(ops) > most {
-		return fmt.Errorf("%d guards and %d operations, at most %d of each: %w", len(preconditions), len(ops), most, ErrInvalid)
+		return fmt.Errorf("%d preconditions and %d operations, at most %d of each: %w", len(preconditions), len(ops), most, ErrInvalid)
 	}
 	for _, g := range preconditions {
 		if g.Key == "" {
-			return fmt.Errorf("guard without a key: %w", ErrInvalid)
+			return fmt.Errorf("precondition without a key: %w", ErrInvalid)
 		}
 	}
 	put := make(map[string]bool, len(ops))

@@ -164,7 +164,7 @@ func (c *Cache) Changed() <-chan struct{} {
 func (c *Cache) Fresh(ctx context.Context) error {
 	now, err := c.store.Range(ctx, Single(ClusterKey))
 	if err != nil {
-		return fmt.Errorf("refresh the copy of the registry: %w", err)
+		return fmt.Errorf("refresh the copy of the cluster store: %w", err)
 	}
 	pause := 10 * time.Millisecond
 	for {
@@ -177,14 +177,14 @@ func (c *Cache) Fresh(ctx context.Context) error {
 		}
 		// A registry reports progress only to watches that are not behind.
 		if err := c.store.Progress(ctx); err != nil {
-			return fmt.Errorf("refresh the copy of the registry: %w", err)
+			return fmt.Errorf("refresh the copy of the cluster store: %w", err)
 		}
 		select {
 		case <-changed:
 		case <-time.After(pause):
 			pause = backoff.Double(pause, 0, time.Second)
 		case <-ctx.Done():
-			return fmt.Errorf("refresh the copy of the registry: it is at revision %d of %d: %w", c.Revision(), now.Revision, ctx.Err())
+			return fmt.Errorf("refresh the copy of the cluster store: it is at revision %d of %d: %w", c.Revision(), now.Revision, ctx.Err())
 		}
 	}
 }

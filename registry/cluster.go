@@ -7,8 +7,8 @@ import (
 
 // Reasons for which [Identity.Check] freezes a program, and which callers tell apart.
 var (
-	ErrNoCluster    = errors.New("the registry has no cluster record; restore it from a backup")
-	ErrOtherCluster = errors.New("point it at its own registry, or join it again")
+	ErrNoCluster    = errors.New("the cluster store has no cluster record; restore it from a backup")
+	ErrOtherCluster = errors.New("point it at its own cluster store, or join it again")
 )
 
 // Identity is the cluster that a machine belongs to, and the latest epoch that it has seen
@@ -30,9 +30,9 @@ func (seen Identity) Check(e Event) (Identity, error) {
 	case err != nil: // garbage, or a newer clusterd's
 		return seen, err
 	case seen.ID != "" && c.Id != seen.ID:
-		return seen, fmt.Errorf("the registry belongs to cluster %s, this machine belongs to %s; %w", c.Id, seen.ID, ErrOtherCluster)
+		return seen, fmt.Errorf("the cluster store belongs to cluster %s, this machine belongs to %s; %w", c.Id, seen.ID, ErrOtherCluster)
 	case c.Epoch < seen.Epoch:
-		return seen, fmt.Errorf("the registry is at epoch %d, this machine has seen %d; to continue with this older registry, "+
+		return seen, fmt.Errorf("the cluster store is at epoch %d, this machine has seen %d; to continue with this older cluster store, "+
 			"run clusterd recover on a control machine; with an external etcd, restore a backup: clusterd restore FILE", c.Epoch, seen.Epoch)
 	}
 	return Identity{c.Id, c.Epoch}, nil

@@ -57,7 +57,7 @@ func Follow(ctx context.Context, store Reader, ranges []Range, to Following, log
 	for _, r := range ranges {
 		s := newSpan(r, to.Known)
 		if err := f.begin(ctx, s); err != nil {
-			return fmt.Errorf("follow the registry: %w", err)
+			return fmt.Errorf("follow the cluster store: %w", err)
 		}
 		f.spans = append(f.spans, s)
 	}
@@ -70,12 +70,12 @@ func Follow(ctx context.Context, store Reader, ranges []Range, to Following, log
 	for {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("follow the registry: %w", ctx.Err())
+			return fmt.Errorf("follow the cluster store: %w", ctx.Err())
 		case <-f.audit.timer.C:
 			f.audit.due(ctx)
 		case a := <-f.arrived:
 			if err := f.handle(ctx, a); err != nil {
-				return fmt.Errorf("follow the registry: %w", err)
+				return fmt.Errorf("follow the cluster store: %w", err)
 			}
 		}
 	}
@@ -246,7 +246,7 @@ func (f *follower) state(err error) {
 		return
 	}
 	if f.failing = err != nil; f.failing {
-		f.log.Debug("registry not followed", "error", err)
+		f.log.Debug("cluster store not followed", "error", err)
 	}
 	if f.to.State != nil {
 		f.to.State(err)

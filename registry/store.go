@@ -20,7 +20,7 @@ var (
 	ErrCompacted = errors.New("revision no longer kept")
 	// ErrRestored says that the registry is at an earlier revision than was seen
 	// before: nothing that was read from it can be relied on.
-	ErrRestored = errors.New("the registry was restored from a backup")
+	ErrRestored = errors.New("the cluster store was restored from a backup")
 	// ErrLeaseGone says that a lease ran out or was revoked.
 	ErrLeaseGone = errors.New("lease is gone")
 	// ErrNoAnswer says that the registry did not answer in time. Whether a write

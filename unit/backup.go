@@ -124,7 +124,7 @@ func (r *optionReader) checkBackup() {
 		}
 	}
 	if asked && r.Global {
-		r.fail(r.backupLine(), "Backup= needs one holder for each volume, and a unit with Global= runs on every machine", "take one of them out")
+		r.fail(r.backupLine(), "Backup= needs one primary for each volume, and a unit with Global= runs on every machine", "take one of them out")
 	}
 }
 

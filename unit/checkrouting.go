@@ -24,7 +24,7 @@ func (f *File) CheckRouting(n Name, o *Options, facts BackendFacts) []SyntaxErro
 	c.healthCheck()
 	if order, _ := OptionValue(o, updateorder.Key()); order == updateorder.StartFirst {
 		if why, fix := f.WhyNotTwice(n, o); why != "" {
-			c.fail("UpdateOrder", "UpdateOrder=start-first runs two copies at once, but "+why, fix+"take UpdateOrder= out")
+			c.fail("UpdateOrder", "UpdateOrder=start-first runs two instances at once, but "+why, fix+"take UpdateOrder= out")
 		}
 	}
 	return c.errs

@@ -15,7 +15,7 @@ func dataMaxKey() option.Key[int64] {
 
 func dataFreeKey() option.Key[int64] {
 	return option.New("DataFree", option.OneWord|option.Literal, option.RestartsAtFirst, "20G",
-		"Reserves this much free room for the unit's named volumes, on standbys too: see [disk space](storage.md#disk-space).",
+		"Reserves this much free space for the unit's named volumes, on standbys too: see [disk space](storage.md#disk-space).",
 		readDataSize)
 }
 

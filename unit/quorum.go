@@ -9,7 +9,7 @@ import (
 
 func quorumKey() option.Key[string] {
 	return option.New("Quorum", option.OneWord, option.NoRestart, "etcd",
-		"The units of a set with this name are the [members of one store](units.md#stores-with-a-quorum): they get different machines, and stop one at a time.",
+		"The units of an application with this name are the [members of one store](units.md#stores-with-a-quorum): they get different machines, and stop one at a time.",
 		func(_ string, w option.Word) (string, error) {
 			const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 			if len(w.Text) > 63 || strings.Trim(w.Text, allowed) != "" {

@@ -53,7 +53,7 @@ func (f *File) WhyNotTwice(n Name, o *Options) (why, fix string) {
 	case f.IsJob():
 		return "a job must run only once", ""
 	case o.Global:
-		return "a global unit has one copy on each machine", ""
+		return "a global unit has one instance on each machine", ""
 	case o.Quorum() != "":
 		return "a member of a quorum must run only once", ""
 	case o.Fencing != FencingNone:
@@ -69,7 +69,7 @@ func (f *File) WhyNotTwice(n Name, o *Options) (why, fix string) {
 	case l.onMachine && o.Routing().Serves():
 		return "only one can listen on its port on the machine's network", "put it on an overlay network with Network=NAME.network, or "
 	case len(n) > startsFirstNameMax:
-		return "its name is too long for that of the second copy", fmt.Sprintf("shorten it by %d bytes, or ", len(n)-startsFirstNameMax)
+		return "its name is too long for that of the surge instance", fmt.Sprintf("shorten it by %d bytes, or ", len(n)-startsFirstNameMax)
 	}
 	return "", ""
 }

@@ -258,7 +258,7 @@ func (n Named) Choose(name string, wanted Address, who func(Address) string) (Ad
 	}
 	if n.IsOverlay() {
 		const notForContainers = 3 // the first address, the gateway and the last
-		return 0, fmt.Errorf("network %s: %w in this machine's slice %s, which has room for %d containers; run some members on other machines", n.Name, ErrFull, n.Subnet, count-notForContainers)
+		return 0, fmt.Errorf("network %s: %w in this machine's subnet %s, which has space for %d containers; run some members on other machines", n.Name, ErrFull, n.Subnet, count-notForContainers)
 	}
 	return 0, fmt.Errorf("network %s: %w; make one with a larger --subnet or --ip-range", n.Name, ErrFull)
 }

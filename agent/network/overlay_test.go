@@ -27,7 +27,7 @@ func TestAwait(t *testing.T) {
 
 func TestFullSlice(t *testing.T) {
 	_, err := shopSlice.Choose("web", 0, func(Address) string { return "other" })
-	if !errors.Is(err, ErrFull) || !strings.Contains(err.Error(), "slice 10.48.0.0/28, which has room for 13") {
+	if !errors.Is(err, ErrFull) || !strings.Contains(err.Error(), "subnet 10.48.0.0/28, which has space for 13") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -63,7 +63,7 @@ func TestLockLastsWhileTheRegistryListsIt(t *testing.T) {
 		if err := h.Notify(ctx, hook.Starting, db); !errors.Is(err, hook.ErrDelayed) {
 			t.Errorf("a start without the registry: %v", err)
 		}
-		locked("without the registry", true)
+		locked("without the cluster store", true)
 		records.Heal()
 		must(t, h.Notify(ctx, hook.Starting, hook.Unit{}))
 		locked("at the next start", false)

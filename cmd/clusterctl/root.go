@@ -15,8 +15,8 @@ import (
 const rootLong = `clusterctl runs systemd units on a cluster of machines and shows their state.
 
 Exit codes: 0 done, 1 failed, 2 wrong flag, argument or unit file, 3 unit not active,
-4 no such unit or machine, 5 refused, 6 not placeable, 7 registry did not answer,
-8 there would be changes, 9 rolled back, 10 guards not confirmed, 124 timed out,
+4 no such unit or machine, 5 refused, 6 not placeable, 7 cluster store did not answer,
+8 there would be changes, 9 rolled back, 10 access rules not confirmed, 124 timed out,
 130 interrupted.
 
 For a tutorial: clusterctl help first-cluster. Other topics: clusterctl help topics.

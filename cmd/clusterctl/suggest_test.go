@@ -32,7 +32,7 @@ func TestOtherProgramsVerbs(t *testing.T) {
 		{"cat --block-attempts=3 web", `see clusterctl cat --help`},
 		{"cat --new web", `see clusterctl cat --help`}, // and not --key
 		{"scale --replicas=3 web@", `the number is an argument`},
-		{"list-units --namespace shop", `grouped in sets`},
+		{"list-units --namespace shop", `grouped in applications`},
 		{"strat web", `did you mean start?`},
 		{"stpo web", `did you mean stop?`},
 		{"destory web", `did you mean destroy?`},

@@ -25,13 +25,14 @@ clusterctl works from any computer, until the certificate expires (--days) or un
 clusterctl operator revoke NAME. The journal names NAME for each change. Only a control
 machine can make them.
 
-To renew a certificate, run the command again: a known name keeps its role and its sets, unless
-you give others. Files of a certificate that ends soon, has ended or was revoked are replaced.
+To renew a certificate, run the command again: a known name keeps its role and its applications,
+unless you give others. Files of a certificate that ends soon, has ended or was revoked are
+replaced.
 
   viewer    reads everything but secrets, and changes nothing
   operator  also changes units, with secrets and volumes, and cordons and drains machines
   admin     also decides which machines and people belong to the cluster, and takes backups
-  deployer  runs confined containers in the sets that --set names, and sees no other units;
+  deployer  runs confined containers in the applications that --set names, and sees no other units;
             for CI, see clusterctl help ci
 
 A unit may run any program as any user. So an operator has root access to the machines.`,
@@ -41,7 +42,7 @@ A unit may run any program as any user. So an operator has root access to the ma
 		Args: usage(cobra.ExactArgs(1)),
 	}
 	cmd.Flags().StringVar(&role, "role", "", "what NAME may do: viewer, operator, admin or deployer (default: its present role; a new name has none)")
-	cmd.Flags().StringSliceVar(&want.Sets, "set", nil, "a set in which a deployer has rights; may be repeated")
+	cmd.Flags().StringSliceVar(&want.Sets, "set", nil, "an application in which a deployer has rights; may be repeated")
 	cmd.Flags().IntVar(&days, "days", int(pki.Validity/(24*time.Hour)), "how many days the certificate is valid")
 	cmd.RunE = o.configured(func(cmd *cobra.Command, c *sourced, args []string) error {
 		want.Name = args[0]

@@ -28,5 +28,5 @@ func TestOperatorHasNoDefaultRole(t *testing.T) {
 
 	id.APIs = []string{"127.0.0.1:7421"} // it has run, and doesn't answer now
 	must(t, identity.Write(data, id))
-	check("without the registry", "ci", "eve")
+	check("without the cluster store", "ci", "eve")
 }

@@ -98,7 +98,7 @@ func recoverCommand(o *options, stdout io.Writer) *cobra.Command {
 		Long: `Use recover when most control machines are permanently lost. Until then the cluster runs
 its units, but accepts no changes. recover makes this control machine the only one, with
 the data that it has. Stop clusterd here first. It also works on the second of two machines,
-which keeps a copy of the registry; the control machine must be off.
+which keeps a copy of the cluster store; the control machine must be off.
 
 No unit stops. The other machines find this one by themselves, and become control
 machines as before. So do lost machines that come back after all.`,

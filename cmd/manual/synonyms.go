@@ -9,7 +9,7 @@ import (
 // command's name adds the topic to that command's help.
 var synonyms = map[string]string{
 	"api":            "openapi compatibility",
-	"authentication": "basic-auth forward-auth htpasswd sso oauth allowlist whitelist",
+	"authentication": "access-rule access-rules basic-auth forward-auth htpasswd sso oauth allowlist whitelist",
 	"backups":        "backup restic s3",
 	"benchmarks":     "sizing performance ssd wear",
 	"by-hand":        "ansible cloud-init",
@@ -44,13 +44,13 @@ var synonyms = map[string]string{
 	"quadlet":        "podman",
 	"secrets":        "secret env environment-variables password passwords",
 	"security":       "certificate pki",
-	"sets":           "apply files",
+	"sets":           "apply files application applications",
 	"settings":       "configuration clusterd.conf",
 	"staging":        "git gitops",
 	"systems":        "package deb rpm purge requirements",
 	"updates":        "rollback zero-downtime canary",
 	"users":          "rbac roles",
-	"volumes":        "volume standby",
+	"volumes":        "volume primary standby",
 	"vpn":            "tailscale nat vps",
 }
 

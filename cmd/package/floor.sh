@@ -26,7 +26,7 @@ check_floor() {
 	[ -e "$identity" ] || return 0
 	floor=$(sed -n 's/^ *"floor": *\([0-9]*\).*/\1/p' "$identity")
 	[ "${floor:-0}" -gt $previous ] || floor=$previous
-	[ "$1" -ge "$floor" ] || refuse "that package is below the cluster's floor: its machines need 0.$floor or later" \
+	[ "$1" -ge "$floor" ] || refuse "that package is below the cluster's minimum version: its machines need 0.$floor or later" \
 		"to go back, restore a backup from before the upgrade"
 }
 

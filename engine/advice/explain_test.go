@@ -61,7 +61,7 @@ func running(t testing.TB, store *mem.Store) *engine.Engine {
 // While the engine decides nothing it says so, not that it will know the unit soon.
 func TestExplanationByAFrozenEngine(t *testing.T) {
 	eng := running(t, mem.New(mem.Options{}))
-	want := "explain a.service: units stay as they are, because the engine is paused: the registry has no cluster record; restore it from a backup"
+	want := "explain a.service: units stay as they are, because the engine is paused: the cluster store has no cluster record; restore it from a backup"
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
 		_, err := Explain(t.Context(), eng, "a.service", nil, 0)
 		if err != nil && err.Error() == want {

@@ -141,7 +141,7 @@ func (p *savedCluster) file(w http.ResponseWriter, r *http.Request) {
 	rec, ok := p.cache.Get(registry.FileKey(hash))
 	if !ok {
 		answer(func(*http.Request) ([]any, error) {
-			return nil, api.NotFound("file %s: not in the registry", hash.Short())
+			return nil, api.NotFound("file %s: not in the cluster store", hash.Short())
 		}).ServeHTTP(w, r)
 		return
 	}

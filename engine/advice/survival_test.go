@@ -124,7 +124,7 @@ const (
 
 func TestWhatAClusterSurvives(t *testing.T) {
 	const (
-		quorum = " (the registry would lose its quorum)"
+		quorum = " (the cluster store would lose its quorum)"
 		site   = "launched m1 web Route=a.example.org RoutePort=80;"
 		db     = "launched m2 db Volume=rows Copies=2;"
 		apart  = " Conflicts=w@*.service;"
@@ -141,7 +141,7 @@ func TestWhatAClusterSurvives(t *testing.T) {
 		{"what is lost already", three + "machines m4; dead m4; launched m4 web MachineID=m4", anyOne},
 		{"a pinned unit", three + "launched m2 web MachineID=m2", "m2 (MachineID= pins web)"},
 		{"which is stopped", three + "loaded m2 web MachineID=m2", anyOne},
-		{"no room", three + "launched m1 a MemoryMax=3G; launched m2 b MemoryMax=2G; launched m3 c MemoryMax=1500M", "m1 (no other machine has room for a)"},
+		{"no room", three + "launched m1 a MemoryMax=3G; launched m2 b MemoryMax=2G; launched m3 c MemoryMax=1500M", "m1 (no other machine has capacity for a)"},
 		{"cordons", three + "launched m1 a; launched m1 b; cordoned m2,m3", "m1 (no other machine fits a, b)"},
 		{"manual fencing", three + "launched m3 a Fencing=manual", "m3 (a would wait for an operator to confirm the loss)"},
 		{"a global unit", three + "launched m1,m2,m3 a Global=yes", anyOne},

@@ -74,7 +74,7 @@ func (ch Change) String() string {
 		return "let " + string(ch.Unit) + " need no more than " + ch.Value
 	case DropRequirement:
 		if ch.Value == registry.MetadataControl+"!=yes" {
-			return "allow " + string(ch.Unit) + " on control machines, which --no-control-machines of its set's grant or its own MachineMetadata= forbids"
+			return "allow " + string(ch.Unit) + " on control machines, which --no-control-machines of its application's grant or its own MachineMetadata= forbids"
 		}
 		return "take MachineMetadata=" + ch.Value + " out of " + string(ch.Unit)
 	case DropMachineID:

@@ -324,7 +324,7 @@ var (
 
 func (e *excess) String() string {
 	l := lack{resource: e.resource}
-	text := "set " + e.limit.set + " is limited to " + l.amount(e.limit.most[e.resource], false)
+	text := "application " + e.limit.set + " is limited to " + l.amount(e.limit.most[e.resource], false)
 	if e.unbounded != "" {
 		return text + ", and " + string(e.unbounded) + " has no limit of its own; give it " + limitKeys[e.resource]
 	}

@@ -79,7 +79,7 @@ func (s *search) sparing(found *machine) string {
 	if s.spared == nil || s.spared == found {
 		return ""
 	}
-	return ", apart from " + s.c.name(s.spared) + ", which keeps room for the units of a standby copy"
+	return ", apart from " + s.c.name(s.spared) + ", which keeps capacity for the units of a standby copy"
 }
 
 // RefusesCopy says why the units of some volumes could not run on a machine even if it held them;

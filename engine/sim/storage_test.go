@@ -45,7 +45,7 @@ func TestEachKindOfStorageKeepsItsData(t *testing.T) {
 		fenced  = "may still write to the unit's network file system"
 		isLost  = "was removed; restore it"
 		missing = "missing on this machine"
-		unheard = "the restored registry doesn't know"
+		unheard = "the restored cluster store doesn't know"
 	)
 	events := []struct {
 		name string

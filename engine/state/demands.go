@@ -89,7 +89,7 @@ func (fs *Files) Routing(u *Unit) unit.Routing {
 // missing has a unit decided again once its file is written, and returns why it waits.
 func (fs *Files) missing(h unit.Hash, name unit.Name) error {
 	SetInner(fs.Lacking, h, name, true)
-	return fmt.Errorf("its file %s is not in the registry; submit it again", h.Short())
+	return fmt.Errorf("its file %s is not in the cluster store; submit it again", h.Short())
 }
 
 // Parsed is a unit file that was parsed.

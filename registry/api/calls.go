@@ -41,7 +41,7 @@ var (
 	ApplyCall = Call[Apply, Applied]{Method: "POST", Path: "/apply", Allow: ForOperators | ForDeployers,
 		Summary: "Change units: submit, load, start, stop, destroy", Audit: "unit changed"}
 	ApplySinceCall = Call[Apply, Applied]{Method: "POST", Path: "/apply/{since}", Allow: ForOperators | ForDeployers,
-		Summary: "Change units, unless one of them has changed after that revision of the registry", Audit: "unit changed"}
+		Summary: "Change units, unless one of them has changed after that revision of the cluster store", Audit: "unit changed"}
 	DryRunApplyCall = Call[Apply, DryRun]{Method: "POST", Path: "/dry-run/apply", Allow: ForViewers | ForDeployers,
 		Summary: "Make all checks of POST /apply, and change nothing"}
 	DryRunApplySinceCall = Call[Apply, DryRun]{Method: "POST", Path: "/dry-run/apply/{since}", Allow: ForViewers | ForDeployers,
@@ -107,7 +107,7 @@ var (
 	SetSecretCall = Call[SecretText, SecretSet]{Method: "PUT", Path: "/secrets/{secret}", Allow: ForOperators | ForDeployers,
 		Summary: "Set a secret", Audit: "secret set"}
 	SetSecretsCall = Call[SecretValues, SecretsSet]{Method: "POST", Path: "/secret-values", Allow: ForOperators | ForDeployers,
-		Summary: "Set several secrets in one step, or secrets of a set", Audit: "secret set"}
+		Summary: "Set several secrets in one step, or secrets of an application", Audit: "secret set"}
 	StoreSecretsCall = Call[SecretValues, SecretsSet]{Method: "POST", Path: "/stored-secret-values", Allow: ForOperators | ForDeployers,
 		Summary: "Set secrets, and leave it to the next release to give them to units", Audit: "secret set"}
 	DryRunStoreSecretsCall = Call[SecretValues, SecretsSet]{Method: "POST", Path: "/dry-run/stored-secret-values", Allow: ForOperators | ForDeployers,

@@ -282,7 +282,7 @@ var (
 	// It has not started the call.
 	errStarting = errors.New("starting")
 	// errNoRegistry is the answer of a control machine that leaves a call to others.
-	errNoRegistry = errors.New("the registry does not answer there")
+	errNoRegistry = errors.New("the cluster store does not answer there")
 )
 
 // tryNext says whether another endpoint may be asked after err.

@@ -13,7 +13,7 @@ var (
 	ImagesCall = Call[None, Images]{Method: "GET", Path: "/images", Allow: ForViewers | ForDeployers,
 		Summary: "The pushed images, and those of units"}
 	ScarceImagesCall = Call[None, Images]{Method: "GET", Path: "/images/scarce", Allow: ForViewers | ForDeployers,
-		Summary: "The pushed images that have no copy within reach, or too few because keepers fail"}
+		Summary: "The pushed images that have no copy within reach, or too few because image hosts fail"}
 	PlanImagePushCall = Call[ImagePush, ImagePushPlan]{Method: "POST", Path: "/images/push/plan", Allow: ForOperators | ForDeployers,
 		Summary: "Choose the machine that receives an image, and list the layers that it lacks"}
 	PushImageCall = Call[ImagePush, None]{Method: "POST", Path: "/images/push", Allow: ForOperators | ForDeployers, Upgrade: ExecProtocol,
@@ -27,7 +27,7 @@ var (
 	LookUpTagCall = Call[ImageTag, ImageTag]{Method: "POST", Path: "/images/tags/look-up", Allow: ForOperators | ForDeployers,
 		Summary: "The digest that a tag has at its image registry; none for a pushed image"}
 	RecordTagCall = Call[ImageTag, None]{Method: "POST", Path: "/images/tags", Allow: ForOperators | ForDeployers,
-		Audit: "tag pulled", Summary: "Record the digest that a set's units get for a tag in their next release"}
+		Audit: "tag pulled", Summary: "Record the digest that an application's units get for a tag in their next release"}
 )
 
 // The limits of pushed images.

@@ -14,21 +14,21 @@ import (
 
 // Sets and their releases.
 var (
-	SetsCall = Call[None, Sets]{Method: "GET", Path: "/sets", Allow: ForViewers | ForDeployers, Summary: "Sets, with their latest releases"}
+	SetsCall = Call[None, Sets]{Method: "GET", Path: "/sets", Allow: ForViewers | ForDeployers, Summary: "Applications, with their latest releases"}
 	SetCall  = Call[None, Set]{Method: "GET", Path: "/sets/{set}", Query: "revision", Allow: ForViewers | ForDeployers,
-		Summary: "A set's releases; with a revision, the answer waits up to 2 s for another"}
+		Summary: "An application's releases; with a revision, the answer waits up to 2 s for another"}
 	ReleaseUnitsCall = Call[None, ReleaseUnits]{Method: "GET", Path: "/sets/{set}/releases/{release}", Allow: ForViewers | ForDeployers,
-		Summary: "The units of a release; with 0, those that the set has now"}
+		Summary: "The units of a release; with 0, those that the application has now"}
 	FailureJournalCall = Call[None, None]{Method: "GET", Path: "/sets/{set}/releases/{release}/journal", Allow: ForViewers | ForDeployers, Media: MediaLines,
 		Summary: "The last journal entries of the unit at which a release failed"}
 	ReleaseCall = Call[ReleaseRequest, Released]{Method: "POST", Path: "/sets/{set}/releases", Allow: ForOperators | ForDeployers,
-		Summary: "Begin a release: change all units of a set, or none", Audit: "unit changed"}
+		Summary: "Begin a release: change all units of an application, or none", Audit: "unit changed"}
 	DryRunReleaseCall = Call[ReleaseRequest, DryRun]{Method: "POST", Path: "/dry-run/sets/{set}/releases", Allow: ForViewers | ForDeployers,
 		Summary: "Make all checks of POST /sets/{set}/releases, and change nothing"}
 	StoreFilesCall = Call[StoredFiles, None]{Method: "POST", Path: "/sets/{set}/files", Allow: ForOperators,
 		Summary: "Store the files of a release that is too large for one request", Audit: "files stored"}
 	DestroySetCall = Call[None, DestroyedSet]{Method: "DELETE", Path: "/sets/{set}", Allow: ForOperators | ForDeployers,
-		Summary: "Destroy a set's units, and forget its releases", Audit: "unit changed"}
+		Summary: "Destroy an application's units, and forget its releases", Audit: "unit changed"}
 	DryRunDestroySetCall = Call[None, DestroyedSet]{Method: "DELETE", Path: "/dry-run/sets/{set}", Allow: ForViewers | ForDeployers,
 		Summary: "List what DELETE /sets/{set} would destroy and leave"}
 )

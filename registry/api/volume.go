@@ -213,10 +213,10 @@ func (v Volume) PartialOf() (string, bool) { return strings.CutPrefix(v.Name, ".
 func (v Volume) WhyForeign(sets ...string) string {
 	isOther := func(set string) bool { return !slices.Contains(sets, set) }
 	if v.Owner != "" && isOther(v.Owner) {
-		return "it belongs to the set " + v.Owner
+		return "it belongs to the application " + v.Owner
 	}
 	if i := slices.IndexFunc(v.Sets, isOther); i >= 0 && v.Owner == "" {
-		return "it has no owner, and the set " + v.Sets[i] + " uses it, too"
+		return "it has no owner, and the application " + v.Sets[i] + " uses it, too"
 	}
 	return ""
 }

@@ -57,7 +57,7 @@ func Content(view Records, r *registry.Release) (*registry.ReleaseContent, error
 	for _, h := range r.GetParts() {
 		part, there := view.Get(registry.FileKey(unit.Hash(h)))
 		if !there {
-			return nil, fmt.Errorf("the content of release %d is no longer in the registry; apply the directory again", r.GetNumber())
+			return nil, fmt.Errorf("the content of release %d is no longer in the cluster store; apply the directory again", r.GetNumber())
 		}
 		whole.Value = append(whole.Value, part.Value...)
 	}

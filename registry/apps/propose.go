@@ -244,7 +244,7 @@ func digest(units []Wanted) string {
 // asFound records the units of a set that has no releases, as its first one, so that a rollback
 // can restore them. There is none if the set has no units, or if they have not all proved good.
 func asFound(r Request, present map[unit.Name]*registry.Unit) ([]*registry.Release, []registry.Op) {
-	found := &registry.Release{Id: r.Release.Id + "-found", Number: 1, Phase: registry.ReleasePhase_RELEASE_GOOD, Why: "the units that the set had before its first release"}
+	found := &registry.Release{Id: r.Release.Id + "-found", Number: 1, Phase: registry.ReleasePhase_RELEASE_GOOD, Why: "the units that the application had before its first release"}
 	var members []member
 	var units []Wanted
 	for _, name := range slices.Sorted(maps.Keys(present)) {

@@ -205,7 +205,7 @@ func TestSteps(t *testing.T) {
 		{"another port is not", "a 1 -p:80:80", "b 1 -p:81:80", "b >1; a 1>"},
 		{"a volume", "a 1 -v:data:/d", "b 1 -v:data:/e", "a 1> stops; b >1 after a"},
 		{"that of a .volume file", "d-volume 1 -v:data:/d; a 1 requires:d-volume", "d-volume 1 -v:data:/d; b 1 requires:d-volume", "d-volume; a 1> stops; b >1 after a"},
-		{"also outside the set", "a 1 requires:d-volume", "b 1 requires:d-volume", "a 1> stops; b >1 after a"},
+		{"also outside the application", "a 1 requires:d-volume", "b 1 requires:d-volume", "a 1> stops; b >1 after a"},
 		{"or named in two ways", "d-volume 1 -v:data:/d; a 1 -v:data:/d", "d-volume 1 -v:data:/d; b 1 requires:d-volume", "d-volume; a 1> stops; b >1 after a"},
 		{"or renamed with its unit", "d-volume 1 -v:data:/d; a 1 requires:d-volume", "e-volume 1 -v:data:/d; b 1 requires:e-volume", "a 1> d-volume 1> stops; e-volume >1 after a; b >1 after a"},
 		{"not another .volume file", "a 1 requires:d-volume", "b 1 requires:e-volume", "b >1; a 1>"},

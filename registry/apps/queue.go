@@ -81,7 +81,7 @@ func Enqueue(view View, r Request, removes []unit.Name) (Proposal, error) {
 	trimQueue(record)
 	value := registry.Encode(record)
 	if len(record.Queue) > QueueMax || len(value) > registry.BatchBytes {
-		return Proposal{}, api.Conflict("set %s: %d releases wait already, and no more fit; try again later, or replace them all with --interrupt",
+		return Proposal{}, api.Conflict("application %s: %d releases wait already, and no more fit; try again later, or replace them all with --interrupt",
 			r.Set, len(Waiting(record))-1)
 	}
 	p.Set = []registry.Op{{Key: precondition.Key, Value: value}}

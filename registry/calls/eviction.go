@@ -12,7 +12,7 @@ var (
 		Summary: "Which of the caller's images must stay, and in which order the cluster would give up others"}
 	EvictImagesCall = rpc.Call[EvictionQuery, api.None]{Method: "POST", Path: "/images/give-up",
 		Allow: api.ForMachines, Scope: api.ControlOnly,
-		Summary: "Give up old images that the caller keeps for the cluster, because it lacks room"}
+		Summary: "Give up old images that the caller keeps for the cluster, because it lacks space"}
 )
 
 // LocalReceiveImageCall gives a pushed image to a machine.

@@ -157,14 +157,14 @@ type AccountFile struct {
 var (
 	// AuthorityCall makes the authority if the cluster has none yet.
 	AuthorityCall = rpc.Call[api.None, Authority]{Method: "GET", Path: "/ingress/authority", Allow: api.ForViewers,
-		Summary: "The root of the cluster's own authority for HTTPS certificates"}
+		Summary: "The root of the cluster's own CA for HTTPS certificates"}
 	// LimitAuthorityCall removes the limit if no domain is named.
-	LimitAuthorityCall = rpc.Call[Domains, Authority]{Method: "PUT", Path: "/ingress/authority/domains", Allow: api.ForAdmins, Audit: "domains of the ingress's authority changed",
-		Summary: "Make a new root of the cluster's own authority, limited to some domains"}
+	LimitAuthorityCall = rpc.Call[Domains, Authority]{Method: "PUT", Path: "/ingress/authority/domains", Allow: api.ForAdmins, Audit: "domains of the ingress's CA changed",
+		Summary: "Make a new root of the cluster's own CA, limited to some domains"}
 	// ReplaceAuthorityCall does nothing unless the root's key follows from keys that were replaced.
 	ReplaceAuthorityCall = rpc.Call[api.None, Authority]{Method: "POST", Path: "/ingress/authority/replace",
-		Allow: api.ForAdmins, Audit: "ingress's authority replaced",
-		Summary: "Give the cluster's own authority a new key, after the cluster's keys were replaced"}
+		Allow: api.ForAdmins, Audit: "ingress's CA replaced",
+		Summary: "Give the cluster's own CA a new key, after the cluster's keys were replaced"}
 	// RetryCall is for all hosts if none is named. It returns those whose last order had failed.
 	RetryCall = rpc.Call[HostNames, HostNames]{Method: "POST", Path: "/ingress/retry", Allow: api.ForOperators, Audit: "certificate orders retried",
 		Summary: "Repeat failed certificate orders now"}
@@ -179,7 +179,7 @@ var (
 		Summary: "The certificates and keys of routed hosts; for ingress machines"}
 	// SignCall skips the hosts for which [StepSign] is not due.
 	SignCall = rpc.Call[HostNames, api.None]{Method: "POST", Path: ProxyPrefix + "certificates/sign", Allow: api.ForMachines, Scope: api.ControlOnly,
-		Summary: "Have the cluster's own authority issue certificates; for ingress machines"}
+		Summary: "Have the cluster's own CA issue certificates; for ingress machines"}
 	// LockCall takes a lock if it is given a zero Lock, and renews it otherwise. It does not wait.
 	// A host's lock is given only while its order is due.
 	LockCall = rpc.Call[Lock, Lock]{Method: "PUT", Path: ProxyPrefix + "certificates/locks/{name}", Allow: api.ForMachines, Scope: api.ControlOnly,

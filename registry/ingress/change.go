@@ -13,7 +13,7 @@ type SavedChange struct {
 
 // RestoreCall does nothing if the registry has that change, or a later one.
 var RestoreCall = rpc.Call[SavedChange, api.None]{Method: "POST", Path: "/ingress/restore", Allow: api.ForMachines, Scope: api.ControlOnly,
-	Summary: "Give a restored registry the settings of the ingress that its backup lacks"}
+	Summary: "Give a restored cluster store the settings of the ingress that its backup lacks"}
 
 // LastChange returns when the ingress was last enabled or disabled; nil: that is not known.
 func LastChange(view registry.View) *registry.IngressChange {

@@ -23,7 +23,7 @@ type Confirmation struct {
 // ConfirmCall asks no machine unless the caller sees a route with an access rule or confirm=; with secret=,
 // one that takes its passwords from there.
 var ConfirmCall = rpc.Call[api.None, Confirmation]{Method: "GET", Path: "/routes/confirmation", Query: "secret", Allow: api.ForOperators | api.ForDeployers,
-	Summary: "Wait until all ingress machines have the present guards"}
+	Summary: "Wait until all ingress machines have the present access rules"}
 
 // AccessRuleSum identifies whom a table keeps out, and which answers it holds; empty: none.
 // Viewers see it, so no password goes into it.

@@ -40,11 +40,11 @@ var (
 	// answers with a conflict.
 	ReportAccessRulesCall = rpc.Call[AccessRuleReport, AccessRuleReceipt]{Method: "POST", Path: ProxyPrefix + "guards",
 		Allow: api.ForMachines, Scope: api.ControlOnly,
-		Summary: "Tell a restored registry which routes had guards; for ingress machines"}
+		Summary: "Tell a restored cluster store which routes had access rules; for ingress machines"}
 	// DropAccessRulesCall returns the routes that had such guards.
 	DropAccessRulesCall = rpc.Call[RouteNames, RouteNames]{Method: "POST", Path: "/ingress/drop-guards",
-		Allow: api.ForOperators, Audit: "kept guards dropped",
-		Summary: "Give up the guards that routes have kept through a restore or a rollback"}
+		Allow: api.ForOperators, Audit: "kept access rules dropped",
+		Summary: "Give up the access rules that routes have kept through a restore or a rollback"}
 )
 
 // PathAccessRules describes the access rules of all routes of the host.

@@ -41,7 +41,7 @@ type Authority struct {
 func NewAuthority(cluster, purpose string, now time.Time) (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make authority: %w", err)
+		return nil, fmt.Errorf("make CA: %w", err)
 	}
 	return authorityWith(key, cluster, purpose, now)
 }
@@ -56,7 +56,7 @@ func (a *Authority) DeriveAuthority(cluster, purpose string, now time.Time) (*Au
 	raw[0] &= 0x7f // below the order of the curve
 	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), raw)
 	if err != nil {
-		return nil, fmt.Errorf("make authority: %w", err)
+		return nil, fmt.Errorf("make CA: %w", err)
 	}
 	return authorityWith(key, cluster, purpose, now)
 }
@@ -82,11 +82,11 @@ func rootTemplate(name pkix.Name, end time.Time) *x509.Certificate {
 func selfSign(key *ecdsa.PrivateKey, template *x509.Certificate) (*Authority, error) {
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("make authority: %w", err)
+		return nil, fmt.Errorf("make CA: %w", err)
 	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("make authority: %w", err)
+		return nil, fmt.Errorf("make CA: %w", err)
 	}
 	return &Authority{Certificate: cert, key: key}, nil
 }
@@ -95,14 +95,14 @@ func selfSign(key *ecdsa.PrivateKey, template *x509.Certificate) (*Authority, er
 func ParseAuthority(certPEM, keyPEM []byte) (*Authority, error) {
 	cert, err := ParseCertificate(certPEM)
 	if err != nil {
-		return nil, fmt.Errorf("read authority: %w", err)
+		return nil, fmt.Errorf("read CA: %w", err)
 	}
 	key, err := ParseKey(keyPEM)
 	if err != nil {
-		return nil, fmt.Errorf("read authority: %w", err)
+		return nil, fmt.Errorf("read CA: %w", err)
 	}
 	if !key.PublicKey.Equal(cert.PublicKey) {
-		return nil, errors.New("read authority: certificate and key don't match")
+		return nil, errors.New("read CA: certificate and key don't match")
 	}
 	return &Authority{Certificate: cert, key: key}, nil
 }

@@ -45,7 +45,7 @@ func NewCredentials(authorityPEM, certPEM, keyPEM []byte) (*Credentials, error) 
 func (c *Credentials) Replace(authorityPEM, certPEM, keyPEM []byte) error {
 	trusted, err := ParseCertificates(authorityPEM)
 	if err != nil {
-		return fmt.Errorf("authority: %w", err)
+		return fmt.Errorf("CA: %w", err)
 	}
 	chain, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
@@ -62,7 +62,7 @@ func (c *Credentials) Replace(authorityPEM, certPEM, keyPEM []byte) error {
 	}
 	authority := issuerOf(chain.Leaf, trusted)
 	if authority == nil {
-		return fmt.Errorf("certificate of %s: not issued by the authority it came with: %w", id, chain.Leaf.CheckSignatureFrom(trusted[0]))
+		return fmt.Errorf("certificate of %s: not issued by the CA it came with: %w", id, chain.Leaf.CheckSignatureFrom(trusted[0]))
 	}
 	// The authority goes along, so that a machine that wants to join, and knows
 	// only its hash, can check the chain.

@@ -24,13 +24,13 @@ const (
 func CheckSets(sets []string) error {
 	switch {
 	case len(sets) == 0:
-		return errors.New("a deployer needs at least one set")
+		return errors.New("a deployer needs at least one application")
 	case len(sets) > SetsMax:
-		return fmt.Errorf("%d sets are given, and a certificate holds at most %d", len(sets), SetsMax)
+		return fmt.Errorf("%d applications are given, and a certificate holds at most %d", len(sets), SetsMax)
 	}
 	for _, set := range sets {
 		if set == "" || len(set) > setNameMax || strings.Trim(set, nameCharacters) != "" {
-			return fmt.Errorf("%q is not a name for a deployer's set: want up to %d letters, digits, '.', '_' and '-'", set, setNameMax)
+			return fmt.Errorf("%q is not a name for a deployer's application: want up to %d letters, digits, '.', '_' and '-'", set, setNameMax)
 		}
 	}
 	return nil

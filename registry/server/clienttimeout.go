@@ -23,7 +23,7 @@ const stallMax = control.WriteWait
 // errAskAgain answers a client that has more patience than one request may take.
 var errAskAgain = &api.Problem{
 	Status: http.StatusGatewayTimeout, Exit: api.ExitNoAnswer, Err: registry.ErrNoAnswer,
-	Message: "the registry did not answer; a majority of the control machines must be up",
+	Message: "the cluster store did not answer; a majority of the control machines must be up",
 }
 
 // clientTimeoutKey holds the time until which a call's client waits; zero: it has no timeout.

@@ -60,7 +60,7 @@ func TestStoredUnitStaysOpenUntilItsOwnerChooses(t *testing.T) {
 	wide := fronted("shop", "RoutePort=80\nRoute=b.s.example allow=10.0.0.0/8")
 	for _, row := range []struct{ text, open, keeping string }{
 		{publishing("a", "8080:80"), "8080/tcp, which is open past the firewall", publishing("a", "[::]:8080:80")},
-		{plain, "the port behind the guard of a.s.example", ""},
+		{plain, "the port behind the access rule of a.s.example", ""},
 		{wide, "open to all containers", strings.Replace(wide, "/8", "/8,10.86.0.0/15,10.48.0.0/12", 1)},
 	} {
 		r := newPolicyRig(t)

@@ -65,7 +65,7 @@ func TestDeployersInstancesAreJudged(t *testing.T) {
 	}
 	r.answers("0", r.changeAs(r.client, api.Change{Name: "tool@x.service"}, api.Change{Name: "part@22.service"}))
 	r.answers("0", r.changeAs(r.client, api.Change{Name: "web@22.service"}))
-	r.answers("5 a.service:5: part@22.service is not a unit of the set", apply("a.service", confinedBase+"[Unit]\nRequires=part@22.service\n"))
+	r.answers("5 a.service:5: part@22.service is not a unit of the application", apply("a.service", confinedBase+"[Unit]\nRequires=part@22.service\n"))
 }
 
 // interrupting returns a release of one unit that does not wait for its turn.
@@ -82,7 +82,7 @@ func TestReleaseUnderWayUsesItsSecrets(t *testing.T) {
 	r.answers("0", r.beginRelease(ci, releaseOf("web.service", confinedBase+"Secret=key\n")))
 	r.answers("5 secret key: web.service names it", errOf(api.RemoveSecretCall.At("key").Do(r.ctx, ci, api.None{})))
 	r.answers("0", r.beginRelease(r.client, interrupting("web.service", confinedBase+"Secret=unset\n")))
-	if got := r.setValues(r.deployer("bank"), "bank", "unset=theirs"); !strings.Contains(got, "a unit outside the set bank names unset") {
+	if got := r.setValues(r.deployer("bank"), "bank", "unset=theirs"); !strings.Contains(got, "a unit outside the application bank names unset") {
 		t.Errorf("another set creates a secret that the release names: %s", got)
 	}
 }
@@ -152,14 +152,14 @@ func TestRequestsAddLittleToRecords(t *testing.T) {
 		}
 	})
 	request.Images = map[string]string{"web": long}
-	r.answers("2 set shop: the replaced images", r.beginRelease(r.client, request))
+	r.answers("2 application shop: the replaced images", r.beginRelease(r.client, request))
 	request.Images, request.JobTimeout = nil, 8*24*time.Hour
-	r.answers("2 set shop: the time limit", r.beginRelease(r.client, request))
+	r.answers("2 application shop: the time limit", r.beginRelease(r.client, request))
 	r.answers("2 web.service: the names and digests", r.changeAs(r.client, api.Change{Name: "web.service", Images: map[string]string{long: "sha256:" + strings.Repeat("0", 64)}}))
 }
 
 func TestOperatorsInstanceOfDeployersTemplate(t *testing.T) {
-	const text, detached = confinedBase + "Secret=key\n", "web@7.service: an operator has created this instance outside the set"
+	const text, detached = confinedBase + "Secret=key\n", "web@7.service: an operator has created this instance outside the application"
 	r := newRig(t)
 	ci := r.deployer("shop")
 	r.setValues(ci, "shop", "key=mine")

@@ -128,7 +128,7 @@ func TestADeployerTakesNothingHandMade(t *testing.T) {
 		{"a granted volume", true, intoSet("shop", "shop-b.service", box+"Volume=granted-made-on-A:/x\n"), "by hand", "ok"},
 		{"a name that the unit has", true, intoSet("shop", "shop-old.service", box+"ContainerName=shop-old-made-on-A\nExec=true\n"), "by hand", "ok"},
 		{"a new volume while a machine can't say", true, intoSet("shop", "shop-c.service", box+"Volume=shop-new:/x\n"), "by hand: machine beta", "exit 5"},
-		{"in a set that is not isolated", false, intoSet("shop", "shop-c.service", box+"Volume=shop-new:/x\n"), "by hand: machine beta", "warns"},
+		{"in an application that is not isolated", false, intoSet("shop", "shop-c.service", box+"Volume=shop-new:/x\n"), "by hand: machine beta", "warns"},
 	} {
 		r.put(registry.GrantKey("shop"), &registry.Grant{Isolated: tt.isolated, Images: []string{"**"}})
 		planned, err := ci.DryRunApply(r.ctx, tt.request)

@@ -119,7 +119,7 @@ func (c *Control) prepare(now func() time.Time) error {
 		return nil // it was used before, and may still be read
 	}
 	if c.Store == nil || c.Cache == nil {
-		return errors.New("serve the API as control machine: no registry given")
+		return errors.New("serve the API as control machine: no cluster store given")
 	}
 	sliceKey, err := overlay.SubnetKeyOf(c.Authority)
 	if err != nil {
@@ -282,7 +282,7 @@ func (c *Control) Recent(ctx context.Context) (*status.Snapshot, error) {
 		return p, nil
 	}
 	if ctx.Err() != nil || c.Cache.Revision() == 0 || errors.Is(err, errAskAgain) {
-		return nil, fmt.Errorf("read the registry: %w", err)
+		return nil, fmt.Errorf("read the cluster store: %w", err)
 	}
 	p = c.Cached()
 	p.Stale = max(c.Cache.Age(), 1)

@@ -137,7 +137,7 @@ func TestDeployerGetsNoFileByItsHash(t *testing.T) {
 	r.applyTo("zebra", "zebra-web.service", text)
 	ci, hash := r.deployer("shop"), unit.HashOf([]byte(text))
 	_, err := ci.Apply(r.ctx, api.Apply{Changes: []api.Change{{Name: "shop-copy.service", File: hash, Set: "shop"}}})
-	if api.ExitCode(err) != api.ExitUsage || !strings.Contains(err.Error(), "is not in the registry") {
+	if api.ExitCode(err) != api.ExitUsage || !strings.Contains(err.Error(), "is not in the cluster store") {
 		t.Errorf("apply: %v", err)
 	}
 	if _, err := ci.File(r.ctx, hash); api.ExitCode(err) != api.ExitUnknown {
@@ -191,7 +191,7 @@ func TestDeployerRunsProgramsOnlyInConfinedContainers(t *testing.T) {
 		{"a variable of the machine", ownUnit, machineA, []string{"PATH"}, "exit 2"},
 		{"an ordinary service", "plain.service", "", nil, "exit 5"},
 		{"a container in the machine's network", "wide.service", "", nil, "exit 5"},
-		{"a container with another set's volume", "borrower.service", "", nil, "exit 5"},
+		{"a container with another application's volume", "borrower.service", "", nil, "exit 5"},
 		{"an unconfined version that still runs", "updating.service", "", nil, "exit 5"},
 		{"the machine's own unit of that name", "cron.service", "", nil, "exit 1"},
 	} {

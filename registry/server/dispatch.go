@@ -131,14 +131,14 @@ func (s *Server) serveRoute(i int, r *handler.Request) error {
 		return s.audited(call, r)
 	case c != nil && r.Header.Get(api.HeaderElse) != "" && c.registrySilent(r.Context()):
 		r.Writer.Header().Set(api.HeaderElse, "yes")
-		return misdirected(api.ExitNoAnswer, "the registry does not answer this control machine")
+		return misdirected(api.ExitNoAnswer, "the cluster store does not answer this control machine")
 	case c != nil:
 		s.noteFirstUse(r.Context(), c, who)
 		r.Request = withClientTimeout(&call.Spec, r.Request)
 		r.BindToRole(c.role)
 		return s.audited(s.routeFor(c, i, who), r)
 	case s.Credentials != nil && s.Credentials.Identity().Role == pki.Control && !s.ordinary.Load():
-		return misdirected(api.ExitNoAnswer, "this control machine has no registry yet; is it still starting? systemctl status clusterd")
+		return misdirected(api.ExitNoAnswer, "this control machine has no cluster store yet; is it still starting? systemctl status clusterd")
 	case fault != "" && (!who.Local || !s.Forward.hasOperator()):
 		return misdirected(api.ExitNoAnswer, "the etcd member of control machine %s is down: %s; ask another one, or see clusterctl help cluster-store", s.Machine.Short(), fault)
 	case who.Local && call.Scope == api.Forwarded:

@@ -97,8 +97,8 @@ func TestDNS01_NoDeployerGetsTheCredentials(t *testing.T) {
 	// The calls of the rows are made in this order.
 	for i, row := range [][2]string{
 		{apply(deployer, "Route=*.shop.example"), "5 web.service:6: the host *.shop.example is not granted"},
-		{set(deployer, ""), "5 the secret dns exists, and does not belong to the set shop"},
-		{set(r.client, "shop"), "5 the secret dns exists, and does not belong to the set shop"},
+		{set(deployer, ""), "5 the secret dns exists, and does not belong to the application shop"},
+		{set(r.client, "shop"), "5 the secret dns exists, and does not belong to the application shop"},
 		{exitAndError(0, deployer.RemoveSecret(r.ctx, "dns")), "4"},
 		{exitAndError(0, r.client.RemoveSecret(r.ctx, "dns")), "5 secret dns: the ingress gets certificates with it"},
 		{give(appcalls.GrantItems{Secrets: []string{"dns"}}), "5 the secret dns has the credentials"},

@@ -60,7 +60,7 @@ func TestFloorRisesWithTheFirstNewDefinition(t *testing.T) {
 		}
 		notes := ask(r)
 		if at := r.writtenAt(registry.MinVersionKey); at != r.writtenAt(key) ||
-			!strings.Contains(fmt.Sprint(notes), "floor") {
+			!strings.Contains(fmt.Sprint(notes), "minimum version") {
 			t.Errorf("%s has revision %d, and the floor %d; the notes are %q", key, r.writtenAt(key), at, notes)
 		}
 	}
@@ -111,7 +111,7 @@ func TestProgramBelowTheFloorWritesNothing(t *testing.T) {
 	r := newRig(t)
 	r.put(registry.MinVersionKey, &registry.MinVersion{Release: uint32(version.Current) + 1})
 	_, err := r.submit(textBefore, api.TargetLaunched, "web.service")
-	if !strings.Contains(fmt.Sprint(err), "below the cluster's floor") {
+	if !strings.Contains(fmt.Sprint(err), "below the cluster's minimum version") {
 		t.Errorf("got %v", err)
 	}
 }

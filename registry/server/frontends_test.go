@@ -62,14 +62,14 @@ func TestFrontends_AreExclusive(t *testing.T) {
 		want  string
 	}{
 		{"a free host", one("shop", "web.service", "Route=shop.example"), "0"},
-		{"a path in the same set", one("shop", "api.service", "Route=shop.example/api\nRouteCertificate=tls"), "0"},
-		{"a path in another set", one("blog", "blog.service", "Route=blog.example\nRoute=SHOP.example./blog"),
-			"5 blog.service:7: the host shop.example, with all its paths, belongs to api.service of the set shop"},
+		{"a path in the same application", one("shop", "api.service", "Route=shop.example/api\nRouteCertificate=tls"), "0"},
+		{"a path in another application", one("blog", "blog.service", "Route=blog.example\nRoute=SHOP.example./blog"),
+			"5 blog.service:7: the host shop.example, with all its paths, belongs to api.service of the application shop"},
 		{"without a set", one("", "loose.service", "Route=shop.example"), "5 loose.service:6: the host shop.example"},
 		{"a second environment", one("staging", "staging-web.service", "Route=shop.example\nAppliedAs=staging"),
-			"5 staging-web.service:6: the host shop.example, with all its paths, belongs to api.service of the set shop; --as doesn't rename it, so give this environment its own in a drop-in"},
+			"5 staging-web.service:6: the host shop.example, with all its paths, belongs to api.service of the application shop; --as doesn't rename it, so give this environment its own in a drop-in"},
 		{"units without a set share", intoSet("", "a.service", fronted("shop", "Route=loose.example"), "b.service", fronted("shop", "Route=loose.example/b")), "0"},
-		{"one of them is adopted", one("blog", "a.service", "Route=loose.example"), "5 a.service:6: the host loose.example, with all its paths, belongs to b.service, which has no set"},
+		{"one of them is adopted", one("blog", "a.service", "Route=loose.example"), "5 a.service:6: the host loose.example, with all its paths, belongs to b.service, which has no application"},
 		{"both are adopted", intoSet("blog", "a.service", fronted("shop", "Route=loose.example"), "b.service", fronted("shop", "Route=loose.example/b")), "0"},
 		{"a host is given up", one("blog", "old.service", "Route=old.example"), "0"},
 		{"in the next version", one("blog", "old.service", "Route=new.example"), "0"},
@@ -85,12 +85,12 @@ func TestFrontends_AreExclusive(t *testing.T) {
 		{"both change it", intoSet("shop", "web.service", fronted("shop", "Route=shop.example\nRouteCertificate=tls2"), "api.service", fronted("shop", "Route=shop.example/api\nRouteCertificate=tls2")), "0"},
 		{"two certificates at once", intoSet("shop", "c.service", fronted("shop", "Route=c.example\nRouteCertificate=tls"), "d.service", fronted("shop", "Route=c.example\nRouteCertificate=tls2")), "2 d.service:7: the host c.example"},
 		{"no such passwords", one("shop", "c.service", "Route=c.example password=none"), "2 c.service:6: there is no secret none; store its users first"},
-		{"another set's passwords", one("shop", "c.service", "Route=c.example password=blog-tls"), "5 c.service:6: the secret blog-tls belongs to another set"},
+		{"another set's passwords", one("shop", "c.service", "Route=c.example password=blog-tls"), "5 c.service:6: the secret blog-tls belongs to another application"},
 		{"a redirect", one("shop", "r1.service", "Route=r1.example redirect=r2.example"), "0"},
 		{"another set closes a loop", one("blog", "r2.service", "Route=r2.example redirect=r1.example"), "2 r2.service:6: redirect= makes a loop: r2.example -> r1.example -> r2.example"},
 		{"a redirect is turned around", intoSet("shop", "r1.service", fronted("shop", "Route=r1.example"), "r2.service", fronted("shop", "Route=r2.example redirect=r1.example")), "0"},
 		{"no such secret", one("shop", "c.service", "Route=c.example\nRouteCertificate=none"), "2 c.service:7: there is no secret none"},
-		{"another set's secret", one("shop", "c.service", "Route=c.example\nRouteCertificate=blog-tls"), "5 c.service:7: the secret blog-tls belongs to another set"},
+		{"another set's secret", one("shop", "c.service", "Route=c.example\nRouteCertificate=blog-tls"), "5 c.service:7: the secret blog-tls belongs to another application"},
 		{"only a bridge", intoSet("shop", "c.service", fronted("local", "Route=c.example")), "0"},
 
 		{"a free address", one("shop", "dns.service", "Address=192.0.2.53/24 2001:db8::53/64"), "0"},
@@ -133,7 +133,7 @@ func TestFrontends_OfReleases(t *testing.T) {
 		return exitAndError(api.ReleaseCall.At(set).Do(r.ctx, r.client, releaseOf(unit.Name(set+".service"), fronted("shop", lines))))
 	}
 	r.wantBeginning("the first", release("one", "Route=a.example"), "0")
-	r.wantBeginning("the second", release("two", "Route=a.example"), "5 two.service:6: the host a.example, with all its paths, belongs to one.service of the set one; try again when")
+	r.wantBeginning("the second", release("two", "Route=a.example"), "5 two.service:6: the host a.example, with all its paths, belongs to one.service of the application one; try again when")
 }
 
 func TestFrontends_CertificateAndWarning(t *testing.T) {
@@ -187,27 +187,27 @@ func TestFrontends_DeployersNeedGrants(t *testing.T) {
 	}
 	// The calls of the rows are made in this order.
 	for i, row := range [][2]string{
-		{deploy("Route=a.shop.example"), "5 web.service:6: the host a.shop.example is not granted to the set shop; ask an admin to run: clusterctl grant --set shop --host a.shop.example"},
+		{deploy("Route=a.shop.example"), "5 web.service:6: the host a.shop.example is not granted to the application shop; ask an admin to run: clusterctl grant --set shop --host a.shop.example"},
 		{deploy("Address=192.0.2.53/24"), "5 web.service:6: the address 192.0.2.53 is not granted"},
 		{give("shop", "*.Shop.example", "192.0.2.53"), "0"},
 		{deploy("Route=a.b.shop.example\nAddress=192.0.2.53/24"), "0"},
 		{deploy("Route=shop.example"), "5 web.service:6: the host shop.example is not granted"},
-		{deploy("Route=a.shop.example password=tls"), "5 web.service:6: the set shop has no secret tls"},
-		{deploy("Route=a.shop.example\nRouteCertificate=tls"), "5 web.service:7: the set shop has no secret tls"},
-		{give("blog", "a.shop.example", ""), "5 host *.shop.example belongs to set shop; take it back first: clusterctl grant remove --set shop --host '*.shop.example'"},
+		{deploy("Route=a.shop.example password=tls"), "5 web.service:6: the application shop has no secret tls"},
+		{deploy("Route=a.shop.example\nRouteCertificate=tls"), "5 web.service:7: the application shop has no secret tls"},
+		{give("blog", "a.shop.example", ""), "5 host *.shop.example belongs to application shop; take it back first: clusterctl grant remove --set shop --host '*.shop.example'"},
 		{give("blog", "", "192.0.2.53"), "5 address 192.0.2.53 belongs to set shop"},
 		{give("blog", "https://blog.example", ""), "2 host"},
 		{give("blog", "", "192.0.2.54/24"), "2 \"192.0.2.54/24\" is not an IP address"},
 		{operate("blog.service", "Route=blog.example blog.shop.example *.x.shop.example\nRouteCertificate=tls"), "0"},
-		{give("shop", "blog.example", ""), "5 host blog.example is used by blog.service of set blog"},
-		{deploy("Route=blog.shop.example"), "5 web.service:6: the host blog.shop.example, with all its paths, belongs to a unit of another set;"},
-		{deploy("Route=a.x.shop.example"), "5 web.service:6: a.x.shop.example would take requests from the wildcard of a unit of another set"},
+		{give("shop", "blog.example", ""), "5 host blog.example is used by blog.service of application blog"},
+		{deploy("Route=blog.shop.example"), "5 web.service:6: the host blog.shop.example, with all its paths, belongs to a unit of another application;"},
+		{deploy("Route=a.x.shop.example"), "5 web.service:6: a.x.shop.example would take requests from the wildcard of a unit of another application"},
 		{give("shop", "a.x.shop.example", ""), "0"},
 		{deploy("Route=a.x.shop.example *.shop.example\nRouteCertificate=shop-tls"), "0"},
 		{exitAndError(rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall,
 			appcalls.GrantRemoval{Set: "shop", GrantItems: items("*.shop.example", "192.0.2.53")})), "0"},
 		{exitAndError(rpc.Do(r.ctx, r.client, appcalls.RemoveGrantCall, appcalls.GrantRemoval{Set: "shop",
-			GrantItems: items("", "192.0.2.53")})), "4 set shop has no address 192.0.2.53"},
+			GrantItems: items("", "192.0.2.53")})), "4 application shop has no address 192.0.2.53"},
 		{deploy("Route=c.shop.example"), "5 web.service:6: the host c.shop.example is not granted"},
 	} {
 		r.wantBeginning(fmt.Sprint("row ", i), row[0], row[1])

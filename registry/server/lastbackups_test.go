@@ -142,7 +142,7 @@ func TestLastBackupAtTheEndOfALifetime(t *testing.T) {
 		r.alive(machineB)
 	}
 	later(54 * time.Hour)
-	r.awaitLogged("set pr will be purged")
+	r.awaitLogged("application pr will be purged")
 	later(19 * time.Hour)
 	r.awaitStop()
 	r.setSecret("backup", "right")

@@ -35,9 +35,9 @@ func newMetrics(s *Server) (*metrics, error) {
 		})
 	}
 	control := ofControl("clusterd_control", "1 on a control machine.", func(*binding) float64 { return 1 })
-	revision := ofControl("clusterd_copy_revision", "The registry's revision up to which this machine's copy is complete; 0 without one.",
+	revision := ofControl("clusterd_copy_revision", "The cluster store's revision up to which this machine's copy is complete; 0 without one.",
 		func(c *binding) float64 { return float64(c.Cache.Revision()) })
-	age := ofControl("clusterd_copy_age_seconds", "How long ago the registry last confirmed this machine's copy; 0 without one.",
+	age := ofControl("clusterd_copy_age_seconds", "How long ago the cluster store last confirmed this machine's copy; 0 without one.",
 		func(c *binding) float64 { return c.Cache.Age().Seconds() })
 	collectors := []prometheus.Collector{
 		m.requests, m.problems, control, revision, age, newClusterMetrics(s), newBackupMetrics(s), newConfirmMetrics(s),
@@ -126,7 +126,7 @@ func (expiryMetrics) Describe(chan<- *prometheus.Desc) {}
 
 func (m expiryMetrics) Collect(to chan<- prometheus.Metric) {
 	own := prometheus.NewDesc("clusterd_certificate_expiry_timestamp_seconds",
-		"When a certificate expires: this machine's, its etcd member's, the cluster authority's, or the requesting client's.", []string{"certificate"}, nil)
+		"When a certificate expires: this machine's, its etcd member's, the cluster CA's, or the requesting client's.", []string{"certificate"}, nil)
 	for name, cert := range m.certificates() {
 		if cert != nil {
 			to <- prometheus.MustNewConstMetric(own, prometheus.GaugeValue, float64(cert.NotAfter.Unix()), name)

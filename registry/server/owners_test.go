@@ -15,7 +15,7 @@ const (
 	mountsData    = "[Container]\nImage=busybox\nVolume=data:/d\n"
 	externalData  = mountsData + "[X-Cluster]\nExternalVolume=data\n"
 	withStateDir  = "[Service]\nExecStart=/bin/true\nStateDirectory=app\n"
-	belongsToShop = "the volume data belongs to the set shop"
+	belongsToShop = "the volume data belongs to the application shop"
 )
 
 // wantApply applies a request, and compares its refusal with a part of its text; empty: none.

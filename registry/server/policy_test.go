@@ -110,7 +110,7 @@ func TestPolicy_WrongGrantsChangeNothing(t *testing.T) {
 		{appcalls.Policy{RouteOptions: []string{"auth=ftp://a.example"}}, "2 must begin with https://"},
 		{appcalls.Policy{Guards: []string{"a.example password=shop-own"}}, "5 deployers control the secret"},
 		{appcalls.Policy{Guards: []string{""}}, "2 write one route"},
-		{appcalls.Policy{Guards: []string{"a.example"}}, "2 has no guard"},
+		{appcalls.Policy{Guards: []string{"a.example"}}, "2 has no access rule"},
 		{appcalls.Policy{Guards: []string{"a.example b.example allow=none"}}, "2 write one route"},
 		{appcalls.Policy{Guards: []string{"a.example port=80 allow=none"}}, "2 write one route"},
 		{appcalls.Policy{Guards: []string{"a.example alow=none"}}, "2 use allow="},

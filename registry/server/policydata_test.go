@@ -121,7 +121,7 @@ func TestPolicy_DataKeysNeedGrants(t *testing.T) {
 	try := func(keys string) string {
 		return r.tries(r.ci, shopRuns("shop-new.service", keeping("shop-new", keys)))
 	}
-	r.expect("another volume has them", try("Copies=3"), "5 shop-new.service:6: the set shop has no grant for Copies=3")
+	r.expect("another volume has them", try("Copies=3"), "5 shop-new.service:6: the application shop has no grant for Copies=3")
 	r.expect("backups", try("Backup=daily"), "5 grant --set shop --backup backup")
 	r.expect("a secret that is not set", r.allow(appcalls.Policy{Copies: 2, BackupSecrets: []string{"backup", "later"}}), "0 later is not set yet")
 	r.sets(r.ci, "shop", "shop-own", "RESTIC_REPOSITORY=/srv")

@@ -46,8 +46,8 @@ func TestPolicy_AnAdminsValueGoesToNoDeployerUnasked(t *testing.T) {
 	r.mustApplyAll(shopRuns("shop-a.service", ""))
 	r.expect("without the reader", r.sets(r.client, "", "db-password", "3"), "0")
 
-	r.expect("named after the set", r.sets(r.ci, "shop", "shop-eu-key", "1"), "0")
-	r.expect("so the admin means that set", r.sets(r.client, "", "shop-eu-key", "2"), "0 belongs to the set shop")
+	r.expect("named after the application", r.sets(r.ci, "shop", "shop-eu-key", "1"), "0")
+	r.expect("so the admin means that set", r.sets(r.client, "", "shop-eu-key", "2"), "0 belongs to the application shop")
 	r.applyTo("shop-eu", "eu.service", confinedBase)
 	r.expect("unless another set fits the name", r.sets(r.client, "", "shop-eu-key", "3"), refused)
 	r.put(registry.GrantKey("shop-granted"), &registry.Grant{Isolated: true})
@@ -56,11 +56,11 @@ func TestPolicy_AnAdminsValueGoesToNoDeployerUnasked(t *testing.T) {
 	r.put(registry.OperatorKey("team"), &registry.Operator{Certificates: certificates})
 	for _, name := range []string{"shop-granted-key", "shop-owning-key", "shop-team-key"} {
 		r.expect(name, r.sets(r.ci, "shop", name, "1"), "0")
-		r.expect(name+" fits a set that has no units yet", r.sets(r.client, "", name, "2"), refused)
+		r.expect(name+" fits an application that has no units yet", r.sets(r.client, "", name, "2"), refused)
 	}
 
 	r.expect("an admin's own", r.sets(r.client, "shop", "smtp", "1"), "0")
-	r.expect("is rotated as before", r.sets(r.client, "", "smtp", "2"), "0 belongs to the set shop")
+	r.expect("is rotated as before", r.sets(r.client, "", "smtp", "2"), "0 belongs to the application shop")
 
 	for name, who := range map[string]string{"old": "ci", "backup": "root", registry.LoginSecret("images.example"): "root"} {
 		r.put(registry.SecretKey(name), &registry.Secret{Revision: 1, Set: "shop", Who: who})
@@ -83,7 +83,7 @@ func TestPolicy_NamesThatADeployerHadFirst(t *testing.T) {
 		request api.Apply
 		finding string // empty: none
 	}{
-		{r.client, intoSet("blog", "posts.service", withPgdata+external), "the volume pgdata belongs to the set shop"},
+		{r.client, intoSet("blog", "posts.service", withPgdata+external), "the volume pgdata belongs to the application shop"},
 		{r.client, intoSet("", "posts.service", confinedBase+"Network=lan\n"), "the network lan belongs"},
 		{r.client, intoSet("", "posts.service", confinedBase+"Network=shop.network\n"), "the unit shop-network.service belongs"},
 		{r.client, shopRuns("shop-root.service", "[Container]\nImage=tools:1\nVolume=/srv:/srv\n"), "the deployer ci has chosen"},

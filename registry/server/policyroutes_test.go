@@ -37,7 +37,7 @@ func TestPolicy_RouteOptions(t *testing.T) {
 	r := guardedRig(t)
 	r.mustApplyAll(intoSet("blog", "blog-web.service", fronted("blog", "RoutePort=80\nRoute=blog.s.example auth=https://LOGIN.x.s.example/v")))
 	r.mustAllow(appcalls.Policy{RouteOptions: []string{"password=staff", "auth=https://sso.s.example/v"}})
-	const outside = "5 an address outside the set"
+	const outside = "5 an address outside the application"
 	r.expectRoutes(map[string]string{
 		"a.s.example port=9000 allow=192.0.2.0/24": "0",
 		"a.s.example redirect=b.example":           "0",

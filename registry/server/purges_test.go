@@ -141,14 +141,14 @@ func TestPurge_KeepsWhatIsNotTheSetsAlone(t *testing.T) {
 	}
 	image := fmt.Sprintf("delete image example.test/app:1@%.19s\n", pushedDigest(0))
 	want := "delete unit pr-web.service\ndelete volume pr-copied\ndelete volume pr-data\ndelete secret pr-key\n" + image +
-		`keep volume orders: it is not named after the set
-keep volume pr-3-data: no unit of the set names it
-keep secret mail: it is not named after the set
-keep secret pr-3-key: no unit of the set names it
-keep volume pr-shared: a unit outside the set uses it
-keep volume pr-visited: a unit outside the set has used it
+		`keep volume orders: it is not named after the application
+keep volume pr-3-data: no unit of the application names it
+keep secret mail: it is not named after the application
+keep secret pr-3-key: no unit of the application names it
+keep volume pr-shared: a unit outside the application uses it
+keep volume pr-visited: a unit outside the application has used it
 keep secret pr-restic: backups can't be read without it
-keep secret pr-shared: a unit outside the set uses it
+keep secret pr-shared: a unit outside the application uses it
 `
 	if got := r.purgePlan(r.client); got != want {
 		t.Errorf("an admin's plan:\n%s\nwant\n%s", got, want)
@@ -170,7 +170,7 @@ keep secret pr-shared: a unit outside the set uses it
 	}
 }
 
-const undeclaredData = ": no apply has recorded it as the set's own\n"
+const undeclaredData = ": no apply has recorded it as the application's own\n"
 
 func TestPurge_DeletesOnlyDeclaredData(t *testing.T) {
 	r := leadingRig(t)
@@ -192,7 +192,7 @@ func TestPurge_DeletesOnlyDeclaredData(t *testing.T) {
 			"keep secret pr-key" + undeclaredData + "keep volume pr-data" + undeclaredData},
 		{"the files declare them", "pr", own, deleted},
 		{"an apply of other services", "pr", appcalls.Declaration{Volumes: []string{"pr-more"}}, deleted},
-		{"a second set declares them", "qa", own, deleted},
+		{"a second application declares them", "qa", own, deleted},
 		{"they turn external", "pr", external, "keep volume pr-data: it is external\nkeep secret pr-key: it is external\n"},
 		{"then the second set may own the volume", "qa", own,
 			"keep volume pr-data: it is external\nkeep secret pr-key: it is external\n"},
@@ -247,7 +247,7 @@ func TestPurge_UnderWayKeepsUndeclaredData(t *testing.T) {
 	r.declareData(r.deployer("pr"), "pr", claim)
 	contents := &registry.SetContents{Volumes: []string{"pr-data"}, Secrets: map[string]uint64{"pr-key": 1}}
 	r.put(registry.PurgeKey("pr"), &registry.Purge{Epoch: purge.EpochOf(r.freshView()), Contents: contents})
-	r.awaitLogged("set pr is purged; kept: volume pr-data")
+	r.awaitLogged("application pr is purged; kept: volume pr-data")
 	r.awaitLogged("to delete it: clusterctl volume rm pr-data")
 	if !r.holds(registry.SecretKey("pr-key")) {
 		t.Error("the secret is deleted")
@@ -288,7 +288,7 @@ func TestPurge_EndsWithTheLastCopy(t *testing.T) {
 		t.Errorf("a release during the purge: %v", err)
 	}
 	r.drop(registry.VolumeKey(machineB, "pr-data"))
-	r.awaitLogged(`"set pr is purged"`)
+	r.awaitLogged(`"application pr is purged"`)
 	for rec := range r.freshView().Range(registry.Everything()) {
 		if strings.Contains(rec.Key, "/pr") {
 			t.Errorf("%s is left", rec.Key)
@@ -340,13 +340,13 @@ func livingPreview(t *testing.T) *rig {
 	r.put(registry.VolumeKey(machineA, "pr-imported"), &registry.Volume{}) // no unit has had it, so it is no obstacle
 	must(t, r.giveLifetime(r.client, 72*time.Hour))
 	r.released("[Service]\nLoadCredential=pr-key\nExecStart=/bin/web\n" + asPreview)
-	r.awaitPurgeState("the lifetime is bound to the set", func() bool {
+	r.awaitPurgeState("the lifetime is bound to the application", func() bool {
 		return registry.Lookup[registry.Lifetime](r.freshView(), registry.LifetimeKey("pr")).GetSetCreated() != 0
 	})
 	return r
 }
 
-const lifetimeAnnounced = "set pr will be purged with its data in 18 h"
+const lifetimeAnnounced = "application pr will be purged with its data in 18 h"
 
 func TestLifetime_AJumpOfTheClockOnlyBeginsTheNotice(t *testing.T) {
 	r := livingPreview(t)
@@ -367,7 +367,7 @@ func TestLifetime_AJumpOfTheClockOnlyBeginsTheNotice(t *testing.T) {
 	r.later(55 * time.Hour)
 	r.awaitPurgeState("the second announcement", func() bool { return strings.Count(r.log.String(), lifetimeAnnounced) == 2 })
 	r.later(18 * time.Hour)
-	r.awaitLogged("set pr has reached the end of its lifetime")
+	r.awaitLogged("application pr has reached the end of its lifetime")
 	r.awaitPurgeState("the unit is destroyed", func() bool { return r.unit(previewUnit).Target == registry.Target_GONE })
 }
 
@@ -385,7 +385,7 @@ func TestLifetime_IsVoidForAnotherSet(t *testing.T) {
 		t.Run(why, func(t *testing.T) {
 			r := livingPreview(t)
 			change(r)
-			r.awaitLogged("set pr has no lifetime any more: " + why)
+			r.awaitLogged("application pr has no lifetime any more: " + why)
 			if l := r.lifetimeOfPreview(); l != nil || r.holds(registry.PurgeKey("pr")) {
 				t.Errorf("the lifetime is %+v", l)
 			}
@@ -404,7 +404,7 @@ func TestLifetime_IsSuspendedByARestore(t *testing.T) {
 	// The leader has looked at all lifetimes once it has announced the end of a later one.
 	must(t, rpc.Send(r.ctx, r.client, rpc.At(appcalls.LifetimeCall, "qa"), appcalls.LifetimeChange{Length: time.Hour}))
 	r.later(time.Hour)
-	r.awaitLogged("set qa will be purged")
+	r.awaitLogged("application qa will be purged")
 	record := registry.Lookup[registry.Set](r.freshView(), registry.SetKey("pr"))
 	if l := r.lifetimeOfPreview(); l == nil || !l.Suspended || apps.Latest(record) == nil {
 		t.Fatalf("the lifetime is %+v, and the set %v", l, record)
@@ -425,7 +425,7 @@ func TestLifetime_TakesWhatADestroyedSetHasLeft(t *testing.T) {
 	r.later(60 * time.Hour)
 	r.awaitLogged(lifetimeAnnounced)
 	r.later(18 * time.Hour)
-	r.awaitLogged("set pr is purged; kept: volume pr-imported")
+	r.awaitLogged("application pr is purged; kept: volume pr-imported")
 	if r.holds(registry.SecretKey("pr-key")) {
 		t.Error("the secret is left")
 	}

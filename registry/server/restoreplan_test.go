@@ -118,7 +118,7 @@ func TestRestorePlan(t *testing.T) {
 
 	r.has("trial-report.service", "running", "[Container]\nImage=busybox\nVolume=wal:/wal\n")
 	r.change(api.Change{Name: "trial-report.service", Set: "trial"})
-	r.wantRestorePlan(r.client, named, "trial-rows=aa [trial-db.service]", "wal is left out: set shop uses it, too")
+	r.wantRestorePlan(r.client, named, "trial-rows=aa [trial-db.service]", "wal is left out: application shop uses it, too")
 }
 
 func TestRestoreOfASetLeavesTheVolumesOfOthers(t *testing.T) {
@@ -131,7 +131,7 @@ func TestRestoreOfASetLeavesTheVolumesOfOthers(t *testing.T) {
 		Volumes: []string{"rows", "wal"}, Users: []string{"db.service", "report.service"},
 		Primary: string(machineB), Backup: &registry.BackupOrder{Secret: "right"},
 	})
-	const stays = "wal is left out: it belongs to the set shop"
+	const stays = "wal is left out: it belongs to the application shop"
 	r.wantRestorePlan(r.client, query{Set: "trial"}, "no volume to restore", stays)
 	r.wantRestorePlan(r.client, query{Units: []unit.Name{"report.service"}}, "no volume to restore", stays)
 	r.wantRestorePlan(r.client, query{Set: "shop"}, "rows=aa wal=bb")

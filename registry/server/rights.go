@@ -175,7 +175,7 @@ func (s *Server) learnRevoked(known pki.Revoked) {
 		return
 	}
 	if err := s.Keep.WriteRevoked(pki.RevokedNames, s.Cluster, g.revoked); err != nil {
-		s.Log.Warn("the list of revoked certificates was not saved; after a restart without the registry they are valid again", "error", err)
+		s.Log.Warn("the list of revoked certificates was not saved; after a restart without the cluster store they are valid again", "error", err)
 	}
 }
 
@@ -207,7 +207,7 @@ func (s *Server) followOperators(ctx context.Context, c *binding) {
 }
 
 // errViewLags says that a revocation was missing only from this machine's copy of the registry.
-var errViewLags = errors.New("the registry has the revocation")
+var errViewLags = errors.New("the cluster store has the revocation")
 
 // restoreRevocations writes revocations that the registry has lost. It returns whether the registry now
 // has all of them.
@@ -224,10 +224,10 @@ func (s *Server) restoreRevocations(ctx context.Context, c *binding, view regist
 			continue
 		}
 		if err != nil {
-			s.Log.Warn("a revocation that the registry has lost is not written there yet", "operator", name, "error", err)
+			s.Log.Warn("a revocation that the cluster store has lost is not written there yet", "operator", name, "error", err)
 			return false
 		}
-		s.Log.Info("a revocation that the registry had lost is written there again", "operator", name, "until", until)
+		s.Log.Info("a revocation that the cluster store had lost is written there again", "operator", name, "until", until)
 	}
 	return true
 }
@@ -314,7 +314,7 @@ func (s *Server) learnRemoved(view registry.View) {
 	defer s.rights.mu.Unlock()
 	if !maps.EqualFunc(removed, s.rights.removed, time.Time.Equal) && s.Keep.Path != "" {
 		if err := s.Keep.WriteRevoked(pki.RemovedMachines, s.Cluster, removed); err != nil {
-			s.Log.Warn("the list of removed machines was not saved; after a restart without the registry they are not refused", "error", err)
+			s.Log.Warn("the list of removed machines was not saved; after a restart without the cluster store they are not refused", "error", err)
 		}
 	}
 	s.rights.removed = removed

@@ -175,7 +175,7 @@ func TestRevocationsOutliveTheRegistry(t *testing.T) {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			t.Fatal(errors.New("the registry doesn't have the revocation again"))
+			t.Fatal(errors.New("the cluster store doesn't have the revocation again"))
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestRouteConfirm_NeedsAReplicatedVolume(t *testing.T) {
 		apply api.Apply
 		want  string
 	}{
-		{"no data", startedIn("shop", "web.service", web), needs + "no started unit of the set shop has one; give"},
+		{"no data", startedIn("shop", "web.service", web), needs + "no started unit of the application shop has one; give"},
 		{"no set", startedIn("", "web.service", web), needs + "no unit that is tied to this one has any; give"},
 		{"no standby", startedIn("shop", "web.service", web, "db.service", withPgdata), needs + "no started unit"},
 		{"it is only submitted", intoSet("shop", "web.service", web), "0"},

@@ -108,5 +108,5 @@ func TestRouteDefault_ReachesStoredUnitsWithTheirNextRelease(t *testing.T) {
 	release := releaseOf("shop-db.service", changed)
 	web := unit.Hash(r.unit("shop-web.service").File)
 	release.Units = append(release.Units, api.ReleaseUnit{Name: "shop-web.service", File: web, Start: true})
-	r.expect("the whole set", r.plans(r.client, release), "0")
+	r.expect("the whole application", r.plans(r.client, release), "0")
 }

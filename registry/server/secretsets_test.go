@@ -148,13 +148,13 @@ func TestSecretsBelongToSets(t *testing.T) {
 		{"a secret of no set", shop, "", "root=2", "exit 5: pin:nobodys root grant"},
 		{"an operator does not change the owner", op, "shop", "root=2", "exit 5: pin:no-grant root grant"},
 		{"a name that another set takes from the machine", shop, "", "from-store=1", "exit 5: pin:named-outside from-store"},
-		{"a name with another set's prefix", shop, "", "blog-next=1", "exit 5: pin:prefix blog-next"},
+		{"a name with another application's prefix", shop, "", "blog-next=1", "exit 5: pin:prefix blog-next"},
 		{"or a longer prefix than its own", shop, "", "shop-staging-next=1", "exit 5: pin:longer-prefix shop-staging-next"},
 		{"a granted secret that others use", shop, "", "shared=2", "exit 5: pin:shared shared"},
 		{"which an operator changes for all", op, "shop", "shared=2", "shared 2 shop; other.service generation 2"},
 		{"without the prefix of --as", both, "shop-staging", "db=1", "exit 2: pin:probably shop-staging-db"},
-		{"before the set is applied", op, "new", "pw=1", "pw 1 new; pin:if-as new-pw"},
-		{"not a set's name", op, "a b", "x=1", "exit 2: pin:bad-set"},
+		{"before the application is applied", op, "new", "pw=1", "pw 1 new; pin:if-as new-pw"},
+		{"not an application's name", op, "a b", "x=1", "exit 2: pin:bad-set"},
 	} {
 		r.wantText(c.name, r.setValues(c.client, c.set, c.value), c.want)
 	}
@@ -196,9 +196,9 @@ func TestSecretOfAnInstanceOutsideItsSet(t *testing.T) {
 	must(t, err)
 	r.change(api.Change{Name: "web@1.service", Target: api.TargetLaunched})
 	r.wantText("its secrets", fmt.Sprint(r.unit("web@1.service").Secrets), "map[db:1]")
-	r.wantText("outside the set", r.setValues(shop, "", "db=2"), "exit 5: pin:outside db web@1.service operator")
+	r.wantText("outside the application", r.setValues(shop, "", "db=2"), "exit 5: pin:outside db web@1.service operator")
 	r.change(api.Change{Name: "web@1.service", Set: "shop"})
-	r.wantText("in the set", r.setValues(shop, "", "db=2"), "db 2 shop; web@.service generation 2; web@1.service generation 2")
+	r.wantText("in the application", r.setValues(shop, "", "db=2"), "db 2 shop; web@.service generation 2; web@1.service generation 2")
 }
 
 func TestDeployerCannotGoBackToTheMachinesSecret(t *testing.T) {

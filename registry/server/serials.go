@@ -50,7 +50,7 @@ func (s *Server) learnSerials(known pki.Revoked) {
 		return
 	}
 	if err := s.Keep.WriteRevoked(revokedSerialsFile, s.Cluster, all); err != nil {
-		s.Log.Warn("the list of revoked certificates was not saved; after a restart without the registry they are valid again", "error", err)
+		s.Log.Warn("the list of revoked certificates was not saved; after a restart without the cluster store they are valid again", "error", err)
 	}
 }
 
@@ -77,10 +77,10 @@ func (s *Server) restoreSerials(ctx context.Context, c *binding, view registry.V
 			continue
 		}
 		if err != nil {
-			s.Log.Warn("a revocation that the registry has lost is not written there yet", "certificate", key, "error", err)
+			s.Log.Warn("a revocation that the cluster store has lost is not written there yet", "certificate", key, "error", err)
 			return false
 		}
-		s.Log.Info("a revocation that the registry had lost is written there again", "certificate", key)
+		s.Log.Info("a revocation that the cluster store had lost is written there again", "certificate", key)
 	}
 	return true
 }

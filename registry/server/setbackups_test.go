@@ -123,7 +123,7 @@ func TestExpiryAndRestoreAgreeOnTheCompleteBackup(t *testing.T) {
 	}
 	r.wantRestorePlan(r.client, volumecalls.RestoreQuery{Set: "blog"}, "db=db0 html=html0")
 	plan := r.wantRestorePlan(r.client, volumecalls.RestoreQuery{Units: []unit.Name{"db.service"}}, "db=db1")
-	if notes := fmt.Sprint(plan.Applications[0].Notes); !strings.Contains(notes, "leaves out html, logs, old of the same set") {
+	if notes := fmt.Sprint(plan.Applications[0].Notes); !strings.Contains(notes, "leaves out html, logs, old of the same application") {
 		t.Errorf("a restore of one unit: %s", notes)
 	}
 }
@@ -143,7 +143,7 @@ func TestATakeOverReachesOnlyTheNamedVolume(t *testing.T) {
 func TestARestoreWithoutAPlanNamesTheRestOfTheSet(t *testing.T) {
 	r, _ := newSetRig(t)
 	for volume, want := range map[string]string{
-		"db": "[this restore leaves out html, logs, old of the same set", "wiki": "[]", "one": "[]",
+		"db": "[this restore leaves out html, logs, old of the same application", "wiki": "[]", "one": "[]",
 	} {
 		in := volumecalls.OperationRequest{Volumes: []string{volume}, Stop: true, Backup: &api.BackupRestore{Replace: true}}
 		o, err := rpc.Do(r.ctx, r.client, rpc.At(volumecalls.BeginOperationCall, "op-"+volume), in)

@@ -28,8 +28,8 @@ func (r policyRig) policyOfNew(set string) string {
 func TestSetDefaults_NewSetIsIsolatedAndLimited(t *testing.T) {
 	const none = "0 isolated=false records=0M images=0G off-control=false"
 	r := newPolicyRig(t)
-	r.expect("a set that had a deployer", r.policyOfNew("shop"), none)
-	r.expect("a new set", r.policyOfNew("wiki"), "0 isolated=true records=64M images=20G off-control=false")
+	r.expect("an application that had a deployer", r.policyOfNew("shop"), none)
+	r.expect("a new application", r.policyOfNew("wiki"), "0 isolated=true records=64M images=20G off-control=false")
 
 	ci := r.deployer("wiki")
 	const text = confinedBase + "DropCapability=NET_RAW\n"
@@ -55,9 +55,9 @@ func TestSetDefaults_OffControlMachinesOnlyAtNoCost(t *testing.T) {
 	r.expect("the second machine will be a control machine", r.policyOfNew("a"), "0 off-control=false")
 	r.put(registry.MachineKey(machineC), &registry.Machine{Hostname: "w1"})
 	r.expect("there is a worker", r.policyOfNew("b"), "0 off-control=true")
-	r.expect("the set has units that would move", r.policyOfNew("blog"), "0 isolated=true records=64M images=20G off-control=false")
+	r.expect("the application has units that would move", r.policyOfNew("blog"), "0 isolated=true records=64M images=20G off-control=false")
 	r.put(registry.LearnerKey, &registry.Learner{Machine: string(machineB)})
-	r.expect("m2 would lose its copy of the registry", r.policyOfNew("c"), "0 off-control=false")
+	r.expect("m2 would lose its copy of the cluster store", r.policyOfNew("c"), "0 off-control=false")
 }
 
 func TestSetDefaults_ProtectedRouteIsNotRemoved(t *testing.T) {
@@ -68,7 +68,7 @@ func TestSetDefaults_ProtectedRouteIsNotRemoved(t *testing.T) {
 		"shop-web.service", shopRoutes("b.s.example confirm=replicated"),
 		"shop-open.service", shopRoutes("c.s.example")))
 	removes := func(name string) string { return r.tries(r.ci, shopRuns("shop-"+name+".service", "")) }
-	r.expect("a set that is not isolated", removes("admin"), "0")
+	r.expect("an application that is not isolated", removes("admin"), "0")
 
 	r.mustAllow(appcalls.Policy{Isolated: true, RunImages: []string{"docker.io/library/*"}})
 	r.expect("a guard", removes("admin"), "5 may not remove a.s.example, which has"+fromOffice)

@@ -41,7 +41,7 @@ func TestStoredSecretsChangeNoUnit(t *testing.T) {
 	r.wantText("another", store("worse"), "3 true [web.service]")
 	r.wantText("the value that the unit has", store("good"), "1 true []")
 	r.wantText("once more", store("good"), "1 false []")
-	r.wantText("a value that was taken back", store("worse"), "4 true [web.service]")
+	r.wantText("a value that was rolled back", store("worse"), "4 true [web.service]")
 	if u := r.unit("web.service"); u.Generation != generation || u.Secrets["db"] != 1 {
 		t.Errorf("the unit has changed: %v", u)
 	}

@@ -126,8 +126,8 @@ func TestWaitingReleaseEndsOnlyTheAgreedProtections(t *testing.T) {
 
 func TestPlanReportsTheEndOfAGuardThatARollbackHasKept(t *testing.T) {
 	for kept, want := range map[string]string{
-		"a.s.example" + fromOffice:                       "ends the guard allow=192.0.2.0/24 of a.s.example",
-		"a.s.example; a.s.example/admin password=admins": "ends the guard password=admins of a.s.example/admin",
+		"a.s.example" + fromOffice:                       "ends the access rule allow=192.0.2.0/24 of a.s.example",
+		"a.s.example; a.s.example/admin password=admins": "ends the access rule password=admins of a.s.example/admin",
 	} {
 		r := guardedRig(t)
 		r.agreesTo("a.s.example,a.s.example/admin")

@@ -93,7 +93,7 @@ func TestEachSnapshotIsListedOnce(t *testing.T) {
 		{"kept writes", &machine{}, &machine{kept: true}, "manual beta 2, kept gamma 1, 0 missing"},
 		{"kept writes that were just deleted", &machine{}, &machine{report: reported}, "manual beta 2, 0 missing"},
 		{"a machine that is away may have more", &machine{}, &machine{away: true, report: reported}, "manual beta 1, kept gamma 1, 1 missing"},
-		{"unless the holder has compared them", &machine{complete: true}, &machine{away: true}, "manual beta 1, 0 missing"},
+		{"unless the primary has compared them", &machine{complete: true}, &machine{away: true}, "manual beta 1, 0 missing"},
 		{"the holder is away", &machine{away: true}, &machine{complete: true}, "manual gamma 1, 1 missing"},
 	} {
 		r, got := historyRig(t, row.primary, row.standby), ""
@@ -144,7 +144,7 @@ func TestDamageAndKeptWritesNeedAttention(t *testing.T) {
 	type report = registry.DatasetReplica
 	damaged := &report{Damage: "rows/f", InSync: []string{string(machineC)}}
 	for want, reports := range map[string][2]*report{
-		"damaged on its holder beta: rows/f":        {damaged, nil},
+		"damaged on its primary beta: rows/f":       {damaged, nil},
 		"clusterctl volume move rows gamma":         {damaged, {}},
 		"restore a snapshot or a backup":            {damaged, {Damage: "rows/g"}},
 		"damaged snapshots on gamma: " + manualName: {nil, {DamagedSnapshots: []string{manualName}}},

@@ -72,7 +72,7 @@ func (c *Files) About(view registry.View, hash unit.Hash, name unit.Name) About 
 	}
 	rec, ok := view.Get(registry.FileKey(hash))
 	if !ok {
-		return About{Broken: fmt.Sprintf("%s: its file %s is not in the registry; submit it again", name, hash.Short())}
+		return About{Broken: fmt.Sprintf("%s: its file %s is not in the cluster store; submit it again", name, hash.Short())}
 	}
 	f, err := c.parse(hash, name, rec.Value)
 	if err != nil {

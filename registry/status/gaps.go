@@ -11,7 +11,7 @@ import (
 // gapsOf returns the ways in which a machine that is in reach falls short of the cluster's rules.
 func (p *Snapshot) gapsOf(id registry.MachineID, m *registry.Machine) (all []api.ProtectionGap) {
 	if floor := version.MinVersion(p.View); m.GetSoftware() != "" && version.IsOutdated(m, floor) {
-		cause := fmt.Sprintf("is below the cluster's floor, %v", floor)
+		cause := fmt.Sprintf("is below the cluster's minimum version, %v", floor)
 		if floor < version.Previous {
 			cause = fmt.Sprintf("can't run beside %v", version.Current)
 		}

@@ -83,5 +83,5 @@ func (p *Snapshot) Record(key string) registry.Record {
 
 // UnknownUnit is the error for a unit that was never submitted.
 func UnknownUnit(name unit.Name) error {
-	return api.NoSuchUnit.Errorf("%s: not in the registry; submit it first: clusterctl submit %s", name, name)
+	return api.NoSuchUnit.Errorf("%s: not in the cluster store; submit it first: clusterctl submit %s", name, name)
 }

@@ -28,7 +28,7 @@ func Check(program, minVersion Number) error {
 	if program >= minVersion {
 		return nil
 	}
-	return api.OlderClusterd.Errorf("clusterd %v is below the cluster's floor; upgrade this machine to %v or later",
+	return api.OlderClusterd.Errorf("clusterd %v is below the cluster's minimum version; upgrade this machine to %v or later",
 		program, minVersion)
 }
 

@@ -40,7 +40,7 @@ func Raise(view registry.View) (Rise, error) {
 		Ops:           []registry.Op{{Key: registry.MinVersionKey, Value: registry.Encode(record)}},
 	}
 	for range view.Range(registry.Prefix(registry.UnitsPrefix)) { // a new cluster has nothing to go back to
-		note := fmt.Sprintf("this raises the cluster's floor to %v: machines can't be downgraded afterwards", Current)
+		note := fmt.Sprintf("this raises the cluster's minimum version to %v: machines can't be downgraded afterwards", Current)
 		rise.Notes = []string{note}
 		break
 	}

@@ -252,7 +252,7 @@ func (c *checker) needName(kind Kind, w word) {
 	case kind == Container && strings.HasPrefix(w.text, unit.HolderPrefix):
 		c.refuse(w.line, "container names that begin with "+unit.HolderPrefix+" are reserved for the machine", "choose another name")
 	case kind == Container && strings.HasPrefix(w.text, standIns):
-		c.refuse(w.line, "container names that begin with "+standIns+" are reserved for stand-ins", "choose another name")
+		c.refuse(w.line, "container names that begin with "+standIns+" are reserved for surge instances", "choose another name")
 	case len(w.text) >= idPrefixMin && strings.Trim(w.text, "0123456789abcdef") == "":
 		c.refuse(w.line, "the "+string(kind)+" "+clip(w.text)+" could be the ID of another one", "choose a name that is not a hexadecimal number")
 	default:

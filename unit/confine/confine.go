@@ -117,7 +117,7 @@ func (c *checker) checkKind() {
 	case has(want):
 		c.section = want
 	case has("Pod"):
-		c.refuse(0, "a deployer may not run a pod: its user namespace has all of the machine's IDs", "put the containers on a network of the set: Network=NAME.network")
+		c.refuse(0, "a deployer may not run a pod: its user namespace has all of the machine's IDs", "put the containers on a network of the application: Network=NAME.network")
 	case has(container.Section), has("Volume"), has("Network"):
 		c.refuse(0, "its name does not fit its section: names that end in -volume and -network are those of .volume and .network files", "rename the file")
 	default:
@@ -276,7 +276,7 @@ func (c *checker) checkPattern(key, pattern string) {
 	prefix, _, instances := strings.Cut(pattern, "@")
 	switch {
 	case strings.ContainsAny(prefix, `*?[\`):
-		c.refuse(line, key+"="+clip(pattern)+" can match units of other sets", "name a unit of the set, or the instances of one of its templates: web@*.service")
+		c.refuse(line, key+"="+clip(pattern)+" can match units of other applications", "name a unit of the application, or the instances of one of its templates: web@*.service")
 	case instances && (c.name.IsTemplate() || strings.ContainsAny(pattern, `*?[\`)):
 		c.need(Unit, prefix+"@.service", line)
 	default:

@@ -122,7 +122,7 @@ func (c *checker) needFile(kind Kind, file string, w word) {
 	switch {
 	case byInstance(c.name, w.written):
 	case !ok || maker.IsTemplate():
-		c.refuse(w.line, clip(file)+" is not a "+string(kind)+" of the set", "write the name of one")
+		c.refuse(w.line, clip(file)+" is not a "+string(kind)+" of the application", "write the name of one")
 	default:
 		c.need(kind, string(maker), w.line)
 	}
@@ -134,8 +134,8 @@ func (c *checker) checkNetwork(w word) {
 	switch {
 	case w.text == "none":
 	case !strings.HasSuffix(name, ".network") || strings.ContainsAny(name, ",="):
-		c.refuse(w.line, "a deployer may not use Network="+clip(w.text)+": it may be the network of the machine or of another set",
-			"name a .network file of the set, write none, or leave it out for the default bridge")
+		c.refuse(w.line, "a deployer may not use Network="+clip(w.text)+": it may be the network of the machine or of another application",
+			"name a .network file of the application, write none, or leave it out for the default bridge")
 	case options != "" && slices.ContainsFunc(strings.Split(options, ","), notAlias):
 		c.refuse(w.line, "a deployer may not choose addresses: Network="+clip(w.text), "keep only the option alias=")
 	default:
@@ -150,7 +150,7 @@ func (c *checker) checkPort(w word) {
 	case err != nil:
 		c.refuse(w.line, "PublishPort="+clip(w.text)+": "+err.Error(), "")
 	case p.First == 0:
-		c.refuse(w.line, "PublishPort="+clip(w.text)+" takes any free port of the machine", "name a port that is granted to the set, as in 8080:80")
+		c.refuse(w.line, "PublishPort="+clip(w.text)+" takes any free port of the machine", "name a port that is granted to the application, as in 8080:80")
 	case !slices.Contains([]string{"", "0.0.0.0", "::", "127.0.0.1", "::1"}, p.Address) && !c.floats(p.Address):
 		c.refuse(w.line, "a deployer may not publish a port at the address "+p.Address, "leave the address out, or write 127.0.0.1 or the unit's Address=")
 	default:

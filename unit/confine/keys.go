@@ -121,7 +121,7 @@ const Priority Kind = "priority"
 
 // PriorityRefusal is for a unit that doesn't have its Priority= already.
 func PriorityRefusal() (what, fix string) {
-	return "a deployer may not add or change Priority=: it ranks the unit against those of other sets", "leave it out, or ask an operator to apply it once"
+	return "a deployer may not add or change Priority=: it ranks the unit against those of other applications", "leave it out, or ask an operator to apply it once"
 }
 
 // quadletRules are those that all Quadlet files share.
@@ -145,7 +145,7 @@ func containerRules() keyRules {
 	k.refuse("AddDevice", "it is a device of the machine", leaveOut)
 	k.refuse("EnvironmentHost HttpProxy", "it copies the machine's variables", "write Environment=NAME=value")
 	k.refuse("IP IP6", "the machine assigns the addresses", "find the container by its name")
-	k.refuse("Pod StartWithPod", "a pod's user namespace has all of the machine's IDs", "put the containers on a network of the set: Network=NAME.network")
+	k.refuse("Pod StartWithPod", "a pod's user namespace has all of the machine's IDs", "put the containers on a network of the application: Network=NAME.network")
 	k.refuse("SeccompProfile AppArmor Unmask SecurityLabelDisable SecurityLabelFileType SecurityLabelLevel SecurityLabelNested SecurityLabelType",
 		"it changes what protects the machine", leaveOut)
 	k.refuse("UIDMap GIDMap SubUIDMap SubGIDMap RemapUid RemapGid RemapUidSize RemapUsers", "the machine chooses the container's IDs", "write UserNS=auto instead")
@@ -179,7 +179,7 @@ func oneOf(values ...string) func(*checker, string, unit.Value) {
 func (c *checker) weight(key string, v unit.Value) {
 	const usual = 100
 	if n, err := strconv.Atoi(v.Text); v.Text != "idle" && (err != nil || n > usual) {
-		c.refuse(v.Line, key+"="+clip(v.Text)+" would rank the unit above those of other sets", "write at most 100")
+		c.refuse(v.Line, key+"="+clip(v.Text)+" would rank the unit above those of other applications", "write at most 100")
 	}
 }
 
@@ -224,11 +224,11 @@ func (c *checker) namesUnits(key string, v unit.Value) {
 		name := unit.Name(text)
 		switch {
 		case err != nil || !plainName().MatchString(text):
-			c.refuse(v.Line, key+"="+clip(word)+" is not a unit of the set", "write the name of one, with no specifier that depends on the machine")
+			c.refuse(v.Line, key+"="+clip(word)+" is not a unit of the application", "write the name of one, with no specifier that depends on the machine")
 		case isPassive(key, name):
 		case (key == "OnFailure" || key == "OnSuccess") && strings.Contains(text, "@"):
 			// The engine relies on this: it takes a unit that names such a handler for an operator's.
-			c.refuse(v.Line, key+"="+clip(word)+": a deployer's handler may not be an instance of a template", "name a container of the set that has no @ in its name")
+			c.refuse(v.Line, key+"="+clip(word)+": a deployer's handler may not be an instance of a template", "name a container of the application that has no @ in its name")
 		default:
 			c.needUnit(c.name.Companion(name), v.Line)
 		}

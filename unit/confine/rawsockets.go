@@ -20,6 +20,6 @@ func (c *checker) checkRawSockets(flags []word, line int) {
 		}
 	}
 	if added || !dropsAll {
-		c.restrict(line, "with NET_RAW on the default bridge, it can forge the addresses of other containers", "write DropCapability=NET_RAW, or use a .network file of the set")
+		c.restrict(line, "with NET_RAW on the default bridge, it can forge the addresses of other containers", "write DropCapability=NET_RAW, or use a .network file of the application")
 	}
 }

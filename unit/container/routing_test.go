@@ -100,15 +100,15 @@ func TestCheckRouting(t *testing.T) {
 		{"web.service", routedPlain + "[X-Cluster]\nAddress=192.0.2.5/24\nAddress=192.0.2.5/25\n", "5: Address=192.0.2.5/25 contradicts Address=192.0.2.5/24 in line 4"},
 		{"web.service", routedPlain + "[X-Cluster]\nAddress=192.0.2.255/24\n", "4: Address=192.0.2.255/24: it is the network's broadcast address"},
 
-		{"web.container", routedImage + "PublishPort=8080:80\n" + first, "5: UpdateOrder=start-first runs two copies at once, but only one can have the machine's port 8080/tcp"},
-		{"web.service", routedPlain + first + "Route=shop.example\nRoutePort=80\n", "4: UpdateOrder=start-first runs two copies at once, but only one can listen"},
-		{"web.service", routedPlain + first + "Address=192.0.2.5/24\n", "4: UpdateOrder=start-first runs two copies at once, but only one can have its Address="},
-		{"web.service", routedPlain + first + "Fencing=lease\n", "4: UpdateOrder=start-first runs two copies at once, but Fencing=lease"},
-		{"web.service", routedPlain + first + "Global=yes\n", "4: UpdateOrder=start-first runs two copies at once, but a global unit"},
-		{"web.service", routedPlain + "Type=oneshot\n" + first, "5: UpdateOrder=start-first runs two copies at once, but a job"},
-		{"web.timer", "[Timer]\nOnCalendar=daily\n" + first, "4: UpdateOrder=start-first runs two copies at once, but this is a .timer unit"},
-		{"web.pod", "[Pod]\n" + first, "3: UpdateOrder=start-first runs two copies at once, but the containers of a pod"},
-		{"web.container", routedImage + "Pod=shop.pod\n" + first, "5: UpdateOrder=start-first runs two copies at once, but the containers of a pod"},
+		{"web.container", routedImage + "PublishPort=8080:80\n" + first, "5: UpdateOrder=start-first runs two instances at once, but only one can have the machine's port 8080/tcp"},
+		{"web.service", routedPlain + first + "Route=shop.example\nRoutePort=80\n", "4: UpdateOrder=start-first runs two instances at once, but only one can listen"},
+		{"web.service", routedPlain + first + "Address=192.0.2.5/24\n", "4: UpdateOrder=start-first runs two instances at once, but only one can have its Address="},
+		{"web.service", routedPlain + first + "Fencing=lease\n", "4: UpdateOrder=start-first runs two instances at once, but Fencing=lease"},
+		{"web.service", routedPlain + first + "Global=yes\n", "4: UpdateOrder=start-first runs two instances at once, but a global unit"},
+		{"web.service", routedPlain + "Type=oneshot\n" + first, "5: UpdateOrder=start-first runs two instances at once, but a job"},
+		{"web.timer", "[Timer]\nOnCalendar=daily\n" + first, "4: UpdateOrder=start-first runs two instances at once, but this is a .timer unit"},
+		{"web.pod", "[Pod]\n" + first, "3: UpdateOrder=start-first runs two instances at once, but the containers of a pod"},
+		{"web.container", routedImage + "Pod=shop.pod\n" + first, "5: UpdateOrder=start-first runs two instances at once, but the containers of a pod"},
 	} {
 		f, err := unit.Parse(string(tt.file), []byte(tt.text))
 		if err != nil {

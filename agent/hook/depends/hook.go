@@ -80,7 +80,7 @@ func (h *Hook) Do(ctx context.Context, _ hook.Step, u hook.Unit) error {
 
 func (h *Hook) warnOfLimit(u hook.Unit, order *registry.StartOrder, waited time.Duration) {
 	if machine := order.GetStoppingOn(); machine != "" {
-		h.env.Log.Warn("unit starts although its old copy has not stopped", "unit", u.Name, "on", machine, "waited", waited)
+		h.env.Log.Warn("unit starts although its old instance has not stopped", "unit", u.Name, "on", machine, "waited", waited)
 		return
 	}
 	h.env.Log.Warn("unit starts without its dependency", "unit", u.Name, "dependency", order.GetAwaited(), "waited", waited)

@@ -88,7 +88,7 @@ func (h *Hook) Notify(_ context.Context, e hook.Event, u hook.Unit) error {
 		err = atomicfile.Write(file, []byte(text), 0o644)
 	}
 	if err != nil {
-		return fmt.Errorf("write the resolv.conf of the set %s: %w", set, err)
+		return fmt.Errorf("write the resolv.conf of the application %s: %w", set, err)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (h *Hook) record(u hook.Unit, set string) (err error) {
 		err = errors.Join(err, os.MkdirAll(h.sets, 0o755), os.Chmod(h.sets, 0o755), os.Symlink(set, link))
 	}
 	if err != nil {
-		return fmt.Errorf("record the set of %s for the name server: %w", u.Name, err)
+		return fmt.Errorf("record the application of %s for the name server: %w", u.Name, err)
 	}
 	return nil
 }

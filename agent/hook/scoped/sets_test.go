@@ -65,7 +65,7 @@ func TestUnwritableRecordFailsOnlyRenamedServices(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(env.RunDir, SetsDir), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	for set, want := range map[string]string{"": "<nil>", "a": "record the set of a-db.service"} {
+	for set, want := range map[string]string{"": "<nil>", "a": "record the application of a-db.service"} {
 		if err := New(env, "", "").Notify(t.Context(), hook.Planned, appliedAs(t, "a-db.service", set)); !strings.HasPrefix(fmt.Sprint(err), want) {
 			t.Errorf("set %q: got %v, want %s", set, err, want)
 		}

@@ -124,9 +124,9 @@ func (h *Hook) reportStart(ctx context.Context, u unit.Name, names []string, isA
 	defer cancel()
 	switch err := h.claim(claiming, u, names, isArrival); {
 	case registry.Unanswered(err), errors.Is(err, registry.ErrPrecondition):
-		return fmt.Errorf("%w: report its new volumes to the registry: %w", hook.ErrDelayed, err)
+		return fmt.Errorf("%w: report its new volumes to the cluster store: %w", hook.ErrDelayed, err)
 	case err != nil:
-		return fmt.Errorf("report its new volumes to the registry: %w", err)
+		return fmt.Errorf("report its new volumes to the cluster store: %w", err)
 	}
 	// A move right after the start must know where a StateDirectory= is, or it fetches an old copy or none.
 	isUrgent := func(name string) bool { return !unit.IsDirectory(name) || strings.HasPrefix(name, "/var/lib/") }

@@ -49,7 +49,7 @@ func explainIn(err error, ref image.Reference, src image.Source, registries *ima
 	case errors.As(err, &unverified):
 		var authority x509.UnknownAuthorityError
 		if errors.As(err, &authority) {
-			return fmt.Errorf("%s: %w: its certificate is signed by an unknown authority; put CAFile= with that authority's certificate under %s", src.Host, ErrUntrusted, section)
+			return fmt.Errorf("%s: %w: its certificate is signed by an unknown CA; put CAFile= with that CA's certificate under %s", src.Host, ErrUntrusted, section)
 		}
 		return fmt.Errorf("%s: %w: %w; put the right CAFile= under %s", src.Host, ErrUntrusted, unverified.Err, section)
 	case errors.As(err, &record), errors.Is(err, http.ErrSchemeMismatch):

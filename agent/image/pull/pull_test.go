@@ -378,7 +378,7 @@ func TestPullErrorsNameTheFix(t *testing.T) {
 		{"missing tag", f.conf, "busybox:7", nil, ErrNoSuchImage, "check the name and the tag"},
 		{"missing digest", f.conf, "busybox@" + image.DigestOf(nil).String(), nil, ErrNoSuchImage, "no such image"},
 		{"unknown authority", "[Registry docker.io]\nLocation=" + f.host(), "busybox", nil, ErrUntrusted,
-			"put CAFile= with that authority's certificate under [Registry " + f.host() + "] of registries.conf"},
+			"put CAFile= with that CA's certificate under [Registry " + f.host() + "] of registries.conf"},
 		{"no TLS", "[Registry docker.io]\nLocation=" + plain.Listener.Addr().String(), "busybox", nil, ErrUntrusted, "put Insecure=plaintext under"},
 		{"not there", "[Registry docker.io]\nLocation=" + closed.Listener.Addr().String(), "busybox", nil, ErrUnreachable,
 			"connection refused; check the network, or name a mirror under [Registry docker.io] of registries.conf"},

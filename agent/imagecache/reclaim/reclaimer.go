@@ -66,7 +66,7 @@ func New(c Config) *Reclaimer {
 func (r *Reclaimer) Take(ctx context.Context, need diskspace.Need) diskspace.Answer {
 	answer, err := r.takeImages(ctx, need)
 	if err != nil && ctx.Err() == nil {
-		r.Log.Warn("room on the disk not freed", "error", err)
+		r.Log.Warn("space on the disk not freed", "error", err)
 		answer.Problem = err.Error()
 	}
 	if isWriter := !need.DryRun && !need.ForPool; isWriter && !answer.OutOfReach {
@@ -121,7 +121,7 @@ func (r *Reclaimer) takeImages(ctx context.Context, need diskspace.Need) (answer
 			backoff.Sleep(ctx, wait)
 			continue
 		}
-		if err := r.remove(ctx, next.images, need, "another needs its room"); err != nil {
+		if err := r.remove(ctx, next.images, need, "another needs its space"); err != nil {
 			return answer, err
 		}
 		isSwept = true

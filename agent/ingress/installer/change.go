@@ -29,7 +29,7 @@ func (s savedChange) record() *registry.IngressChange {
 // restoreSettings hands a change to the registry that has lost it.
 func (i *Installer) restoreSettings(ctx context.Context, lost savedChange, epoch uint64) error {
 	if err := i.Restore(ctx, ingress.SavedChange{Record: registry.Encode(lost.record())}); err != nil {
-		return fmt.Errorf("give the settings of the ingress to the restored registry: %w", err)
+		return fmt.Errorf("give the settings of the ingress to the restored cluster store: %w", err)
 	}
 	i.restoredIn = epoch
 	return nil

@@ -113,7 +113,7 @@ func (i *Installer) sight(s sighting) {
 		next.Change = saveChange(s.change)
 	}
 	if lost && !i.lost {
-		i.Log.Warn("in the restored registry this is no ingress machine; its proxy serves the routes that it last knew, until clusterctl ingress enable")
+		i.Log.Warn("in the restored cluster store this is no ingress machine; its proxy serves the routes that it last knew, until clusterctl ingress enable")
 	}
 	if i.lost = lost; next != i.wanted {
 		i.wanted = next

@@ -129,7 +129,7 @@ func (f *Freezer) hold(u unit.Name) bool {
 	if f.Processes.SetFrozen(cgroup, true) != nil {
 		return false
 	}
-	f.Log.Warn("unit frozen", "unit", u, "reason", "neither the registry nor all standbys of its volumes answer")
+	f.Log.Warn("unit frozen", "unit", u, "reason", "neither the cluster store nor all standbys of its volumes answer")
 	return true
 }
 

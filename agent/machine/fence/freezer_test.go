@@ -222,7 +222,7 @@ func TestBindingIsReadFromTheDropIn(t *testing.T) {
 
 // A standby may have been promoted by then, though the deadline of Fencing=lease is still ahead.
 func TestLateStopOfClusterdThawsNothing(t *testing.T) {
-	for name, told := range map[string]int{"it stops after the deadline": 109, "the registry takes its mark after the deadline": 105} {
+	for name, told := range map[string]int{"it stops after the deadline": 109, "the cluster store takes its mark after the deadline": 105} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t, "db")
 			m.at(109, "db:frozen")

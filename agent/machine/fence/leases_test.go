@@ -21,7 +21,7 @@ func TestDeadlineOfAGrantedUnit(t *testing.T) {
 		{"a unit that no grant names has the short deadline", "1000 7 600\n", []Grant{{"other.service", second(30), false}}, 6},
 		{"a later promise prolongs it", "1000 7 600\n", []Grant{{db, second(30), false}}, 30},
 		{"an earlier one doesn't shorten it", "1000 7 600\n", []Grant{{db, second(2), false}}, 6},
-		{"a promise is enough without the registry", "", []Grant{{db, second(30), false}}, 30},
+		{"a promise is enough without the cluster store", "", []Grant{{db, second(30), false}}, 30},
 		{"without grantors, the times of Fencing=lease apply", "1000 7 600\n", []Grant{{db, 0, true}}, 10},
 		{"each of two datasets needs a lease", "1000 7 600\n", []Grant{{db, second(30), false}, {db, second(8), false}}, 8},
 		{"also if one has no grantors", "1000 7 600\n", []Grant{{db, second(30), false}, {db, 0, true}}, 10},

@@ -126,7 +126,7 @@ func (s *Store) checkSpace() error {
 		return err
 	}
 	if int64(disk.Bavail)*int64(disk.Bsize) < s.freeMin {
-		return fmt.Errorf("the disk of %s has less than %d MiB free; make room there", s.dir, s.freeMin>>20)
+		return fmt.Errorf("the disk of %s has less than %d MiB free; free some space there", s.dir, s.freeMin>>20)
 	}
 	return nil
 }

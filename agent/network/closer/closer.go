@@ -45,7 +45,7 @@ func Admit(r network.Record) error {
 	}
 	isGuarded := slices.ContainsFunc(units, func(e os.DirEntry) bool { return e.Name() == r.Unit })
 	if err := Ask(); err != nil && isGuarded {
-		return fmt.Errorf("close the port behind the guard of %s to other containers: %w", r.Unit, err)
+		return fmt.Errorf("close the port behind the access rule of %s to other containers: %w", r.Unit, err)
 	}
 	return nil
 }

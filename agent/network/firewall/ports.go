@@ -23,7 +23,7 @@ type Service struct {
 func Cluster() Service {
 	return Service{Name: "clusterd", Title: "Traffic between the machines of a cluster", Ports: []Port{
 		{7421, "tcp", "the API"},
-		{7422, "tcp", "the gate to the registry"},
+		{7422, "tcp", "the gate to the cluster store"},
 		{7423, "tcp", "etcd's members"},
 		{7424, "tcp", "gossip"},
 		{7424, "udp", "gossip"},

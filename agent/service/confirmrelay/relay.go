@@ -55,7 +55,7 @@ func (r *Relay) forward(w http.ResponseWriter, call *http.Request) {
 	to := destination{call.PathValue("name"), call.Header.Get(ingress.PrimaryHeader), call.Header.Get(ingress.AddressHeader)}
 	asked, err := confirm.Read(call)
 	if err != nil || !to.isValid() {
-		http.Error(w, "the call needs a dataset, a stretch, a holder and its address", http.StatusBadRequest)
+		http.Error(w, "the call needs a dataset, a stretch, a primary and its address", http.StatusBadRequest)
 		return
 	}
 	ctx := httptrace.WithClientTrace(call.Context(), &httptrace.ClientTrace{GotConn: watchForSilence})

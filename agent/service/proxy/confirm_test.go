@@ -60,7 +60,7 @@ func (r *rig) confirming(to ingress.Instance, datasets ...ingress.Dataset) {
 
 func (r *rig) untilAsked(n int64) {
 	r.Helper()
-	r.until(fmt.Sprint("the holder has had ", n, " calls"), func() bool { return r.primary.calls.Load() == n })
+	r.until(fmt.Sprint("the primary has had ", n, " calls"), func() bool { return r.primary.calls.Load() == n })
 }
 
 func (r *rig) wantCalls(n int64) {
@@ -166,7 +166,7 @@ func TestConfirm_TheEndWaitsAgain(t *testing.T) {
 				switch got := receive(r, read); {
 				case second != nil:
 					r.want(got, "false ")
-					r.untilLogged(`problem="not confirmed: volume orders: the volume's holder has changed`)
+					r.untilLogged(`problem="not confirmed: volume orders: the volume's primary has changed`)
 				case length == "":
 					r.want(got, "true 1")
 				default:
@@ -236,7 +236,7 @@ func TestConfirm_RequestsWaitUnsent(t *testing.T) {
 	electing := ordersIn(1)
 	electing.Electing = true
 	for logged, datasets := range map[string][]ingress.Dataset{
-		"has no replicated volume": nil, "has not reported yet": {ordersIn(0)}, "is getting a new holder": {electing},
+		"has no replicated volume": nil, "has not reported yet": {ordersIn(0)}, "is getting a new primary": {electing},
 	} {
 		var requests atomic.Int64
 		t.Run(logged+", until it is ready", func(t *testing.T) {

@@ -21,7 +21,7 @@ const (
 	reportWait    = 20 * time.Second
 )
 
-var errRestored = errors.New("the registry was restored, and its table may lack guards")
+var errRestored = errors.New("the cluster store was restored, and its table may lack access rules")
 
 var errOlderTable = errors.New("a control machine sent an older table than this machine has")
 

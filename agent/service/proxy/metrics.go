@@ -93,7 +93,7 @@ func (p *Proxy) writeMetrics(to io.Writer) {
 			fmt.Fprintf(w, "%s{code=\"%dxx\",%s} %d\n", name, class+1, label(t), t.requests[class].Load())
 		}
 	}
-	name = family("denied_requests_total", "counter", "Requests that the guards of a route have refused, by reason.")
+	name = family("denied_requests_total", "counter", "Requests that the access rules of a route have refused, by reason.")
 	for _, t := range targets {
 		if t.isGuarded() {
 			for reason := range accessrule.Reasons {

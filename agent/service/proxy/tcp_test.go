@@ -360,8 +360,8 @@ func TestTCP_BytesWaitForARoundThatBeganAfterThem(t *testing.T) {
 
 func TestTCP_AFailedConfirmationDropsTheBytesAndTheClose(t *testing.T) {
 	for name, fail := range map[string]func(tcpRig, program){
-		"the holder has lost the stretch": func(r tcpRig, _ program) { r.primary.answers <- confirm.ErrLost },
-		"the table has another stretch":   func(r tcpRig, a program) { r.routeTo(confirmedIn(2), a.Instance) },
+		"the primary has lost the stretch": func(r tcpRig, _ program) { r.primary.answers <- confirm.ErrLost },
+		"the table has another stretch":    func(r tcpRig, a program) { r.routeTo(confirmedIn(2), a.Instance) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newTCPRig(t)

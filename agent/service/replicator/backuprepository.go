@@ -99,7 +99,7 @@ func checkSeries(volume string, own restic.Labels, latest restic.Snapshot, in ap
 		return &refusedBackup{"the repository has backups of another volume named " + volume + ", which this one would hide; restore them",
 			fmt.Sprintf("clusterctl volume restore %s --from-backup --replace --stop; or keep the present data: %s --supersede", volume, command)}
 	case overtaken && !in.TakeOver:
-		return takeOverError{&refusedBackup{fmt.Sprintf("the latest backup of %s is from a later holder; if this machine has the right data, continue its backups", volume), command}}
+		return takeOverError{&refusedBackup{fmt.Sprintf("the latest backup of %s is from a later primary; if this machine has the right data, continue its backups", volume), command}}
 	case otherCluster && !in.TakeOver:
 		why := fmt.Sprintf("the latest backup of %s is from another cluster, or from before this one was restored or upgraded; "+
 			"in a drill, leave it so; if no other cluster makes these backups any more, continue them", volume)

@@ -65,10 +65,10 @@ func TestBackupsGoOnWithoutTheClustersAnswer(t *testing.T) {
 			err                error
 			want               repository.Verdict
 		}{
-			{"nothing is created without the registry", "l", "", down, ""},
+			{"nothing is created without the cluster store", "l", "", down, ""},
 			{"nor accepted", "l", "X", down, ""},
 			{"the cluster accepts it", "l", "X", nil, repository.Use},
-			{"so it is used without the registry", "l", "X", down, repository.Use},
+			{"so it is used without the cluster store", "l", "X", down, repository.Use},
 			{"unlike another", "l", "Y", down, ""},
 		} {
 			var answer repository.Answer

@@ -38,7 +38,7 @@ func TestBarrierSurvivesABlackout(t *testing.T) {
 				m.PowerCut()
 				m.start()
 			}
-			r.until("the holder has it", func() bool { return r.a.read("data") == "schema 3" })
+			r.until("the primary has it", func() bool { return r.a.read("data") == "schema 3" })
 			for _, m := range []*rigMachine{r.b, r.c}[:len(standbys)] {
 				r.until(m.ID+" has it", func() bool { return m.newest("data", "data") == "schema 3" })
 			}

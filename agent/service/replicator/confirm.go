@@ -20,7 +20,7 @@ const recheckEvery = 250 * time.Millisecond
 
 var (
 	errNotServing = errors.New("this machine does not serve the volume at the moment")
-	errNoLease    = errors.New("its holder has no lease")
+	errNoLease    = errors.New("its primary has no lease")
 )
 
 // confirmations are the requests to make all writes until then durable, which are numbered. The
@@ -174,7 +174,7 @@ func (d *dataset) excuse(standbys []string) (excused bool) {
 		if !d.confirmations.Excuse(id) {
 			continue
 		}
-		d.replicator.log.Warn("answers are to go on without a standby, once the registry knows", "dataset", d.name, "machine", id)
+		d.replicator.log.Warn("answers are to go on without a standby, once the cluster store knows", "dataset", d.name, "machine", id)
 		hook.Signal(d.wake)
 		excused = true
 	}

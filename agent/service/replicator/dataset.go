@@ -216,7 +216,7 @@ func (d *dataset) carryOut(o order) error {
 	}
 	switch d.ownReplica().RoleIn(o.Dataset) {
 	case protocol.Refuse:
-		return fmt.Errorf("its copy is of term %d, which is later than the registry's %d",
+		return fmt.Errorf("its copy is of term %d, which is later than the cluster store's %d",
 			d.state.Term.Count, o.Term.GetCount())
 	case protocol.Drop:
 		return d.drop(o)

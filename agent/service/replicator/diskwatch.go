@@ -17,7 +17,7 @@ import (
 // machine was paused is not taken for a hang.
 const diskTick = time.Second
 
-var errDiskHangs = errors.New("the holder's disk takes no writes")
+var errDiskHangs = errors.New("the primary's disk takes no writes")
 
 // diskWatch notices that the pool's disk hangs. The datasets' workers are then stuck with their
 // locks, and the journal may be on the same disk, so it neither takes those locks nor logs.

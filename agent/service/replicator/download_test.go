@@ -104,11 +104,11 @@ func TestFormerMembersKeepTheirDataAfterARescue(t *testing.T) {
 func TestDownloadIsRefused(t *testing.T) {
 	const huge = "1000000000000000"
 	for words, spoil := range map[string]func(*volumecalls.Download){
-		"make room on its disk": func(in *volumecalls.Download) { in.Backups[0].Tags = []string{"size=" + huge, "length=" + huge} },
-		"is not empty":          func(in *volumecalls.Download) { in.Replace = false },
-		"lacks RESTIC_":         func(in *volumecalls.Download) { clear(in.Secrets) },
-		"IDs of their backups":  func(in *volumecalls.Download) { in.Backups[0].ID = "--help" },
-		"names of volumes":      func(in *volumecalls.Download) { in.Backups[0].Of = "../data" },
+		"free some space on its disk": func(in *volumecalls.Download) { in.Backups[0].Tags = []string{"size=" + huge, "length=" + huge} },
+		"is not empty":                func(in *volumecalls.Download) { in.Replace = false },
+		"lacks RESTIC_":               func(in *volumecalls.Download) { clear(in.Secrets) },
+		"IDs of their backups":        func(in *volumecalls.Download) { in.Backups[0].ID = "--help" },
+		"names of volumes":            func(in *volumecalls.Download) { in.Backups[0].Of = "../data" },
 	} {
 		withRig(t, func(r *rig) {
 			r.replicate("one")

@@ -180,7 +180,7 @@ func TestStandbyFollowsExpiry(t *testing.T) {
 			r.pass(time.Second)
 		}
 		if a, b := r.a.listed().ByVolume["data"], r.b.listed().ByVolume["data"]; len(a) != 11 || !slices.Equal(a, b) {
-			r.Errorf("the holder has %v, the standby %v", a, b)
+			r.Errorf("the primary has %v, the standby %v", a, b)
 		}
 	})
 }
@@ -298,7 +298,7 @@ func TestOnlyThePrimaryDeletesSnapshots(t *testing.T) {
 		}{
 			{"another standby", r.c, term, offer{Offer: history.Offer{Deleted: names}}},
 			{"an earlier term", r.a, &registry.Term{Epoch: 1}, offer{Offer: history.Offer{Deleted: names}}},
-			{"a holder that takes it for dropped", r.a, term, offer{Offer: history.Offer{Has: names}, Dropped: true}},
+			{"a primary that takes it for dropped", r.a, term, offer{Offer: history.Offer{Has: names}, Dropped: true}},
 		} {
 			_, err := row.from.replicator.newPeer("b", "data", row.term, func() string { return r.orders["data"].Addresses["b"] }).offer(r.a.ctx, row.offer)
 			if !errors.Is(err, errOtherOrder) || r.b.manualTexts() != "one" {

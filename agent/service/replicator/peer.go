@@ -31,7 +31,7 @@ const (
 )
 
 var (
-	errOtherOrder = errors.New("it does not know this machine as the holder")
+	errOtherOrder = errors.New("it does not know this machine as the primary")
 	errNotApplied = errors.New("it did not take the snapshot")
 	errStalled    = fmt.Errorf("the stream has stalled: %w", context.Canceled)
 	errSendHangs  = fmt.Errorf("reading the snapshot has produced no data for %.0f minutes", stallMax.Minutes())

@@ -74,7 +74,7 @@ func (k *replicator) tendSpace(ctx context.Context) {
 			pause = max(pause, measuringShare*time.Since(began))
 		}
 		if err = errors.Join(err, stuck, p.TidyQuotas()); err != nil && failed == nil && ctx.Err() == nil {
-			k.log.Warn("room in the pool not freed", "error", err)
+			k.log.Warn("space in the pool not freed", "error", err)
 		}
 		failed, nextAt = err, time.Now().Add(pause)
 	}
@@ -84,7 +84,7 @@ func (k *replicator) tendSpace(ctx context.Context) {
 func (k *replicator) giveBack(ctx context.Context, p host.Pool) error {
 	_, err := p.Shrink(ctx)
 	if err != nil {
-		k.log.Warn("room in the pool not freed", "error", err)
+		k.log.Warn("space in the pool not freed", "error", err)
 	}
 	return err
 }
@@ -178,7 +178,7 @@ func (d *dataset) thin(state *pressure, u usage, count int) error {
 		return err
 	}
 	for i, s := range u.expendable[:count] {
-		d.replicator.log.Warn("snapshot deleted for lack of room", "dataset", d.name, "snapshot", s.String())
+		d.replicator.log.Warn("snapshot deleted for lack of space", "dataset", d.name, "snapshot", s.String())
 		state.thinned, state.thinnedAt = append(state.thinned, d.historyPath(s)), time.Now()
 		state.thinnedBytes += u.frees[i]
 	}
@@ -211,7 +211,7 @@ func (d *dataset) giveUpParents() error {
 		s.has, s.sending = registry.SnapshotID{}, registry.SnapshotID{}
 	}
 	d.inherited = nil
-	d.replicator.log.Warn("parents of increments deleted for lack of room", "dataset", d.name)
+	d.replicator.log.Warn("parents of increments deleted for lack of space", "dataset", d.name)
 	return d.pruneSent()
 }
 

@@ -172,7 +172,7 @@ func TestBadStreamsChangeNothing(t *testing.T) {
 	if got := s.elect(standby); got != "good" {
 		t.Errorf("the standby has %.20q", got)
 	}
-	kept := s.await(primary, "the former holder keeps its writes", func(r *registry.DatasetReplica) bool { return len(r.Kept) == 1 && r.Live == nil }).Kept[0]
+	kept := s.await(primary, "the former primary keeps its writes", func(r *registry.DatasetReplica) bool { return len(r.Kept) == 1 && r.Live == nil }).Kept[0]
 	if got, _ := os.ReadFile(kept + "/data/file"); !bytes.HasPrefix(got, []byte("bad")) {
 		t.Errorf("the kept snapshot has %.20q", got)
 	}

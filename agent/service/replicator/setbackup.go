@@ -23,7 +23,7 @@ const (
 	resultsMax = 16
 )
 
-var errPartReplaced = errors.New("a later backup of its set has taken its place")
+var errPartReplaced = errors.New("a later backup of its application has taken its place")
 
 // setBackups is a primary's side of the protocol of package setbackup. The dataset's lock guards it.
 type setBackups struct {
@@ -107,7 +107,7 @@ func (d *dataset) askForRound(ctx context.Context, due bool) {
 			s.owed = false
 		case err != nil:
 			if due {
-				d.replicator.log.Warn("backup begins without the rest of its set", "dataset", d.name, "error", err)
+				d.replicator.log.Warn("backup begins without the rest of its application", "dataset", d.name, "error", err)
 			}
 			s.actAlone = due
 			s.owed = true
@@ -291,7 +291,7 @@ func (d *dataset) removeSentParts() (failed error) {
 func (k *replicator) completeBackups(ctx context.Context, volume string) ([]string, error) {
 	complete, err := rpc.Do(ctx, k.control, setbackup.CompleteCall, setbackup.Question{Volume: volume})
 	if err != nil {
-		return nil, fmt.Errorf("find the complete backups of the set of %s: %w", volume, err)
+		return nil, fmt.Errorf("find the complete backups of the application of %s: %w", volume, err)
 	}
 	return complete.IDs, nil
 }

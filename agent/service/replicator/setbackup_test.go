@@ -94,13 +94,13 @@ func (s *setRig) control() *api.Client {
 	bind(routes, setbackup.BeginCall, func(r *http.Request, in setbackup.Question) (out setbackup.Begun, _ error) {
 		<-time.After(time.Millisecond) // all primaries have their orders by then
 		if s.down.Load() {
-			return out, api.NoAnswer("the registry is down")
+			return out, api.NoAnswer("the cluster store is down")
 		}
 		return out, s.round(api.BackupRequest{Attempt: rand.Text(), Volume: in.Volume}).Scheduled(r.Context())
 	})
 	bind(routes, setbackup.CompleteCall, func(*http.Request, setbackup.Question) (setbackup.CompleteBackups, error) {
 		if s.down.Load() {
-			return setbackup.CompleteBackups{}, api.NoAnswer("the registry is down")
+			return setbackup.CompleteBackups{}, api.NoAnswer("the cluster store is down")
 		}
 		return setbackup.CompleteBackups{IDs: s.complete}, nil
 	})

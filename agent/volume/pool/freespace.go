@@ -94,7 +94,7 @@ func (p *Pool) Reserve(bytes int64) error {
 	}
 	if left := r.free + max(r.spare, 0); left < bytes+minBytes {
 		// The text goes into the registry, so it has no figure that changes.
-		return fmt.Errorf("the pool %s %w; delete data or snapshots, or make room on its disk", p.Dir, ErrFull)
+		return fmt.Errorf("the pool %s %w; delete data or snapshots, or free some space on its disk", p.Dir, ErrFull)
 	}
 	if bytes > 0 {
 		p.promisedBytes = max(bytes, p.promised())

@@ -115,7 +115,7 @@ func (p *Pool) format() error {
 	if err != nil {
 		return err
 	} else if spare < minBytes {
-		return fmt.Errorf("the disk of %s %w; make room there", filepath.Dir(p.Dir), ErrFull)
+		return fmt.Errorf("the disk of %s %w; free some space there", filepath.Dir(p.Dir), ErrFull)
 	}
 	if err := unix.Fallocate(int(f.Fd()), 0, 0, freeSpace{spare: spare}.growth(0)); err != nil {
 		return os.NewSyscallError("fallocate", err)

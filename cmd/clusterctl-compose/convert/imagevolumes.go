@@ -143,7 +143,7 @@ func (s *service) mountOfImage(v types.ServiceVolumeConfig) {
 	s.imagePaths = append(s.imagePaths, v.Target)
 	s.p.decide("volume", "%s of %s is kept in %s, since its image declares a VOLUME there; that ties it to one machine, unless you put the path into tmpfs:", v.Target, s.Name, s.imageVolume(v.Target, "NUMBER"))
 	if c := s.Deploy.UpdateConfig; c != nil && c.Order == "start-first" {
-		s.p.warn(s.at("deploy.update_config.order"), "during an update, two copies use the image's VOLUME "+v.Target, "unless they can share it, write stop-first, or add the path to tmpfs")
+		s.p.warn(s.at("deploy.update_config.order"), "during an update, two instances use the image's VOLUME "+v.Target, "unless they can share it, write stop-first, or add the path to tmpfs")
 	}
 }
 

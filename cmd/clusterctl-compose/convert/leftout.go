@@ -71,7 +71,7 @@ func (p *project) heedOtherProfiles() {
 			s.Deploy = cmp.Or(s.Deploy, &types.DeployConfig{})
 			p.leaveOutProxy(s)
 			if len(s.EnvFiles) > 0 { // those of other profiles are not read
-				p.left.unread = cmp.Or(p.left.unread, name+" may guard it with its env_file")
+				p.left.unread = cmp.Or(p.left.unread, name+" may protect it with its env_file")
 			}
 		}
 	}
@@ -81,8 +81,8 @@ func (p *project) leaveOutProxy(s *service) {
 	p.left.proxies = append(p.left.proxies, s)
 	p.left.needsEnable = p.left.needsEnable || replaced.NeedsEnable(s.ServiceConfig)
 	if part := replaced.Unread(s.ServiceConfig); part != "" {
-		p.left.unread = cmp.Or(p.left.unread, s.Name+" may guard it with "+part)
-		p.warn(s.at(), "the ingress has no route or guard from "+part, "check the route lines in the plans of other projects behind this proxy, since those are not held back")
+		p.left.unread = cmp.Or(p.left.unread, s.Name+" may protect it with "+part)
+		p.warn(s.at(), "the ingress has no route or access rule from "+part, "check the route lines in the plans of other projects behind this proxy, since those are not held back")
 	}
 }
 

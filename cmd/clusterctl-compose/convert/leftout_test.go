@@ -43,10 +43,10 @@ func TestSocketServicesAreLeftOut(t *testing.T) {
 	)
 	for _, tt := range []struct{ name, text, want string }{
 		{"a plain proxy", routedWeb + "    depends_on: {tool: {condition: service_healthy}}\n" + tool(traefik), "tool is left out | ingress enable | \nRoute=a.example | !shop-tool | !docker.sock"},
-		{"a possible guard", routedWeb + tool(guarded), "!\nRoute | tool may guard it with its setting --configfile | {Publish: true} | other projects"},
+		{"a possible guard", routedWeb + tool(guarded), "!\nRoute | tool may protect it with its setting --configfile | {Publish: true} | other projects"},
 		{"one route confirmed", routedWeb + "    expose: [81]\n    x-cluster: {Route: a.example}\n" + tool(guarded), "\nRoute=a.example | \nRoutePort=81 | !\nRoute=b | b.example of web is not published | !no effect"},
 		{"the second of two proxies", routedWeb + strings.Replace(tool(traefik), "tool", "first", 1) + tool(guarded), "!\nRoute"},
-		{"a guard in another profile", routedWeb + tool(guarded+", profiles: [live]"), "!\nRoute | tool may guard it"},
+		{"a guard in another profile", routedWeb + tool(guarded+", profiles: [live]"), "!\nRoute | tool may protect it"},
 		{"its unread variables", routedWeb + tool(traefik+", profiles: [live], env_file: live.env"), "!\nRoute | env_file"},
 		{"a plain proxy in another profile", routedWeb + tool(traefik+", profiles: [live]"), "\nRoute=a.example"},
 		{"not enabled", routedWeb + tool(traefik+", command: --providers.docker.exposedByDefault=false"), "!\nRoute | traefik.enable"},

@@ -12,7 +12,7 @@ import (
 // publishKey is the key of x-cluster that asks for the routes of a service's labels, or declines them.
 const publishKey = "Publish"
 
-const askToPublish = "if its labels have all its guards, confirm that in this service with x-cluster: {Publish: true}"
+const askToPublish = "if its labels have all its access rules, confirm that in this service with x-cluster: {Publish: true}"
 
 // consent is what a service says with publishKey.
 type consent int
@@ -60,7 +60,7 @@ func (s *service) hold(w routes.Wish) (why, fix string) {
 	case policy != "":
 		return "this cluster publishes only on request", askToPublish
 	case len(s.p.left.proxies) == 0 && !s.isPublished(w):
-		return "its proxy is not in this project, and may guard it in a way that labels don't show", askToPublish
+		return "its proxy is not in this project, and may protect it in a way that labels don't show", askToPublish
 	case w.Declared && !w.Sticky: // an admin has removed its obstacle; no declaration covers a cookie
 	case s.isDeployed() && !s.isPublished(w): // an earlier conversion may have withheld it
 		return "the service is deployed without it", askToPublish

@@ -40,7 +40,7 @@ var (
 	notReady    = cause{machinecalls.CauseData, "no standby is ready for %s"}
 	noIngress   = cause{machinecalls.CauseIngress, "no other machine serves the %s"}
 	pinned      = cause{machinecalls.CausePinned, "MachineID= pins %s"}
-	noRoom      = cause{machinecalls.CauseNoPlace, "no other machine has room for %s"}
+	noRoom      = cause{machinecalls.CauseNoPlace, "no other machine has capacity for %s"}
 	noProgram   = cause{machinecalls.CauseNoPlace, "no other machine has the program of %s"}
 	noFit       = cause{machinecalls.CauseNoPlace, "no other machine fits %s"}
 	unconfirmed = cause{machinecalls.CauseConfirmation, "%s would wait for an operator to confirm the loss"}
@@ -112,7 +112,7 @@ func (j *judgement) judgeControl() {
 	case left == 0:
 		freeze(machinecalls.CauseLastMachine, "no machine would be left")
 	case j.members > 0 && j.voters.left(j.lost) <= j.members/2:
-		freeze(machinecalls.CauseQuorum, "the registry would lose its quorum")
+		freeze(machinecalls.CauseQuorum, "the cluster store would lose its quorum")
 		j.Recovery = j.recovery()
 		j.judgeFences()
 	case j.members == 0 && j.engines.endWith(j.lost):
@@ -130,7 +130,7 @@ func (j *judgement) recovery() string {
 			return "run clusterd recover on " + j.names[id]
 		}
 	}
-	return "restore a backup with clusterd restore, since no other machine has the registry"
+	return "restore a backup with clusterd restore, since no other machine has the cluster store"
 }
 
 // judgeFences adds the units that the remaining machines stop when they can't renew their leases.
@@ -148,7 +148,7 @@ func (j *judgement) judgeFences() {
 			stops := isFenced && remains && !j.keepsGrant(name, id)
 			if stops && j.runs(u) {
 				j.add(fenced, short(name))
-				j.stop(name, id, "its machine fences it when the registry does not answer")
+				j.stop(name, id, "its machine fences it when the cluster store does not answer")
 				stopped[place{name, id}] = true
 			}
 		}

@@ -295,7 +295,7 @@ func (as *Assigner) cleanUp(u *state.Unit, id registry.MachineID, d placement.De
 		c.Note = "observation of the past collected"
 		c.Delete(registry.ObservedKey(id, u.Name), o.Modified)
 	case as.unneeded(u, id, d):
-		c.Note, c.Reason = "unclaimed unit taken off", "the registry takes precedence"
+		c.Note, c.Reason = "unclaimed unit taken off", "the cluster store takes precedence"
 		c.Event = registry.EventTakenOff
 		c.Put(registry.AssignmentKey(id, u.Name), as.gone(u), 0)
 		return c.Requires(u)
@@ -391,7 +391,7 @@ func (as *Assigner) endLingering(u *state.Unit, id registry.MachineID) state.Cha
 	for _, required := range as.Cluster.Unit(u.Name).Requires {
 		as.Queue.Mark(u.Name.Companion(required))
 	}
-	c := state.Change{Machine: id, Note: "old copy stops"}
+	c := state.Change{Machine: id, Note: "old instance stops"}
 	c.Put(registry.AssignmentKey(id, u.Name), as.gone(u), u.Assigned.At(id).Modified)
 	return c.Requires(u)
 }

@@ -47,7 +47,7 @@ func (ns *Controller) awaitedText() string {
 	if more := len(ns.awaited) - len(names); more > 0 {
 		who += fmt.Sprintf(" and %d more", more)
 	}
-	return fmt.Sprintf("%s may hold addresses that the restored registry doesn't know; reconnect each machine, or once it is off, confirm it: clusterctl machine confirm-dead %s",
+	return fmt.Sprintf("%s may hold addresses that the restored cluster store doesn't know; reconnect each machine, or once it is off, confirm it: clusterctl machine confirm-dead %s",
 		who, strings.Join(names, " "))
 }
 

@@ -246,7 +246,7 @@ func (rb *Controller) stillStarting(m *state.Machine) string {
 	}
 	for _, name := range m.Reboot.Record.Guests {
 		if u := rb.Records.Unit(unit.Name(name)); u != nil && rb.volumes.StandsBy(m.ID, u.Name) && !rb.isWell(u, m.ID) {
-			return name + " is not healthy on its volume's new holder yet"
+			return name + " is not healthy on its volume's new primary yet"
 		}
 	}
 	return ""

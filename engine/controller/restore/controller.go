@@ -69,7 +69,7 @@ func (re *Controller) unheardFor(u *state.Unit) string {
 	}
 	for _, id := range re.unheard {
 		if m := re.Machines.ByID[id]; re.mayHave(u, m, fencing) {
-			return fmt.Sprintf("%s %s, and may run it: the restored registry doesn't know; once that machine is off, confirm it: clusterctl machine confirm-dead %s", m.Name(), m.Known.Why, m.Name())
+			return fmt.Sprintf("%s %s, and may run it: the restored cluster store doesn't know; once that machine is off, confirm it: clusterctl machine confirm-dead %s", m.Name(), m.Known.Why, m.Name())
 		}
 	}
 	if target == registry.Target_GONE {
@@ -80,7 +80,7 @@ func (re *Controller) unheardFor(u *state.Unit) string {
 	missing := re.Cluster.MissingVolume(u.Name)
 	for _, id := range re.unheard {
 		if m := re.Machines.ByID[id]; missing != "" && m.Known.Sure < unit.FencingManual {
-			return fmt.Sprintf("%s %s, and may have its volume %s: the restored registry doesn't know; if that machine is permanently lost, and the unit may start empty: clusterctl machine remove %s", m.Name(), m.Known.Why, missing, m.Name())
+			return fmt.Sprintf("%s %s, and may have its volume %s: the restored cluster store doesn't know; if that machine is permanently lost, and the unit may start empty: clusterctl machine remove %s", m.Name(), m.Known.Why, missing, m.Name())
 		}
 	}
 	return ""
@@ -125,11 +125,11 @@ func (re *Controller) StaysAsChanged(u *state.Unit, d placement.Decision) string
 	case m.Known.State != placement.Ready || m.Known.Drained:
 		return ""
 	case u.Record.GetTarget() == registry.Target_LOADED:
-		return fmt.Sprintf("it runs on %s, but the restored registry has it as loaded only; to keep it running: clusterctl adopt %s; to stop it: clusterctl stop %s", m.Name(), u.Name, u.Name)
+		return fmt.Sprintf("it runs on %s, but the restored cluster store has it as loaded only; to keep it running: clusterctl adopt %s; to stop it: clusterctl stop %s", m.Name(), u.Name, u.Name)
 	case slices.Contains(running, d.On[0]):
 		return ""
 	}
-	return fmt.Sprintf("it runs on %s, where the restored registry doesn't allow it; to keep it running: clusterctl adopt %s; to move it: clusterctl restart %s", m.Name(), u.Name, u.Name)
+	return fmt.Sprintf("it runs on %s, where the restored cluster store doesn't allow it; to keep it running: clusterctl adopt %s; to move it: clusterctl restart %s", m.Name(), u.Name, u.Name)
 }
 
 // UnplaceWaitingMembers takes back the places of overlay networks' members that are not going to be

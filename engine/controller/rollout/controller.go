@@ -355,7 +355,7 @@ func (ro *Controller) conclude(g *group, verdict rolling.Step, now time.Time) (c
 	why := verdict.Why
 	c := state.Change{Unit: g.units[0].Name, Note: "new version settled", Event: registry.EventSettled, Reason: why}
 	if why != "" {
-		c.Note, c.Event = "new version taken back", registry.EventTakenBack
+		c.Note, c.Event = "new version rolled back", registry.EventTakenBack
 	}
 	units := g.units
 	if len(units) > state.RecordsMax && g.verdict == nil {

@@ -62,7 +62,7 @@ func (s *secrets) blame(g *group, verdict rolling.Step) (found bool) {
 		}
 	}
 	if found = len(c.Ops) > 0; found && len(s.blamed.Ops) == 0 { // another group has its turn in the next pass
-		c.Unit, c.Note, c.Reason = u.Name, "secret taken back", verdict.Why
+		c.Unit, c.Note, c.Reason = u.Name, "secret rolled back", verdict.Why
 		s.blamed = c.Requires(u)
 	}
 	return found
@@ -80,7 +80,7 @@ func (s *secrets) decide(now time.Time, others []state.Change) (changes []state.
 	takenBack, done := map[string]*registry.Secret{}, []state.Change{}
 	for _, name := range state.SortedKeys(s.reverting) {
 		if secret, modified := s.get(name); secret.GetReverting() {
-			c := state.Change{Note: "secret taken back from all units", Reason: name}
+			c := state.Change{Note: "secret rolled back from all units", Reason: name}
 			takenBack[name], secret.Reverting = secret, false
 			c.Put(registry.SecretKey(name), secret, modified)
 			done = append(done, c)
@@ -111,7 +111,7 @@ func (s *secrets) reverts(takenBack map[string]*registry.Secret, now time.Time) 
 		if next == nil {
 			continue
 		}
-		c := state.Change{Unit: unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix)), Note: "new version taken back", Event: registry.EventTakenBack, Reason: next.Why}
+		c := state.Change{Unit: unit.Name(strings.TrimPrefix(rec.Key, registry.UnitsPrefix)), Note: "new version rolled back", Event: registry.EventTakenBack, Reason: next.Why}
 		c.Put(rec.Key, next, rec.Modified)
 		changes = append(changes, c)
 	}

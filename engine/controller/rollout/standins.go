@@ -291,7 +291,7 @@ func (ss *standIns) HoldBack(u *state.Unit, id registry.MachineID, want *registr
 	case ss.Records.Unit(name).Modified != 0:
 		why = "there is a unit named " + string(name)
 	case shortage != "":
-		why = "for a second copy, " + m.Name() + " " + shortage
+		why = "for a surge instance, " + m.Name() + " " + shortage
 	}
 	if why != "" {
 		c.Reason = "it stops first: " + why
@@ -299,7 +299,7 @@ func (ss *standIns) HoldBack(u *state.Unit, id registry.MachineID, want *registr
 	}
 	ss.reserved[unitInstance{name, id}] = needs
 	file := unit.HashOf(src)
-	c.Machine, c.Note, c.Reason = id, "stand-in assigned", "it starts first, as a stand-in beside the running copy"
+	c.Machine, c.Note, c.Reason = id, "surge instance assigned", "it starts first, as a surge instance beside the running one"
 	c.Event = registry.EventUpdated
 	c.Ops = append(c.Ops, registry.Op{Key: registry.FileKey(file), Value: src}) // if it is there, this keeps it from being collected
 	c.Put(registry.AssignmentKey(id, name), &registry.Assignment{
@@ -325,7 +325,7 @@ func (ss *standIns) shortage(id registry.MachineID, needs unit.Resources) string
 // without an assignment has outlived a restore, or its machine was taken for dead.
 func (ss *standIns) End(s *state.Unit, id registry.MachineID) state.Change {
 	name, is := standsInFor(s)
-	c := state.Change{Machine: id, Note: "stand-in taken off"}
+	c := state.Change{Machine: id, Note: "surge instance taken off"}
 	if !is || !ss.Machines.Entry(id).Registered() {
 		return c
 	}

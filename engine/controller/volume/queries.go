@@ -91,9 +91,9 @@ func (ds *Controller) Waits(name unit.Name) string {
 		}
 		primary := ds.Machines.ByID[registry.MachineID(d.rec.Primary)]
 		if d.rec.InElection() {
-			return "volume " + d.rec.Volumes[0] + " has no holder: " + cmp.Or(d.rec.Waits, "its copies are being compared")
+			return "volume " + d.rec.Volumes[0] + " has no primary: " + cmp.Or(d.rec.Waits, "its copies are being compared")
 		} else if primary != nil && primary.Known.State == placement.Lost && d.rec.Copies > 1 && len(d.rec.Standbys) > 0 {
-			return "volume " + d.rec.Volumes[0] + " has no holder: its copies are being compared"
+			return "volume " + d.rec.Volumes[0] + " has no primary: its copies are being compared"
 		}
 	}
 	return ""

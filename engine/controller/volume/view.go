@@ -52,7 +52,7 @@ func (v *datasetView) Occupied(primary string) string {
 		for _, name := range v.Cluster.VolumeUsers(volume) {
 			u := v.Records.Unit(name)
 			if u.Modified <= v.RestoredAt && u.Observed.At(id).GetUnclaimed() && !u.Wanted(v.Cluster) {
-				return fmt.Sprintf("%s uses volume %s, and the registry does not have it as loaded; start it from its file, or if it runs: clusterctl adopt %[1]s; to remove it: clusterctl destroy %[1]s", name, volume)
+				return fmt.Sprintf("%s uses volume %s, and the cluster store does not have it as loaded; start it from its file, or if it runs: clusterctl adopt %[1]s; to remove it: clusterctl destroy %[1]s", name, volume)
 			}
 		}
 	}

@@ -129,7 +129,7 @@ func TestAnImageStaysWhileItIsNamed(t *testing.T) {
 		{"not yet", 999_500, "", nil, ""},
 		{"its last unit has just gone", 0, "", nil, "+record"},
 		{"a unit will get it", 0, "", web(&registry.Unit{}), ""},
-		{"a unit of another set won't", 1, "shop", web(&registry.Unit{Set: "blog"}), "-record"},
+		{"a unit of another application won't", 1, "shop", web(&registry.Unit{Set: "blog"}), "-record"},
 		{"a unit has another digest", 1, "", web(&registry.Unit{Number: 2, Images: other, History: earlier[:1]}), "-record"},
 		{"a unit can go back to it", 0, "", web(&registry.Unit{Number: 2, Images: other, History: earlier}), ""},
 	} {

@@ -79,7 +79,7 @@ func commit(
 		case err == nil && c.Note != "":
 			log.Info(c.Note, "image", c.Image)
 		case err != nil && !errors.Is(err, registry.ErrPrecondition):
-			log.Debug("keepers of images not written", "error", err)
+			log.Debug("hosts of images not written", "error", err)
 			return
 		}
 	}

@@ -48,7 +48,7 @@ func (c *courier) start(ctx context.Context, running *sync.WaitGroup, seen track
 	running.Go(func() {
 		defer c.busy.Store(false)
 		if err := c.serve(ctx, seen); err != nil && ctx.Err() == nil && !errors.Is(err, registry.ErrPrecondition) {
-			c.Log.Warn("notifications wait for the registry", "receiver", c.name, "error", err)
+			c.Log.Warn("notifications wait for the cluster store", "receiver", c.name, "error", err)
 		}
 	})
 }

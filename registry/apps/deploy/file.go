@@ -79,7 +79,7 @@ func WithInstances(files []File) ([]File, error) {
 		}
 	}
 	if total > InstancesMax {
-		return nil, api.BadRequest("apply: the templates have %d instances together, and one apply takes at most %d; split them into several sets", total, InstancesMax)
+		return nil, api.BadRequest("apply: the templates have %d instances together, and one apply takes at most %d; split them into several applications", total, InstancesMax)
 	}
 	own := namesOf(files)
 	all := slices.Grow(slices.Clone(files), total)

@@ -237,10 +237,10 @@ func checkNamesake(set Set, given map[unit.Name]bool, members []api.Unit) error 
 		return nil
 	}
 	if set.Renamed {
-		return problem(api.ExitRefused, "apply: the set %s has %s and none of these units, so it seems to belong to another directory; choose another name for --as, or destroy that set first",
+		return problem(api.ExitRefused, "apply: the application %s has %s and none of these units, so it seems to belong to another directory; choose another name for --as, or destroy that application first",
 			set.Name, members[0].Name)
 	}
-	return problem(api.ExitRefused, "apply: the set %s has %s and none of these units, so it seems to belong to another directory; name a set for this directory: --set NAME; to replace that set: --set %s",
+	return problem(api.ExitRefused, "apply: the application %s has %s and none of these units, so it seems to belong to another directory; name an application for this directory: --set NAME; to replace that application: --set %s",
 		set.Name, members[0].Name, set.Name)
 }
 
@@ -248,7 +248,7 @@ func checkNamesake(set Set, given map[unit.Name]bool, members []api.Unit) error 
 func checkRenamed(set Set, files []File, known map[unit.Name]api.Unit) error {
 	for _, f := range files {
 		if u := known[f.Name]; set.Renamed && exists(u) && u.Set != "" && u.Set != set.Name {
-			return api.BadRequest("%s:1: with its prefix the unit is %s, which belongs to the set %s; rename the file, or choose another name for --as", f.Path, f.Name, u.Set)
+			return api.BadRequest("%s:1: with its prefix the unit is %s, which belongs to the application %s; rename the file, or choose another name for --as", f.Path, f.Name, u.Set)
 		}
 	}
 	return nil
@@ -270,8 +270,8 @@ func checkOwners(set string, files []File, known map[unit.Name]api.Unit) error {
 		} else if len(names) > 2 {
 			what = fmt.Sprintf("it and %d other units belong", len(names)-1)
 		}
-		errs = append(errs, problem(api.ExitFailed, "apply %s: %s to the set %s, and nothing was changed; "+
-			"for a second copy, use --as NAME; if these are all the files of that set: --set %[3]s", names[0], what, owner))
+		errs = append(errs, problem(api.ExitFailed, "apply %s: %s to the application %s, and nothing was changed; "+
+			"for a second copy, use --as NAME; if these are all the files of that application: --set %[3]s", names[0], what, owner))
 	}
 	return errors.Join(errs...)
 }

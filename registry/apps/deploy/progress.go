@@ -37,9 +37,9 @@ func (g Goal) judgeRollout(u api.Unit, is Outcome) Outcome {
 		switch s := &u.States[i]; {
 		case s.Assigned != "launched":
 		case s.AwaitsStandIn() && s.StandIn.State == api.StandInServing && s.StandIn.Reason != "":
-			return Outcome{Waiting: s.Called() + ": stand-in running, but " + s.StandIn.Reason}
+			return Outcome{Waiting: s.Called() + ": surge instance running, but " + s.StandIn.Reason}
 		case s.AwaitsStandIn():
-			return Outcome{Waiting: s.Called() + ": stand-in " + s.StandIn.State + ", watched until it has settled"}
+			return Outcome{Waiting: s.Called() + ": surge instance " + s.StandIn.State + ", watched until it has settled"}
 		case s.Generation < r.Generation:
 			turn = append(turn, s.Called())
 		default:

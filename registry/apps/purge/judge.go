@@ -91,10 +91,10 @@ func (o others) nameVolume(volume string) bool {
 }
 
 const (
-	usedOutside  = "a unit outside the set uses it, or can get it back in a rollback"
-	ownedOutside = "it belongs to another set"
+	usedOutside  = "a unit outside the application uses it, or can get it back in a rollback"
+	ownedOutside = "it belongs to another application"
 	forOperators = "only an operator can delete it"
-	undeclared   = "no apply has recorded it as the set's own, so it may be external"
+	undeclared   = "no apply has recorded it as the application's own, so it may be external"
 )
 
 // Divide returns the contents that may be deleted now, and those that must stay.
@@ -149,7 +149,7 @@ func (j Judge) whyVolumeStays(volume string, place Place, o others, declared own
 	case o.nameVolume(volume), j.isTakenOver(volume):
 		return usedOutside
 	case slices.ContainsFunc(place.users, isStranger):
-		return "a unit outside the set has used it" + removal(volume)
+		return "a unit outside the application has used it" + removal(volume)
 	case !isImplicit && !declared.OwnsVolume(volume):
 		return undeclared + removal(volume)
 	case j.ByDeployer && (!isGiven || place.IsReplicated()): // as in volume rm

@@ -105,7 +105,7 @@ func WhyVoid(p *status.Snapshot, set string, l *registry.Lifetime) string {
 // a lifetime may be production. external are the volumes that the set's files call so.
 func CheckNew(p *status.Snapshot, set string, external []string, byDeployer bool) error {
 	if _, exists := p.View.Get(registry.SetKey(set)); exists || len(p.Apps.Units(set)) > 0 {
-		return api.Refused("set %s: it exists without a lifetime, and only a new set can get one; "+
+		return api.Refused("application %s: it exists without a lifetime, and only a new application can get one; "+
 			"leave --lifetime out, or choose another name", set)
 	}
 	stored := Stored(p)
@@ -116,7 +116,7 @@ func CheckNew(p *status.Snapshot, set string, external []string, byDeployer bool
 		place := stored[volume]
 		isLeft := volumeBearsName(volume, set) && len(place.users) > 0 && !place.hasStoredUser(p)
 		if isLeft && (!byDeployer || status.VolumeOwner(p.View, volume) == set) {
-			return api.Refused("set %s: %s has the data of an earlier set, which a lifetime would delete; "+
+			return api.Refused("application %s: %s has the data of an earlier application, which a lifetime would delete; "+
 				"leave --lifetime out, or choose another name%s", set, volume, removal(volume))
 		}
 	}

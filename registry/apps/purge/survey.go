@@ -105,7 +105,7 @@ func Survey(
 	s.findSecrets()
 	s.findImages()
 	if _, granted := p.View.Get(registry.GrantKey(set)); granted {
-		s.keep(appcalls.PurgeGrant, set, "it also holds for a later set of this name; see clusterctl grant list")
+		s.keep(appcalls.PurgeGrant, set, "it also holds for a later application of this name; see clusterctl grant list")
 	}
 	return s.found, s.kept
 }
@@ -200,9 +200,9 @@ func (s *surveyor) findVolumes() {
 			s.found.Volumes = append(s.found.Volumes, volume)
 		case !exists:
 		case isUsed:
-			s.keep(KindOf(volume), volume, "it is not named after the set"+removal(volume))
+			s.keep(KindOf(volume), volume, "it is not named after the application"+removal(volume))
 		case isNamed && !place.hasStoredUser(s.p):
-			s.keep(KindOf(volume), volume, "no unit of the set names it"+removal(volume))
+			s.keep(KindOf(volume), volume, "no unit of the application names it"+removal(volume))
 		}
 	}
 }
@@ -246,9 +246,9 @@ func (s *surveyor) findSecrets() {
 		case isCandidate:
 			s.found.Secrets[name] = secret.GetRevision()
 		case isUsed:
-			s.keep(appcalls.PurgeSecret, name, "it is not named after the set")
+			s.keep(appcalls.PurgeSecret, name, "it is not named after the application")
 		case isNamed && isIdle:
-			s.keep(appcalls.PurgeSecret, name, "no unit of the set names it"+secretRemoval(name))
+			s.keep(appcalls.PurgeSecret, name, "no unit of the application names it"+secretRemoval(name))
 		}
 	}
 }

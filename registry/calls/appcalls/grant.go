@@ -18,11 +18,11 @@ import (
 var (
 	ListGrantsCall = rpc.Call[api.None, GrantList]{Method: "GET", Path: "/grants",
 		Allow:   api.ForViewers | api.ForDeployers,
-		Summary: "The ports, volumes, secrets, hosts, addresses and limits of sets"}
+		Summary: "The ports, volumes, secrets, hosts, addresses and limits of applications"}
 	AddGrantCall = rpc.Call[Grant, GrantResult]{Method: "POST", Path: "/grants", Allow: api.ForAdmins,
-		Audit: "grant added", Summary: "Give ports, volumes, secrets, hosts and addresses to a set, and set its limits"}
+		Audit: "grant added", Summary: "Give ports, volumes, secrets, hosts and addresses to an application, and set its limits"}
 	RemoveGrantCall = rpc.Call[GrantRemoval, GrantResult]{Method: "POST", Path: "/grants/remove", Allow: api.ForAdmins,
-		Audit: "grant removed", Summary: "Take ports, volumes, secrets, hosts and addresses from a set, and remove its limits"}
+		Audit: "grant removed", Summary: "Take ports, volumes, secrets, hosts and addresses from an application, and remove its limits"}
 )
 
 // GrantNamesMax is how many volumes and secrets one call may name together, and likewise how many

@@ -18,23 +18,23 @@ var (
 	PurgeCall = rpc.Call[api.None, PurgePlan]{
 		Method: "POST", Path: "/sets/{set}/purge", Query: "shown allow-no-backup",
 		Allow: api.ForOperators | api.ForDeployers,
-		Audit: "purge of a set begun", Summary: "Remove a set with its volumes, secrets, images and certificates",
+		Audit: "purge of an application begun", Summary: "Remove an application with its volumes, secrets, images and certificates",
 	}
 	DryRunPurgeCall = rpc.Call[api.None, PurgePlan]{
 		Method: "POST", Path: "/dry-run/sets/{set}/purge", Allow: api.ForViewers | api.ForDeployers,
-		Summary: "What a purge of a set would delete and keep",
+		Summary: "What a purge of an application would delete and keep",
 	}
 	LifetimeCall = rpc.Call[LifetimeChange, api.None]{
 		Method: "PUT", Path: "/sets/{set}/lifetime", Allow: api.ForOperators | api.ForDeployers,
-		Audit: "lifetime of a set changed", Summary: "Give a new set a lifetime, or renew, change or remove one",
+		Audit: "lifetime of an application changed", Summary: "Give a new application a lifetime, or renew, change or remove one",
 	}
 	DryRunLifetimeCall = rpc.Call[LifetimeChange, api.None]{
 		Method: "PUT", Path: "/dry-run/sets/{set}/lifetime", Allow: api.ForViewers | api.ForDeployers,
-		Summary: "Check a change of a set's lifetime",
+		Summary: "Check a change of an application's lifetime",
 	}
 	DeclareCall = rpc.Call[Declaration, api.None]{
 		Method: "POST", Path: "/sets/{set}/declared-data", Allow: api.ForOperators | api.ForDeployers,
-		Audit: "data of a set declared", Summary: "Record which volumes and secrets a set owns, and which are external",
+		Audit: "data of an application declared", Summary: "Record which volumes and secrets an application owns, and which are external",
 	}
 )
 

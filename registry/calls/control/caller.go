@@ -33,7 +33,7 @@ func (c Caller) String() string {
 	case c.Local:
 		return c.ID.Name + " on this machine"
 	case c.ID.Role == api.Stranger:
-		return "a client with a certificate of another authority"
+		return "a client with a certificate of another CA"
 	}
 	return fmt.Sprintf("%s with role %s", c.ID.Name, c.ID.Role)
 }

@@ -28,7 +28,7 @@ var (
 	}
 	UnacknowledgeCall = rpc.Call[api.None, api.None]{
 		Method: "DELETE", Path: "/problems/acknowledged/{id}", Allow: api.ForOperators,
-		Audit: "acknowledgement taken back", Summary: "Let a problem count again",
+		Audit: "acknowledgement rolled back", Summary: "Let a problem count again",
 	}
 )
 

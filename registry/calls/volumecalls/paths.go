@@ -13,15 +13,18 @@ import (
 
 // The calls about paths.
 var (
-	LocalFindPathsCall = rpc.Call[PathSubjects, FoundPaths]{Method: "POST", Path: "/local/probes", Allow: api.ForControl, Scope: api.EachMachine,
+	LocalFindPathsCall = rpc.Call[PathSubjects, FoundPaths]{Method: "POST", Path: "/local/probes",
+		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Which of some paths and devices this machine has"}
-	CompareCall = rpc.Call[edits.Query, edits.Answer]{Method: "POST", Path: "/volumes/{volume}/compare", Allow: api.ForOperators | api.ForDeployers,
+	CompareCall = rpc.Call[edits.Query, edits.Answer]{Method: "POST", Path: "/volumes/{volume}/compare",
+		Allow:   api.ForOperators | api.ForDeployers,
 		Summary: "Which of the caller's files are newer than those in a volume"}
-	LocalCompareCall = rpc.Call[edits.Query, edits.Answer]{Method: "POST", Path: "/local/volumes/{volume}/compare", Allow: api.ForControl, Scope: api.EachMachine,
+	LocalCompareCall = rpc.Call[edits.Query, edits.Answer]{Method: "POST", Path: "/local/volumes/{volume}/compare",
+		Allow: api.ForControl, Scope: api.EachMachine,
 		Summary: "Which of some files are newer than those in this machine's volume"}
 	LocalForecastCall = rpc.Call[NewVolumes, DiskForecast]{Method: "POST", Path: "/local/outlook",
 		Allow: api.ForControl, Scope: api.EachMachine,
-		Summary: "This machine's room for volumes, and which of some volumes docker has here"}
+		Summary: "This machine's space for volumes, and which of some volumes docker has here"}
 )
 
 // PathSubjects are absolute paths and CDI names.

@@ -10,7 +10,7 @@ import (
 
 // PlanRestoreCall changes nothing. Each application of its answer is restored by one operation.
 var PlanRestoreCall = rpc.Call[RestoreQuery, RestorePlan]{Method: "POST", Path: "/restore-plan", Allow: api.ForOperators,
-	Summary: "Choose the backups from which a set, some units or all applications would be restored"}
+	Summary: "Choose the backups from which an application, some units or all applications would be restored"}
 
 // The calls of the leader. Each is repeated while its answer is UnderWay.
 var (

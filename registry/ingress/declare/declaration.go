@@ -150,7 +150,7 @@ func Options(meaning string) (route.Options, error) {
 		return route.Options{}, errors.New("sticky= can't be declared; write it in the service's Route in x-cluster")
 	}
 	if o.IsZero() || o.Port != 0 || o.HTTPS {
-		return route.Options{}, errors.New("only guards, redirect= and certificate=cluster can be declared; write a port or a backend in the service's labels")
+		return route.Options{}, errors.New("only access rules, redirect= and certificate=cluster can be declared; write a port or a backend in the service's labels")
 	}
 	return o, nil
 }

@@ -45,7 +45,7 @@ func (t table) bypasses(units []Unit) map[bypass]string {
 					if o.Host.IsTCP() {
 						fix = o.Route
 					}
-					add("route "+o.Route.String(), fmt.Sprintf("the open route %s leads to the same port and paths of %s; guard %s, too", o.Route, u.Name, fix))
+					add("route "+o.Route.String(), fmt.Sprintf("the open route %s leads to the same port and paths of %s; protect %s, too", o.Route, u.Name, fix))
 				}
 			}
 		}

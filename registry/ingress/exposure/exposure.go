@@ -54,7 +54,7 @@ func Effects(before, after []Unit) (effects []api.RouteEffect) {
 	known := was.bypasses(before)
 	for b, text := range is.bypasses(after) {
 		if known[b] == "" {
-			add(Bypass, b.guarded, fmt.Sprintf("the guard of %s can be bypassed: %s", b.guarded, text))
+			add(Bypass, b.guarded, fmt.Sprintf("the access rule of %s can be bypassed: %s", b.guarded, text))
 		}
 	}
 	for _, h := range Handovers(before, after) {
@@ -77,7 +77,7 @@ func opening(r route.Route, was, is table) string {
 		return ""
 	}
 	old, _ := was.match(r)
-	lack := "it has no guard"
+	lack := "it has no access rule"
 	if !now.Guards.IsZero() {
 		lack = "its allow= admits everybody"
 	}

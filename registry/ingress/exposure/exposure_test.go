@@ -53,7 +53,7 @@ type change struct{ name, before, after, want string }
 
 // check compares the effects of one kind, without their fixes and the words that all have.
 func check(t *testing.T, kind string, changes []change) {
-	shorten := strings.NewReplacer(" becomes public", "", "the guard of ", "", " can be bypassed", "", ".service", "")
+	shorten := strings.NewReplacer(" becomes public", "", "the access rule of ", "", " can be bypassed", "", ".service", "")
 	for _, c := range changes {
 		t.Run(c.name, func(t *testing.T) {
 			var got []string
@@ -81,17 +81,17 @@ func TestRoutesBecomePublic(t *testing.T) {
 		fallsOut = "a.test/admin: its route with password=p is removed, so the open route a.test serves it"
 	)
 	check(t, Public, []change{
-		{"a new route", "", "a.test", "a.test: it has no guard"},
-		{"two on one line", "", "b.test a.test", "a.test: it has no guard | b.test: it has no guard"},
-		{"a new path of a public host", "a.test", "a.test | a.test/metrics", "a.test/metrics: it has no guard"},
-		{"other options are no guards", "", "a.test port=90 backend=https certificate=cluster", "a.test: it has no guard"},
+		{"a new route", "", "a.test", "a.test: it has no access rule"},
+		{"two on one line", "", "b.test a.test", "a.test: it has no access rule | b.test: it has no access rule"},
+		{"a new path of a public host", "a.test", "a.test | a.test/metrics", "a.test/metrics: it has no access rule"},
+		{"other options are no guards", "", "a.test port=90 backend=https certificate=cluster", "a.test: it has no access rule"},
 		{"a new one with a password", "", "a.test password=p", ""},
 		{"with networks", "", office, ""},
 		{"with an authentication service", "", "a.test auth=https://login.test/verify", ""},
 		{"for nobody", "", "a.test allow=none", ""},
 		{"for everybody", "", "a.test allow=0.0.0.0/0", "a.test: its allow= admits everybody"},
 		{"a new redirect", "", "a.test redirect=b.test", ""},
-		{"a redirect becomes a site", "a.test redirect=b.test", "a.test", "a.test: it has no guard"},
+		{"a redirect becomes a site", "a.test redirect=b.test", "a.test", "a.test: it has no access rule"},
 		{"a guarded site becomes a redirect", office, "a.test redirect=b.test", ""},
 		{"a second unit shares a route", "a.test", "a.test | a.test", ""},
 		{"a route moves to another unit", "a.test", " | a.test", ""},
@@ -100,13 +100,13 @@ func TestRoutesBecomePublic(t *testing.T) {
 		{"a public route goes", "a.test; a.test/x", "a.test", ""},
 		{"a guard comes", "a.test", office, ""},
 
-		{"the guard goes", "a.test password=p", "a.test", "a.test: it has no guard, and had password=p"},
-		{"allow=none goes", "a.test allow=none", "a.test", "a.test: it has no guard, and had allow=none"},
+		{"the guard goes", "a.test password=p", "a.test", "a.test: it has no access rule, and had password=p"},
+		{"allow=none goes", "a.test allow=none", "a.test", "a.test: it has no access rule, and had allow=none"},
 		{"one of two guards goes", office + " password=p", office, ""},
 		{"one guard for another", office, "a.test password=p", ""},
-		{"it goes with a rename", "a.test password=p", " | a.test", "a.test: it has no guard, and had password=p"},
+		{"it goes with a rename", "a.test password=p", " | a.test", "a.test: it has no access rule, and had password=p"},
 		{"one of two units drops it", office + "|" + office, "a.test |" + office, ""},
-		{"the other one goes", "a.test | a.test password=p", "a.test", "a.test: it has no guard, and had password=p"},
+		{"the other one goes", "a.test | a.test password=p", "a.test", "a.test: it has no access rule, and had password=p"},
 		{"wider networks", office, "a.test allow=192.0.0.0/8", ""},
 		{"all of IPv4", office, "a.test allow=0.0.0.0/0", widened},
 		{"all of IPv6", office, office + ",::/0", widened},
@@ -125,12 +125,12 @@ func TestRoutesBecomePublic(t *testing.T) {
 		{"below a redirect", "a.test redirect=b.test;" + admin, "a.test redirect=b.test", ""},
 		{"beside a path with the same letters", "a.test/ad;" + admin, "a.test/ad", ""},
 		{"with its whole host", "a.test;" + admin, "", ""},
-		{"an open path below a guard", office, office + "; a.test/hook", "a.test/hook: it has no guard, and that of a.test no longer covers it"},
+		{"an open path below a guard", office, office + "; a.test/hook", "a.test/hook: it has no access rule, and that of a.test no longer covers it"},
 
 		{"a wildcard takes over", "*.a.test; x.a.test password=p", "*.a.test", "x.a.test: its route with password=p is removed, so the open route *.a.test serves it"},
 		{"not while the host has a route", "*.a.test; x.a.test/1 x.a.test/2 password=p", "*.a.test; x.a.test/1 password=p", ""},
 		{"nor two labels below", "*.a.test; y.x.a.test password=p", "*.a.test", ""},
-		{"a host leaves a guarded wildcard", "*.a.test password=p", "*.a.test password=p; x.a.test", "x.a.test: it has no guard, and that of *.a.test no longer covers it"},
+		{"a host leaves a guarded wildcard", "*.a.test password=p", "*.a.test password=p; x.a.test", "x.a.test: it has no access rule, and that of *.a.test no longer covers it"},
 	})
 }
 
@@ -214,7 +214,7 @@ func TestPortPassesBetweenRoutes(t *testing.T) {
 	ports := func(public, guarded int) string {
 		return fmt.Sprintf("a.test/files port=%d; a.test/admin port=%d password=p", public, guarded)
 	}
-	const passes = " of u0 passes between the guarded route a.test/admin and the public route a.test/files"
+	const passes = " of u0 passes between the protected route a.test/admin and the public route a.test/files"
 	check(t, Bypass, []change{
 		{"a swap", ports(90, 91), ports(91, 90), "port 91" + passes},
 		{"the public route takes the guarded port", ports(90, 91), ports(91, 92), "port 91" + passes},

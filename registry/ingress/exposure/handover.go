@@ -17,7 +17,7 @@ type Handover struct {
 }
 
 func (h Handover) String() string {
-	return fmt.Sprintf("port %d of %s passes between the guarded route %s and the public route %s", h.Port, h.Unit, h.Guarded, h.Public)
+	return fmt.Sprintf("port %d of %s passes between the protected route %s and the public route %s", h.Port, h.Unit, h.Guarded, h.Public)
 }
 
 // Handovers returns the first handover of each unit. Both directions count, since an update may be

@@ -56,7 +56,7 @@ func (a Access) Open(site Site) (open []api.OpenAccess) {
 		switch keep := "publish it as " + p.At("[::]"); {
 		case p.Reach != Firewalled:
 		case p.IsGuarded:
-			add(keep, "%s, which is open past its route's guard", p.Name)
+			add(keep, "%s, which is open past its route's access rule", p.Name)
 		case len(site.Firewalled) > 0 || site.Unexamined:
 			add(keep, "%s, which is open past the firewall", p.Name)
 		case p.Database() != "":
@@ -65,7 +65,7 @@ func (a Access) Open(site Site) (open []api.OpenAccess) {
 	}
 	for _, r := range a.Rules {
 		if a.OnMachine && r.Forwards() && isGuarded(r) {
-			add("", "the port behind the guard of %s, which is open to other hosts", r.Route)
+			add("", "the port behind the access rule of %s, which is open to other hosts", r.Route)
 		}
 		if unnamed := inside.Unnamed(r.Allow, site.Machines); len(unnamed) > 0 && !site.Naming.Binds(r, false) {
 			add("add "+strings.Join(unnamed, ",")+" to allow=", "%s, which is open to all containers of the cluster", r.Route)

@@ -174,7 +174,7 @@ func Unguarded(view registry.View, set string, g *registry.Grant) (found []unit.
 	for _, request := range s.requests() {
 		for _, r := range s.before.match(request) {
 			if guards, lacks := s.lacking(request, r); lacks {
-				found = append(found, r.without(request, guards, "the route stays as it is until the unit is applied with that guard"))
+				found = append(found, r.without(request, guards, "the route stays as it is until the unit is applied with that access rule"))
 			}
 		}
 	}
@@ -187,7 +187,7 @@ func (l *Ledger) JudgeGuards(set string) (refused []unit.SyntaxError) {
 	s := l.routesOf(set)
 	if all := s.after.guarded(); len(all) > max(guardedMax, len(s.before.guarded())) {
 		return []unit.SyntaxError{{File: string(all[guardedMax].unit), Line: all[guardedMax].line,
-			What: fmt.Sprintf("the set %s would have more than %d guarded routes, the limit for a deployer", set, guardedMax), Fix: "guard a common path or a wildcard"}}
+			What: fmt.Sprintf("the application %s would have more than %d protected routes, the limit for a deployer", set, guardedMax), Fix: "protect a common path or a wildcard"}}
 	}
 	refused = l.judgeNamed(set)
 	keepsRoutes := l.keepsRoutes(set)

@@ -81,8 +81,8 @@ func (l *Ledger) JudgeOperator(m Member) (refused []unit.SyntaxError) {
 		for _, set := range l.owners(claim) {
 			if set != SetOf(l.view, m.Name, m.Set) && IsDeployed(l.view, set) {
 				refused = append(refused, l.restrict(set, "sharing", []unit.SyntaxError{{File: string(m.Name),
-					What: fmt.Sprintf("the %s %s belongs to the set %s, whose deployers control it", claim.Kind, claim.Name, set),
-					Fix:  "choose another name, or apply the unit with that set"}})...)
+					What: fmt.Sprintf("the %s %s belongs to the application %s, whose deployers control it", claim.Kind, claim.Name, set),
+					Fix:  "choose another name, or apply the unit with that application"}})...)
 			}
 		}
 	}
@@ -111,5 +111,5 @@ func (l *Ledger) JudgePushed(m Member, image *registry.Image, content func(unit.
 	}
 	return l.restrict(image.Set, "images", []unit.SyntaxError{{File: string(m.Name),
 		What: fmt.Sprintf("it is not confined, and gets the image that the deployer %s has chosen for %s", image.Who, image.Name),
-		Fix:  "name the image by its digest, or apply the unit with another set"}})
+		Fix:  "name the image by its digest, or apply the unit with another application"}})
 }

@@ -131,7 +131,7 @@ func (l *Ledger) judgeConfirmWith(m Member, rules []unit.AtLine[route.Rule]) (re
 				continue
 			}
 			refused = append(refused, unit.SyntaxError{File: string(m.Name), Line: r.Line,
-				What: fmt.Sprintf("the set %s has no grant for confirm-with=%s", m.Set, volume),
+				What: fmt.Sprintf("the application %s has no grant for confirm-with=%s", m.Set, volume),
 				Fix:  fmt.Sprintf("ask an admin to run: clusterctl grant --set %s --route-option confirm-with=%s", m.Set, volume)})
 		}
 	}

@@ -21,5 +21,5 @@ func ControlWarnings(view registry.View, set string) []string {
 	if registry.GrantOf(view, set).GetWorkersOnly() || len(OtherMachines(view)) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("the set %s may run on control machines, which have the cluster's keys; an admin prevents this with: clusterctl grant --set %[1]s --no-control-machines", set)}
+	return []string{fmt.Sprintf("the application %s may run on control machines, which have the cluster's keys; an admin prevents this with: clusterctl grant --set %[1]s --no-control-machines", set)}
 }

@@ -28,16 +28,16 @@ func judgeByGrant(set string, g *registry.Grant, need confine.Need) (what, fix s
 	switch need.Kind {
 	case confine.Copies:
 		if n, _ := strconv.Atoi(need.Name); n > int(g.GetCopies()) {
-			return fmt.Sprintf("the set %s has no grant for Copies=%d", set, n), ask + " --copies " + need.Name
+			return fmt.Sprintf("the application %s has no grant for Copies=%d", set, n), ask + " --copies " + need.Name
 		}
 	case confine.Backup:
 		if secret, _, _ := strings.Cut(need.Name, " "); !slices.Contains(g.GetBackupSecrets(), secret) {
-			return fmt.Sprintf("the set %s has no grant for backups with the secret %s", set, secret), ask + " --backup " + secret
+			return fmt.Sprintf("the application %s has no grant for backups with the secret %s", set, secret), ask + " --backup " + secret
 		}
 	case confine.DataFree:
-		return "a deployer may not add or change DataFree=: it takes disk space from other sets", "ask an operator to apply it once"
+		return "a deployer may not add or change DataFree=: it takes disk space from other applications", "ask an operator to apply it once"
 	default:
-		return "a deployer may not add or change DataMax=: it turns on quotas, which slow the volumes of other sets", "ask an operator to apply it once"
+		return "a deployer may not add or change DataMax=: it turns on quotas, which slow the volumes of other applications", "ask an operator to apply it once"
 	}
 	return "", ""
 }

@@ -25,12 +25,12 @@ func TestWhoOwnsADeclaredVolume(t *testing.T) {
 	}{
 		{"it is new", "data", nil, true, true},
 		{"it was imported", "data", records{exists}, true, false},
-		{"it was granted to the set", "data", records{exists, givenTo("shop")}, true, true},
-		{"another set has created it", "data", records{exists, givenTo("blog")}, false, false},
+		{"it was granted to the application", "data", records{exists, givenTo("shop")}, true, true},
+		{"another application has created it", "data", records{exists, givenTo("blog")}, false, false},
 		{"that set calls it external", "data", records{exists, givenTo("blog"), externalToBlog}, true, false},
-		{"another set has declared it", "data", records{exists, givenTo("shop"), ofBlog}, false, false},
+		{"another application has declared it", "data", records{exists, givenTo("shop"), ofBlog}, false, false},
 		{"that has led to nothing", "data", records{ofBlog}, true, true},
-		{"a pattern, and the set's volume", "d*", records{deployed, exists, givenTo("shop")}, true, true},
+		{"a pattern, and the application's volume", "d*", records{deployed, exists, givenTo("shop")}, true, true},
 		{"a pattern, and an imported volume", "d*", records{deployed, exists}, false, false},
 		{"a pattern, and another set's volume", "d*", records{exists, ofBlog}, false, false},
 	} {

@@ -26,7 +26,7 @@ func foreignNames(m Member, needs []confine.Need) (found []unit.SyntaxError) {
 		}
 		found = append(found, unit.SyntaxError{File: string(m.Name), Line: max(need.Line, 1),
 			What: "its DNS name would hide an external host of that name from all containers",
-			Fix:  fmt.Sprintf("begin the name with %s, or use apply --as %s, which keeps the short name inside the set", scope.Name(set, ""), set)})
+			Fix:  fmt.Sprintf("begin the name with %s, or use apply --as %s, which keeps the short name inside the application", scope.Name(set, ""), set)})
 	}
 	return found
 }

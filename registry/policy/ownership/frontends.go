@@ -217,10 +217,10 @@ func programOf(name unit.Name) unit.Name {
 // Refusal explains the clash. It names the other unit only if sees accepts its set. renamed says
 // that the claimant was applied with --as.
 func (c Clash) Refusal(sees func(set string) bool, renamed bool) unit.SyntaxError {
-	other := "a unit of another set"
+	other := "a unit of another application"
 	if sees(c.Other.Set) {
-		if other = string(c.Other.Name) + ", which has no set"; c.Other.Set != "" {
-			other = string(c.Other.Name) + " of the set " + c.Other.Set
+		if other = string(c.Other.Name) + ", which has no application"; c.Other.Set != "" {
+			other = string(c.Other.Name) + " of the application " + c.Other.Set
 		}
 	}
 	e := unit.SyntaxError{File: string(c.Claimant.Name), Line: c.Line}
@@ -236,7 +236,7 @@ func (c Clash) Refusal(sees func(set string) bool, renamed bool) unit.SyntaxErro
 		return e
 	case HostTaken:
 		e.What = fmt.Sprintf("the host %s, with all its paths, belongs to %s", c.Value, other)
-		e.Fix = "choose another host name, or apply both units as one set"
+		e.Fix = "choose another host name, or apply both units as one application"
 	case PortTaken:
 		example = "tcp://:PORT"
 		e.What = fmt.Sprintf("the route %s belongs to %s", c.Value, other)

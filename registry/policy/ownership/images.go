@@ -64,7 +64,9 @@ func (l *Ledger) JudgeImages(m Member, use ImageUse) (refused []unit.SyntaxError
 	}
 	for _, written := range imagesOf(m.Name, loaded) {
 		ref, _ := run.ParseImage(written)
-		inText, pin, pinnable := string(ref.Digest), "", slices.Contains(loaded.Images, written)
+		inText := string(ref.Digest)
+		pin := ""
+		pinnable := slices.Contains(loaded.Images, written)
 		if pinnable {
 			pin = use.Pins[written]
 		}
@@ -82,17 +84,18 @@ func (l *Ledger) judgeImage(m Member, image usedImage, sets []string) []unit.Syn
 	}
 	isVisible := func(i *registry.Image) bool { return i.Set == "" || i.Set == m.Set || slices.Contains(sets, i.Set) }
 	isGranted := func(pattern string) bool { return run.ImagePattern(pattern).Matches(image.ref) }
-	g, records := registry.GrantOf(l.view, m.Set), l.imagesWith(image.digest)
+	g := registry.GrantOf(l.view, m.Set)
+	records := l.imagesWith(image.digest)
 	switch {
 	case slices.ContainsFunc(records, func(i *registry.Image) bool { return bundle.IsProgramImage(i.Name) }):
-		return problem("is the program of another unit", "push an image for this set")
+		return problem("is the program of another unit", "push an image for this application")
 	case slices.ContainsFunc(records, func(i *registry.Image) bool { return i.IsPushed() && isVisible(i) }):
 		return nil
 	case mayBeImageID(image.written) && !image.mayBeBuilt:
 		return problem("could be the ID of another one", "write its name with a tag")
 	case slices.ContainsFunc(records, (*registry.Image).IsPushed) && !l.wasPulled(m, image):
 		// Whatever is granted: docker.io/library/* also matches a pushed myapp:1.
-		return problem("has a digest that does not belong to the set "+m.Set, "push the image for this set")
+		return problem("has a digest that does not belong to the application "+m.Set, "push the image for this application")
 	case slices.ContainsFunc(g.GetImages(), isGranted):
 		return nil
 	case image.isPulled:
@@ -101,7 +104,7 @@ func (l *Ledger) judgeImage(m Member, image usedImage, sets []string) []unit.Syn
 		l.open = append(l.open, OpenImage{Set: m.Set, Ref: ExactImage(ref), unit: m.Name, used: image})
 		return nil
 	}
-	what := "is taken from the machine, and is not granted to the set " + m.Set
+	what := "is taken from the machine, and is not granted to the application " + m.Set
 	return l.restrict(m.Set, "images", problem(what, "remove Pull=never, or "+askForGrant(m.Set, image.ref)))
 }
 
@@ -127,7 +130,7 @@ func (l *Ledger) JudgeAccess(image OpenImage, access ImageAccess) []unit.SyntaxE
 		line.What += fmt.Sprintf(" is not known to be public (%v)", access.Failure)
 		line.Fix = "try again, or " + askForGrant(image.Set, image.Ref)
 	} else {
-		line.What += " can't be pulled without a login, and is neither pushed nor granted to the set " + image.Set
+		line.What += " can't be pulled without a login, and is neither pushed nor granted to the application " + image.Set
 		line.Fix = "check its name, push it, or " + askForGrant(image.Set, image.Ref)
 	}
 	if !image.used.mayBeBuilt {
@@ -144,8 +147,9 @@ func (l *Ledger) JudgeAccess(image OpenImage, access ImageAccess) []unit.SyntaxE
 // that pushes a public image does not take it from the others.
 func (l *Ledger) wasPulled(m Member, image usedImage) bool {
 	history := registry.Lookup[registry.Unit](l.view, registry.UnitKey(m.Name)).GetHistory()
-	return slices.ContainsFunc(history, func(v *registry.UnitVersion) bool { return v.Images[image.written] == image.digest }) ||
-		slices.ContainsFunc(l.imagesWith(image.digest), func(i *registry.Image) bool { return status.IsPulledTag(i) && i.Name == image.ref.String() })
+	hasImage := func(v *registry.UnitVersion) bool { return v.Images[image.written] == image.digest }
+	isPulled := func(i *registry.Image) bool { return status.IsPulledTag(i) && i.Name == image.ref.String() }
+	return slices.ContainsFunc(history, hasImage) || slices.ContainsFunc(l.imagesWith(image.digest), isPulled)
 }
 
 // imagesWith returns the records of images with a digest.

@@ -78,7 +78,7 @@ func (l *Ledger) Inherit(name unit.Name, set string, isDeployer bool) (records [
 		return nil, notes
 	}
 	for _, volume := range l.implicitBySeries(name)[before] {
-		const text = "%s starts without the data that a destroyed unit of that name has left outside its set; " +
+		const text = "%s starts without the data that a destroyed unit of that name has left outside its application; " +
 			"to hand that over, an admin runs this before the unit is created: clusterctl grant --set %s --volume %s"
 		if l.exists(volume) && len(volumes) == 0 {
 			notes = append(notes, fmt.Sprintf(text, name, cmp.Or(set, "SET"), volume))

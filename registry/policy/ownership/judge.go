@@ -29,7 +29,7 @@ func (l *Ledger) Judge(m Member, content func(unit.Hash) []byte) []unit.SyntaxEr
 	}
 	if l.exceedsOverlays(m) {
 		refused = append(refused, unit.SyntaxError{
-			File: string(m.Name), What: fmt.Sprintf("the set %s would have more than %d overlay networks, the limit for a deployer", m.Set, overlaysMax),
+			File: string(m.Name), What: fmt.Sprintf("the application %s would have more than %d overlay networks, the limit for a deployer", m.Set, overlaysMax),
 			Fix: "let units share a network, or destroy one that is unused",
 		})
 	}
@@ -80,7 +80,7 @@ func (l *Ledger) judge(m Member, need confine.Need, held []confine.Claim) (what,
 		if need.Name == m.Set {
 			return "", ""
 		}
-		return fmt.Sprintf("AppliedAs=%s is not the unit's set, %s", need.Name, m.Set), "leave it out: clusterctl apply --as adds it"
+		return fmt.Sprintf("AppliedAs=%s is not the unit's application, %s", need.Name, m.Set), "leave it out: clusterctl apply --as adds it"
 	case confine.Volume:
 		return l.judgeVolumes(m, need.Name)
 	case confine.Unit, confine.VolumeFile, confine.NetworkFile:
@@ -99,7 +99,7 @@ func (l *Ledger) judge(m Member, need confine.Need, held []confine.Claim) (what,
 		if l.assumed[need.Name] || registry.Lookup[registry.Secret](l.view, registry.SecretKey(need.Name)).GetSet() == m.Set {
 			return "", ""
 		}
-		return fmt.Sprintf("the set %s has no secret %s", m.Set, need.Name), fmt.Sprintf("set it first: clusterctl secret set --set %s %s", m.Set, need.Name)
+		return fmt.Sprintf("the application %s has no secret %s", m.Set, need.Name), fmt.Sprintf("set it first: clusterctl secret set --set %s %s", m.Set, need.Name)
 	case confine.Port:
 		if r, isGuarded := l.guardedPort(m.Set, need.Ports); isGuarded && !need.IsRoute {
 			return fmt.Sprintf("the published port %s would lack %s, which an admin requires", need.Name, r.Guards),
@@ -108,13 +108,14 @@ func (l *Ledger) judge(m Member, need confine.Need, held []confine.Claim) (what,
 		if registry.Lookup[registry.Grant](l.view, registry.GrantKey(m.Set)).Covers(need.Ports) {
 			return "", ""
 		}
-		return fmt.Sprintf("the port %s is not granted to the set %s", need.Name, m.Set), fmt.Sprintf("ask an admin to run: clusterctl grant --set %s --port %s", m.Set, need.Name)
+		return fmt.Sprintf("the port %s is not granted to the application %s", need.Name, m.Set),
+			fmt.Sprintf("ask an admin to run: clusterctl grant --set %s --port %s", m.Set, need.Name)
 	case confine.Host, confine.Address:
 		if g := registry.Lookup[registry.Grant](l.view, registry.GrantKey(m.Set)); need.Kind == confine.Host && g.CoversHost(route.Host(need.Name)) ||
 			need.Kind == confine.Address && slices.Contains(g.GetAddresses(), need.Name) {
 			return "", ""
 		}
-		return fmt.Sprintf("the %s %s is not granted to the set %s", need.Kind, need.Name, m.Set),
+		return fmt.Sprintf("the %s %s is not granted to the application %s", need.Kind, need.Name, m.Set),
 			fmt.Sprintf("ask an admin to run: clusterctl grant --set %s --%s %s", m.Set, need.Kind, appcalls.Quoted(need.Name))
 	}
 	return fmt.Sprintf("a deployer may not use the %s %s", need.Kind, need.Name), "leave it out"
@@ -147,10 +148,10 @@ func (l *Ledger) judgeVolumes(m Member, volumes ...string) (what, fix string) {
 		switch {
 		case l.mayUseVolume(m.Set, volume):
 		case !isExternalTo(m, volume):
-			return fmt.Sprintf("the volume %s does not belong to the set %s", volume, m.Set),
+			return fmt.Sprintf("the volume %s does not belong to the application %s", volume, m.Set),
 				"choose another name, or " + fmt.Sprintf(ask, m.Set, "volume", volume)
 		case !slices.Contains(registry.GrantOf(l.view, m.Set).GetExternalVolumes(), volume):
-			return fmt.Sprintf("the external volume %s is not granted to the set %s", volume, m.Set),
+			return fmt.Sprintf("the external volume %s is not granted to the application %s", volume, m.Set),
 				fmt.Sprintf(ask, m.Set, "external-volume", volume)
 		}
 	}
@@ -173,7 +174,7 @@ func (l *Ledger) judgeUnit(m Member, need confine.Need) (what, fix string) {
 	}
 	switch {
 	case named.Text == nil || named.Set != set:
-		return fmt.Sprintf("%s is not a unit of the set %s", name, set), "name only the set's own units"
+		return fmt.Sprintf("%s is not a unit of the application %s", name, set), "name only the application's own units"
 	case need.Kind == confine.VolumeFile:
 		return l.judgeVolumes(named, volumesOf(named)...)
 	}

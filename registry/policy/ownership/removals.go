@@ -15,7 +15,7 @@ import (
 // keepsGuards refuses to weaken the access rules with which a rule serves a request now. Who has written
 // an access rule is not known: operators and deployers apply the same files.
 func (l *Ledger) keepsGuards(set string, request route.Route, old unitRule) []unit.SyntaxError {
-	const fix = "keep that guard, or ask an operator to make this change"
+	const fix = "keep that access rule, or ask an operator to make this change"
 	s := l.routesOf(set)
 	// An access rule that only an operator could bring back doesn't go with its route, nor for allow=none.
 	foreign := l.foreignGuards(set, old.Rule, s.before)
@@ -40,7 +40,7 @@ func (l *Ledger) keepsGuards(set string, request route.Route, old unitRule) []un
 	if !found {
 		return nil
 	}
-	return []unit.SyntaxError{{File: string(r.unit), Line: r.line, What: fmt.Sprintf("it serves %s without %s, which guards it now", request, present),
+	return []unit.SyntaxError{{File: string(r.unit), Line: r.line, What: fmt.Sprintf("it serves %s without %s, which protects it now", request, present),
 		Fix: fmt.Sprintf("%s, or an admin to run: clusterctl grant --set %s --may-unprotect", fix, set)}}
 }
 
@@ -116,7 +116,7 @@ func (l *Ledger) Unrequired(set string) (notes []string) {
 		isOld := slices.ContainsFunc(s.before.match(r.Route), func(old unitRule) bool { return enforces(old.Guards, r.Guards) })
 		isSafe := s.notRuledByGrant(r.Route, r.Guards).IsZero() || !l.foreignGuards(set, r.Rule, s.after).IsZero()
 		if !isOld && !isSafe && s.grant.CoversHost(r.Host) {
-			notes = append(notes, fmt.Sprintf("a deployer can remove %s, and add it again without its guard; "+
+			notes = append(notes, fmt.Sprintf("a deployer can remove %s, and add it again without its access rule; "+
 				"an admin prevents that with: clusterctl grant --set %s --guard '%[1]s %[3]s'", r.Route, set, r.Guards))
 		}
 	}

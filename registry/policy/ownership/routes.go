@@ -37,11 +37,11 @@ func (l *Ledger) judgeRoute(set string, r route.Rule) (what, fix string) {
 	}
 	switch {
 	case foreign.Password != "":
-		return fmt.Sprintf("the set %s has no secret %s", set, r.Password),
+		return fmt.Sprintf("the application %s has no secret %s", set, r.Password),
 			fmt.Sprintf("set it first with clusterctl secret set --set %s %s, or %s --route-option password=%[2]s", set, r.Password, ask)
 	case foreign.Auth.URL != "":
-		return "with auth=" + r.Auth.URL + ", the ingress would call an address outside the set",
-			fmt.Sprintf("write /PATH or https://HOST/PATH with a host that the set routes, or %s --route-option 'auth=%s'", ask, r.Auth.URL)
+		return "with auth=" + r.Auth.URL + ", the ingress would call an address outside the application",
+			fmt.Sprintf("write /PATH or https://HOST/PATH with a host that the application routes, or %s --route-option 'auth=%s'", ask, r.Auth.URL)
 	}
 	return "", ""
 }

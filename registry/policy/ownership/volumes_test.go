@@ -48,8 +48,8 @@ func TestOwnerGoesWithTheLastCopy(t *testing.T) {
 		{"it was only declared", []registry.Op{declared}, true},
 		{"it has no owner", nil, false},
 		{"another machine has a copy", []registry.Op{owner, declared, record(registry.VolumeKey("m2", "data"), &registry.Volume{})}, false},
-		{"a unit of the set would create it again", namedIn("shop"), false},
-		{"only another set names it", namedIn("blog"), true},
+		{"a unit of the application would create it again", namedIn("shop"), false},
+		{"only another application names it", namedIn("blog"), true},
 	} {
 		if _, ops := ReleaseVolume(viewOf(t, tt.records), "data"); (len(ops) > 0) != tt.goes {
 			t.Errorf("%s: the writes are %v, want the owner removed: %v", tt.about, ops, tt.goes)

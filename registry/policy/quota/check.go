@@ -39,7 +39,7 @@ func CheckUnits(view registry.View, set string, changed map[unit.Name]*registry.
 		}
 	}
 	if g.UnitsMax > 0 && units > max(g.UnitsMax, used.Units) {
-		return api.Refused("set %s: it would have %d units, and is limited to %d; destroy some, or ask an admin to run: clusterctl grant --set %[1]s --units %[2]d", set, units, g.UnitsMax)
+		return api.Refused("application %s: it would have %d units, and is limited to %d; destroy some, or ask an admin to run: clusterctl grant --set %[1]s --units %[2]d", set, units, g.UnitsMax)
 	}
 	// Replaced files stay in the history, so only the net decrease makes up for new ones.
 	freed += before.bytesBeyond(nil) - min(before.bytesBeyond(nil), after.bytesBeyond(nil))
@@ -59,7 +59,7 @@ func (u Usage) check(set string, g *registry.Grant, added, freed uint64) error {
 	if g.RecordBytes == 0 || total <= g.RecordBytes || added <= freed {
 		return nil
 	}
-	return api.Refused("set %s: its units, files, secrets and history would take %s, and are limited to %s; remove some, or ask an admin to run: clusterctl grant --set %[1]s --records %[4]dM",
+	return api.Refused("application %s: its units, files, secrets and history would take %s, and are limited to %s; remove some, or ask an admin to run: clusterctl grant --set %[1]s --records %[4]dM",
 		set, phrase.Size(total), phrase.Size(g.RecordBytes), total>>20+1)
 }
 
@@ -90,7 +90,7 @@ func (p Push) Check(bytes uint64) error {
 	if p.limit == 0 || total <= p.limit {
 		return nil
 	}
-	return api.Refused("set %s: its pushed images take %s, and this one exceeds their limit of %s; remove some with clusterctl image rm, or ask an admin to run: clusterctl grant --set %[1]s --images %[4]dG",
+	return api.Refused("application %s: its pushed images take %s, and this one exceeds their limit of %s; remove some with clusterctl image rm, or ask an admin to run: clusterctl grant --set %[1]s --images %[4]dG",
 		p.set, phrase.Size(p.used), phrase.Size(p.limit), total>>30+1)
 }
 
@@ -132,5 +132,5 @@ func Warnings(view registry.View, set string) []string {
 	if flags == "" {
 		return nil
 	}
-	return []string{fmt.Sprintf("the set %s can use up storage that all sets share; an admin limits it with: clusterctl grant --set %[1]s%s", set, flags)}
+	return []string{fmt.Sprintf("the application %s can use up storage that all applications share; an admin limits it with: clusterctl grant --set %[1]s%s", set, flags)}
 }

@@ -69,7 +69,7 @@ func TestWhatCounts(t *testing.T) {
 			s.put(registry.SecretKey("key"), &registry.Secret{Set: "shop"})
 			s[registry.SealedKey("key", 1)], s[registry.SealedKey("key", 2)] = make([]byte, 2<<10), make([]byte, 3<<10)
 		}, 0, 5},
-		{"nothing of another set", func(s stored) {
+		{"nothing of another application", func(s stored) {
 			s.put(registry.UnitKey("a.service"), &registry.Unit{Set: "shop-staging", File: s.file("a", 10)})
 			s.put(registry.SecretKey("key"), &registry.Secret{})
 			s[registry.SealedKey("key", 1)] = make([]byte, 2<<10)

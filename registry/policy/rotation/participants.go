@@ -141,7 +141,7 @@ func indispensable(view registry.View) map[registry.MachineID]string {
 		}
 	}
 	for _, m := range etcdMachines(view) {
-		why[m] = "has a copy of the registry"
+		why[m] = "has a copy of the cluster store"
 	}
 	return why
 }

@@ -60,8 +60,8 @@ func (c Census) Outside(set string, own []string) []string {
 
 // closedNote words the news for a closed copy.
 func closedNote(set, names string) string {
-	return fmt.Sprintf("in the set %s, the short names of other sets have no address: %s; "+
-		"to share such a unit, put it into a set, give it a Name= that begins with that set's name and a dash, and call that", set, names)
+	return fmt.Sprintf("in the application %s, the short names of other applications have no address: %s; "+
+		"to share such a unit, put it into an application, give it a Name= that begins with that application's name and a dash, and call that", set, names)
 }
 
 // isCopy says whether the units of a set were applied with --as.

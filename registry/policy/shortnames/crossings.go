@@ -65,8 +65,8 @@ func (c Change) notesOnCopy(set string, own []string, seesAll bool) (notes []str
 	}
 	closed := c.after.OfOriginals(set)
 	if names := without(closed, sorted(slices.Concat(own, before.OfOriginals(set)))); len(names) > 0 {
-		notes = append(notes, fmt.Sprintf("in the set %s, names that only its original has will have no address: %s; "+
-			"to share such a unit, give it a Name= that begins with its set's name and a dash, and call that", set, list(names)))
+		notes = append(notes, fmt.Sprintf("in the application %s, names that only its original has will have no address: %s; "+
+			"to share such a unit, give it a Name= that begins with its application's name and a dash, and call that", set, list(names)))
 	}
 	if !c.isClosed(set) {
 		notes = append(notes, c.notesOnOpenNames(set, slices.Concat(own, closed), before, list)...)
@@ -74,7 +74,7 @@ func (c Change) notesOnCopy(set string, own []string, seesAll bool) (notes []str
 		notes = append(notes, closedNote(set, list(names)))
 	}
 	if names := without(c.after.withUnknownPorts(set), before.withUnknownPorts(set)); len(names) > 0 {
-		notes = append(notes, fmt.Sprintf("in the set %s, these names can lead to a machine on whose network another set's unit of the same name listens: %s; "+
+		notes = append(notes, fmt.Sprintf("in the application %s, these names can lead to a machine on whose network another application's unit of the same name listens: %s; "+
 			"use an overlay network, or keep them apart with Conflicts=*-%s.service in [X-Cluster]", set, some(names), names[0]))
 	}
 	return notes
@@ -85,13 +85,13 @@ func (c Change) notesOnOpenNames(set string, kept []string, before Census, list 
 	var notes []string
 	known := sorted(slices.Concat(kept, before.namesOf(set, similar)))
 	if names := without(c.after.namesOf(set, similar), known); len(names) > 0 {
-		notes = append(notes, fmt.Sprintf("the set %s lacks names that a similar set has, so they lead there: %s; "+
+		notes = append(notes, fmt.Sprintf("the application %s lacks names that a similar application has, so they lead there: %s; "+
 			"if that is production, add these units, and leave them out with an overlay or a profile", set, list(names)))
 	}
 	known = sorted(slices.Concat(kept, before.calledElsewhere(set)))
 	if names := without(c.after.calledElsewhere(set), known); len(names) > 0 {
-		notes = append(notes, fmt.Sprintf("the set %s seems to call names that it lacks, so they lead outside it: %s; "+
-			"if that is production, add these units to the set", set, list(names)))
+		notes = append(notes, fmt.Sprintf("the application %s seems to call names that it lacks, so they lead outside it: %s; "+
+			"if that is production, add these units to the application", set, list(names)))
 	}
 	return notes
 }
@@ -137,7 +137,7 @@ func (c Change) sharedAliases() (notes []string) {
 		}
 		shared = slices.DeleteFunc(shared, func(name string) bool { return !has(own, name) })
 		if len(shared) > 0 {
-			notes = append(notes, fmt.Sprintf("on the network %s, these names of the set %s can also lead to another set: %s; "+
+			notes = append(notes, fmt.Sprintf("on the network %s, these names of the application %s can also lead to another application: %s; "+
 				"call the units by their full names, or deploy a separate copy with apply --as", network, c.set, some(sorted(shared))))
 		}
 	}
@@ -155,10 +155,10 @@ func (c Change) CheckCallers() (staysOpen string, err error) {
 	}
 	for _, short := range slices.Sorted(maps.Keys(c.before[c.set])) {
 		if _, stays := c.after[c.set][short]; !stays {
-			return "", api.Refused("once %s is removed, its name could lead to another set, because %s", short, call)
+			return "", api.Refused("once %s is removed, its name could lead to another application, because %s", short, call)
 		}
 	}
-	return fmt.Sprintf("names in the set %s can still lead to other sets, because %s", c.set, call), nil
+	return fmt.Sprintf("names in the application %s can still lead to other applications, because %s", c.set, call), nil
 }
 
 // callBesideNamesake describes a call that the set's first record of names would cut off, and its fix.
@@ -172,7 +172,7 @@ func (c Change) callBesideNamesake() string {
 		for _, port := range c.portsBesideNamesake(short) {
 			call := regexp.MustCompile(fmt.Sprintf(`(?m)^[^#;\n].*[^\w.\n-]%s:%d\b`, regexp.QuoteMeta(short), port.Number))
 			if i := slices.IndexFunc(shorts, func(caller string) bool { return call.Match(all[caller].text) }); i >= 0 {
-				return fmt.Sprintf("%s calls %s:%d, and another set's %[2]s runs on the same machine; write %[4]s:%[3]d",
+				return fmt.Sprintf("%s calls %s:%d, and another application's %[2]s runs on the same machine; write %[4]s:%[3]d",
 					all[shorts[i]].name, short, port.Number, scope.Name(c.set, short))
 			}
 		}

@@ -36,7 +36,8 @@ func changeOf(t *testing.T, before []registry.Op, set string, all units) Change 
 func summary(notes []string) string {
 	var all []string
 	for _, note := range notes {
-		for kind, words := range map[string]string{"closed": "no address", "open": "similar set", "ports": "Conflicts=",
+		for kind, words := range map[string]string{"closed": "no address", "open": "similar application",
+			"ports":  "Conflicts=",
 			"shared": "can also lead", "called": "seems to call", "unrecorded": "no record of"} {
 			if strings.Contains(note, words) {
 				all = append(all, kind+" "+listed([]string{note}))

@@ -108,7 +108,7 @@ func Namesakes(p *status.Snapshot, r Release, isRenamed, seesAll bool) (notes []
 	}
 	for _, set := range slices.Sorted(maps.Keys(affected)) {
 		names := sorted(affected[set])
-		notes = append(notes, fmt.Sprintf("in the set %s, these names leave out a machine on which another set's unit of the same name has other ports: %s; "+
+		notes = append(notes, fmt.Sprintf("in the application %s, these names leave out a machine on which another application's unit of the same name has other ports: %s; "+
 			"callers need a network in common with the unit, or its full name, such as %s", set, some(names), scope.Name(set, names[0])))
 	}
 	return notes

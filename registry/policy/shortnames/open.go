@@ -57,6 +57,6 @@ func (c Change) notesOnUnrecordedCopy(set string) []string {
 	if len(open) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("the set %s has no record of its short names, so these names can still lead from it to %s: %s; "+
+	return []string{fmt.Sprintf("the application %s has no record of its short names, so these names can still lead from it to %s: %s; "+
 		"the next apply --as %[1]s that changes a unit closes them", set, c.set, some(open))}
 }

@@ -105,7 +105,7 @@ func Reserve(p *status.Snapshot, r Release) (names, notes []string) {
 			continue
 		}
 		if len(kept) == NamesMax {
-			notes = append(notes, fmt.Sprintf("set %s has had more than %d DNS names; further ones can lead to another set once their units are removed", r.Set, NamesMax))
+			notes = append(notes, fmt.Sprintf("application %s has had more than %d DNS names; further ones can lead to another application once their units are removed", r.Set, NamesMax))
 			break
 		}
 		kept[name] = true
@@ -115,7 +115,7 @@ func Reserve(p *status.Snapshot, r Release) (names, notes []string) {
 		}
 	}
 	if len(ending) > 0 {
-		notes = append(notes, fmt.Sprintf("in the set %s, these names will have no address, even if another set has them: %s; see clusterctl help sets", r.Set, some(ending)))
+		notes = append(notes, fmt.Sprintf("in the application %s, these names will have no address, even if another application has them: %s; see clusterctl help sets", r.Set, some(ending)))
 	}
 	return slices.Sorted(maps.Keys(kept)), notes
 }

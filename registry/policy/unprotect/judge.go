@@ -167,12 +167,12 @@ func (l *losses) judgeVolume(fate forecast.Fate, intent Intent) {
 func (l *losses) judgeGuards(c Change) {
 	for _, b := range exposure.NewBypasses(c.RoutedBefore, c.RoutedAfter) {
 		cause, _, _ := strings.Cut(b.Text, "; ")
-		l.add(Guard, b.Route, "opens a way around the guard of %s (%s)", b.Route, cause)
+		l.add(Guard, b.Route, "opens a way around the access rule of %s (%s)", b.Route, cause)
 	}
 	changed := exposure.Reguarded(c.RoutedBefore, c.RoutedAfter)
 	for _, ended := range exposure.EndedGuards(c.RoutedBefore, c.RoutedAfter) {
 		name := ended.Route.String()
-		l.add(Guard, name, "ends the guard %s of %s", ended.Guards, name)
+		l.add(Guard, name, "ends the access rule %s of %s", ended.Guards, name)
 		delete(changed, name)
 	}
 	if len(changed) == 0 {
@@ -181,7 +181,7 @@ func (l *losses) judgeGuards(c Change) {
 	addDropped := func(all []api.DroppedGuard) {
 		for _, d := range all {
 			if changed[d.Route] {
-				l.add(Guard, d.Route, "publishes %s without its inherited guard %s", d.Route, d.Guard)
+				l.add(Guard, d.Route, "publishes %s without its inherited access rule %s", d.Route, d.Guard)
 			}
 		}
 	}
@@ -203,7 +203,7 @@ func (l *losses) judgeRenames(c Change) {
 			})
 		}
 		if guards := r.LostGuards(); !guards.IsZero() && !isNamed(Guard) {
-			l.add(Guard, to, "replaces %s by %s without its guard %s", from, to, guards)
+			l.add(Guard, to, "replaces %s by %s without its access rule %s", from, to, guards)
 		}
 		if option := r.LostConfirm(); option != "" && !isNamed(Confirm) {
 			l.add(Confirm, to, "replaces %s by %s without its %s", from, to, option)

@@ -25,7 +25,7 @@ func TestKeep(t *testing.T) {
 		{"a new limit goes", db + "DataMax=1G", db, "", ""},
 		{"a guard", "||Route=a.example password=staff", "||Route=a.example", "password=staff of a.example", ""},
 		{"a second name comes back", "||Route=a.example password=staff", "||Route=a.example b.example", "password=staff of a.example",
-			"guard: opens a way around the guard of a.example (the open route b.example leads to the same port and paths of web.service)"},
+			"guard: opens a way around the access rule of a.example (the open route b.example leads to the same port and paths of web.service)"},
 		{"a login", "||Route=a.example auth=/v auth-headers=U", "||Route=a.example",
 			"auth=/v auth-headers=U of a.example", ""},
 		{"a removed address stays out", "||Route=a.example allow=192.0.2.1,192.0.2.3", "||Route=a.example allow=192.0.2.1,192.0.2.2",

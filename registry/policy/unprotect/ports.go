@@ -25,7 +25,7 @@ func (l *losses) judgePorts(t Text, site func() exposure.Site) {
 	if t.WasClosed && t.After != nil && before.MayBeOpen() {
 		next := deploy.NewFile(t.Name, "", t.After).Runs().Listening(t.Name, &unit.Options{})
 		for _, r := range before.Uncovers(after, before.OnMachine && next.OnMachine) {
-			l.add(Guard, r.String(), "removes %s with its guard, and so opens the port of %s behind it", r, t.Name)
+			l.add(Guard, r.String(), "removes %s with its access rule, and so opens the port of %s behind it", r, t.Name)
 		}
 	}
 	if t.WasClosed == t.IsClosed || !after.MayBeOpen() {

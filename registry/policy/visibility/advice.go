@@ -107,7 +107,7 @@ func CheckNoProbes(verb string, name unit.Name, src []byte) error {
 // answer it with that unit's place.
 func (s *Scope) CheckFree(verb string, name unit.Name) error {
 	if s.Hides(name) {
-		return api.Refused("%s %s: this name is taken outside your sets; give the unit another name", verb, name)
+		return api.Refused("%s %s: this name is taken outside your applications; give the unit another name", verb, name)
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ func (s *Scope) Detached(name unit.Name) bool {
 
 // DetachedError refuses a deployer's call that concerns such an instance.
 func DetachedError(name unit.Name) error {
-	return api.Refused("%s: an operator has created this instance outside the set, so a deployer can't change it; ask an operator to run: clusterctl destroy %[1]s", name)
+	return api.Refused("%s: an operator has created this instance outside the application, so a deployer can't change it; ask an operator to run: clusterctl destroy %[1]s", name)
 }
 
 func (s *Scope) hasSet(set string) bool { return set != "" && slices.Contains(s.sets, set) }

@@ -33,7 +33,7 @@ func (h handlers) repair(r *handler.Request, in monitorcalls.Repair) error {
 
 func (h handlers) repairRelease(r *handler.Request, in monitorcalls.Repair) error {
 	if !r.Caller.Sees(in.Set) {
-		return api.Refused("this set is refused to %s; name one of your sets", r.Caller)
+		return api.Refused("this application is refused to %s; name one of your applications", r.Caller)
 	}
 	var repaired *registry.Release
 	_, err := h.writer.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
@@ -62,7 +62,7 @@ func (h handlers) repairUnits(r *handler.Request, in monitorcalls.Repair, names 
 			key := registry.UnitKey(name)
 			u := registry.Lookup[registry.Unit](p.View, key)
 			if !r.Caller.Sees(u.GetSet()) {
-				return nil, nil, api.Refused("%s: refused to %s; name a unit of your sets", name, r.Caller)
+				return nil, nil, api.Refused("%s: refused to %s; name a unit of your applications", name, r.Caller)
 			}
 			if u.GetRollout().GetFailed() == "" || u.Rollout.Generation != in.Units[name] {
 				continue

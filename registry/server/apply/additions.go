@@ -59,7 +59,7 @@ func lacksGrant(set string, g *registry.Grant, a forecast.Addition) (_ unit.Synt
 		flags += " --backup " + a.Backup
 	}
 	return unit.SyntaxError{
-		File: "set " + set,
+		File: "application " + set,
 		What: fmt.Sprintf("the volume %s would get the copies or backups of %s, which needs a grant", a.Volume, a.Beside),
 		Fix:  fmt.Sprintf("ask an operator to make this change, or an admin to run: clusterctl grant --set %s%s", set, flags),
 	}, flags != ""

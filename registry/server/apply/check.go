@@ -226,7 +226,7 @@ func (c *changeSet) handlerNote(view registry.View, changes map[unit.Name]api.Ch
 			lacking = template
 			_, file = has(template)
 			if set := registry.Lookup[registry.Unit](view, registry.UnitKey(template)).GetSet(); file != "" && ownership.IsDeployed(view, set) {
-				return fmt.Sprintf("%s, which is not created automatically, because deployers change the set %s; submit %s", where, set, d.Unit)
+				return fmt.Sprintf("%s, which is not created automatically, because deployers change the application %s; submit %s", where, set, d.Unit)
 			}
 		}
 		if file != "" || d.Unit.Type() == "target" {

@@ -386,7 +386,7 @@ func (c *changeSet) checkBundleStored(view registry.View, name unit.Name, text [
 	for _, f := range files {
 		_, came := c.Files[f.Hash]
 		if _, stored := view.Get(registry.FileKey(f.Hash)); f.Hash != "" && !came && !stored {
-			return api.BadRequest("%s: %s, which is bundled with it, is not in the registry; submit the unit from the directory that has it", name, f.Path)
+			return api.BadRequest("%s: %s, which is bundled with it, is not in the cluster store; submit the unit from the directory that has it", name, f.Path)
 		}
 	}
 	return nil

@@ -34,7 +34,7 @@ func (c *changeSet) admit(view registry.View, caller control.Caller) error {
 	onMachines := traces(view, lost)
 	for i, change := range c.Changes {
 		if change.Set != "" && !caller.Sees(change.Set) {
-			return api.Refused("%s: %s is not a set of yours; you may change only %s", change.Name, change.Set, strings.Join(caller.Sets, ", "))
+			return api.Refused("%s: %s is not an application of yours; you may change only %s", change.Name, change.Set, strings.Join(caller.Sets, ", "))
 		}
 		set, err := setOf(view, change, onMachines[change.Name] != trace{}, caller)
 		if err != nil {
@@ -68,7 +68,7 @@ func setOf(view registry.View, change api.Change, stray bool, caller control.Cal
 	case change.Set != "", stored && (old.GetTarget() != registry.Target_GONE || change.Target == api.TargetGone):
 		return change.Set, nil
 	case template == nil && change.File != "":
-		return "", api.Refused("%s: a deployer's unit must belong to a set; put it into the set's directory, and run clusterctl apply", change.Name)
+		return "", api.Refused("%s: a deployer's unit must belong to an application; put it into the application's directory, and run clusterctl apply", change.Name)
 	}
 	return template.GetSet(), nil
 }
@@ -163,11 +163,11 @@ func (c *changeSet) noteOnce(notes ...string) {
 // mayDeploy refuses a deployer's new text for reasons that don't lie in the text.
 func mayDeploy(view registry.View, m ownership.Member, caller control.Caller) error {
 	if !caller.Sees(m.Set) {
-		return api.Refused("%s: a deployer's unit must belong to one of its sets; run clusterctl apply", m.Name)
+		return api.Refused("%s: a deployer's unit must belong to one of its applications; run clusterctl apply", m.Name)
 	}
 	// The defaults are written when the certificate is listed, which may have failed a moment ago.
 	if !registry.GrantOf(view, m.Set).GetIsolated() && ownership.AwaitsDefaults(view, m.Set) {
-		return api.Conflict("%s: your certificate is not listed yet, so the set %s lacks its limits; try again in a minute", m.Name, m.Set)
+		return api.Conflict("%s: your certificate is not listed yet, so the application %s lacks its limits; try again in a minute", m.Name, m.Set)
 	}
 	return nil
 }
@@ -365,9 +365,9 @@ func setToVerify(view registry.View, in api.ConfinedRequest, caller control.Call
 	case set == "" && len(caller.Sets) == 1:
 		return caller.Sets[0], nil
 	case set == "":
-		return "", api.BadRequest("you have several sets (%s); name one with --set", sets)
+		return "", api.BadRequest("you have several applications (%s); name one with --set", sets)
 	case !caller.Sees(set):
-		return "", api.Refused("%s is not a set of yours; use one of %s", set, sets)
+		return "", api.Refused("%s is not an application of yours; use one of %s", set, sets)
 	}
 	return set, nil
 }

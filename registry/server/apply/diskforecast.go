@@ -55,7 +55,7 @@ func refuseInDocker(effects []api.DataEffect, caller control.Caller) error {
 		case e.Kind != forecast.OnlyInDocker:
 		case caller.IsDeployer():
 			const format = "the volume %s would start empty, although docker has one of that name; " +
-				"choose another name, or ask an admin to import it and to grant it to the set"
+				"choose another name, or ask an admin to import it and to grant it to the application"
 			lines = append(lines, fmt.Sprintf(format, e.Volumes[0]))
 		default:
 			lines = append(lines, e.Text)

@@ -229,7 +229,7 @@ func (x *frontendCheck) checkSecret(s *step, h ownership.Claimant, secret unit.A
 		return api.BadRequest("%s:%d: there is no secret %s; store %s | clusterctl secret set %[3]s", s.name, secret.Line, secret.Value, content)
 	}
 	if owner := x.p.Secrets.Record(secret.Value).GetSet(); owner != "" && owner != h.Set {
-		return api.Refused("%s:%d: the secret %s belongs to another set, whose deployers can change it; use a secret with another name, or apply the unit as part of that set",
+		return api.Refused("%s:%d: the secret %s belongs to another application, whose deployers can change it; use a secret with another name, or apply the unit as part of that application",
 			s.name, secret.Line, secret.Value)
 	}
 	// A removal that looked before this unit named it fails.

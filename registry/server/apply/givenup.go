@@ -22,7 +22,7 @@ func (c *changeSet) checkGivenUp(p *status.Snapshot, old, next *registry.Unit, g
 	if gone == "" {
 		return nil
 	}
-	problem := fmt.Sprintf("%s: its image %s was given up for lack of room", s.name, gone)
+	problem := fmt.Sprintf("%s: its image %s was given up for lack of space", s.name, gone)
 	if c.isDry() && !goesBack {
 		c.notes = append(c.notes, problem+"; it must be built or pushed again")
 		return nil

@@ -111,7 +111,7 @@ func (h Applier) askHandMade(ctx context.Context, p *status.Snapshot, m host, re
 		if kind == "volume" {
 			fix += fmt.Sprintf(", or ask an admin to run: clusterctl grant --set %s --volume %s", set, name)
 		}
-		return api.Refused("machine %s has a %s %s that does not belong to the set %s; %s", m.machine, kind, name, set, fix)
+		return api.Refused("machine %s has a %s %s that does not belong to the application %s; %s", m.machine, kind, name, set, fix)
 	}
 	return nil
 }

@@ -130,7 +130,7 @@ func (x localDataCheck) foreign(steps []step) (lines []string) {
 			volume, _ := s.name.Expand(m.Volume) // the check of the text has tried that
 			_, exists := x.stored[volume]
 			if owner := status.VolumeOwner(x.p.View, volume); exists && owner != "" && owner != s.result.GetSet() {
-				const format = "%s: its image's VOLUME %s would get the data that a unit of this name has left in another set; mount a named volume there"
+				const format = "%s: its image's VOLUME %s would get the data that a unit of this name has left in another application; mount a named volume there"
 				lines = append(lines, fmt.Sprintf(format, s.name, m.Path))
 			}
 		}

@@ -132,7 +132,7 @@ func (x localDataCheck) unprotected(after []forecast.Unit, caller control.Caller
 		text := func() []byte { return x.textOf(u.Name) }
 		for _, local := range u.LocalData(text, x.implicitVolumes(u.Unit)) {
 			if !caller.Sees(u.Set) {
-				lines = append(lines, "a unit of another set would be replicated or backed up with these, but has data outside its volumes; ask an admin")
+				lines = append(lines, "a unit of another application would be replicated or backed up with these, but has data outside its volumes; ask an admin")
 				break
 			}
 			lines = append(lines, fmt.Sprintf("%s: it %s; %s", u.Name, local.What, local.Fix))

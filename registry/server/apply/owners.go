@@ -161,10 +161,10 @@ func (m mounter) taken(volume string, rival volumestatus.Mount, caller control.C
 	if dir, isState := unit.StateDirectoryOf(volume); isState {
 		subject = "the state directory " + dir
 	}
-	owner := "the set " + rival.Set
+	owner := "the application " + rival.Set
 	switch {
 	case !caller.Sees(rival.Set):
-		owner = "another set"
+		owner = "another application"
 	case rival.Set == "":
 		owner = string(rival.Unit)
 	case rival.Unit == "":

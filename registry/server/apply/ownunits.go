@@ -88,7 +88,7 @@ func (h Applier) askOwnUnits(ctx context.Context, p *status.Snapshot, m host, na
 	case err != nil:
 		return api.NoAnswer("apply: ask whether a machine has a unit %s of its own: %v; nothing was changed, try again", names[0], err)
 	case len(own) > 0:
-		return api.Refused("%s: machine %s has a unit of that name, which the set's units would start instead; rename it", strings.Join(own, ", "), m.machine)
+		return api.Refused("%s: machine %s has a unit of that name, which the application's units would start instead; rename it", strings.Join(own, ", "), m.machine)
 	}
 	return nil
 }

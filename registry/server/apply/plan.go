@@ -106,7 +106,7 @@ func (c *changeSet) checkChange(change api.Change) error {
 		return api.BadRequest("%s: a template can't run; use an instance of it, such as %s", change.Name, change.Name.InstanceOf("1"))
 	}
 	if of, reserved := change.Name.StandsInFor(); reserved && target != registry.Target_GONE {
-		return api.BadRequest("%s: that name is reserved for the second copy of %s during its updates; name that unit, or rename the file", change.Name, of)
+		return api.BadRequest("%s: that name is reserved for the surge instance of %s during its updates; name that unit, or rename the file", change.Name, of)
 	}
 	src, ok := c.Files[change.File]
 	if change.File == "" || !ok {
@@ -418,7 +418,7 @@ func (c *changeSet) checkKnownFile(view registry.View, name unit.Name, hash unit
 }
 
 func errNotStored(name unit.Name, hash unit.Hash) error {
-	return api.BadRequest("%s: file %s is not in the registry; include its content in the request", name, hash.Short())
+	return api.BadRequest("%s: file %s is not in the cluster store; include its content in the request", name, hash.Short())
 }
 
 // checkSecrets refuses a change that starts a unit, or gives it a new text, if its secrets are

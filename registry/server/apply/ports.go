@@ -92,7 +92,7 @@ func describeReach(p *status.Snapshot, port exposure.Port) string {
 		return "becomes public, whatever the machine's firewall says"
 	}
 	if port.IsGuarded {
-		return "is closed to other hosts, since a route guards it"
+		return "is closed to other hosts, since a route protects it"
 	}
 	if denying := p.Site().Firewalled; len(denying) > 0 {
 		const format = "obeys the firewall of %s; open it there, or for everybody publish it as %s"

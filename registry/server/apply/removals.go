@@ -155,13 +155,13 @@ func (c *changeSet) checkExternalData(p *status.Snapshot, set string, steps []*s
 	files := dataFiles{c, p, map[string]deploy.File{}, map[string]bool{}}
 	asked := files.placed(others)
 	if forecast.PoolsVolumeOf(asked, files.placed(before), files.placed(after)) {
-		return api.Refused("set %s: Copies=, Backup= or DataMax= would also cover an external volume, and restart the units of another set; mount that volume in a unit without these keys, or ask an operator to make this change", set)
+		return api.Refused("application %s: Copies=, Backup= or DataMax= would also cover an external volume, and restart the units of another application; mount that volume in a unit without these keys, or ask an operator to make this change", set)
 	}
 	present := forecast.Reductions(asked, files.placed(before))
 	for _, next := range []unitRecords{after, after.restarted(before)} {
 		for _, r := range forecast.Reductions(asked, files.placed(next)) {
 			if !slices.Contains(present, r) { // the message names no volume, since the deployer may not know it
-				return api.Refused("set %s: a deployer may not weaken the %s= of another set; remove Data=fresh and Backup= from the units with an external volume, or ask an operator to make this change", set, r.Key)
+				return api.Refused("application %s: a deployer may not weaken the %s= of another application; remove Data=fresh and Backup= from the units with an external volume, or ask an operator to make this change", set, r.Key)
 			}
 		}
 	}
@@ -188,7 +188,7 @@ func refuseReductions(view registry.View, set string, found []forecast.Reduction
 		if mayUnprotect && !r.OfLimit {
 			continue
 		}
-		line := fmt.Sprintf("set %s: a deployer may not %s; keep the volume in use with its %s= as it is, or ask an operator to make this change", set, r.What, r.Key)
+		line := fmt.Sprintf("application %s: a deployer may not %s; keep the volume in use with its %s= as it is, or ask an operator to make this change", set, r.What, r.Key)
 		if len(lines) < refusalsMax && !slices.Contains(lines, line) {
 			lines = append(lines, line)
 		}

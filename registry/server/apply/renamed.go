@@ -116,7 +116,7 @@ func (c *changeSet) checkRenamed(view registry.View, caller control.Caller) erro
 			old = nil
 		}
 		if renamed && change.Set != "" && old != nil && cmp.Or(old.Set, appliedAs(change.Name, unit.Hash(old.File))) != change.Set {
-			return api.BadRequest("%s:1: with its prefix the unit is %[1]s, which exists outside this set; rename the file, or choose another name for --as", change.Name)
+			return api.BadRequest("%s:1: with its prefix the unit is %[1]s, which exists outside this application; rename the file, or choose another name for --as", change.Name)
 		}
 		had := reader.of(change.Name, unit.Hash(old.GetFile()))
 		for _, claim := range reader.of(change.Name, change.File) {
@@ -153,7 +153,7 @@ func (x *claimIndex) checkOwners(view registry.View) error {
 	for name, rec := range registry.Under[string](view, registry.VolumeOwnersPrefix) {
 		for _, c := range x.exact[claimKey{unit.ClaimVolume, name}] {
 			if owner, err := registry.Decode[registry.Owner](rec); err == nil && c.renamed && owner.Set != c.set {
-				return api.BadRequest("%s:%d: with its prefix the volume is %s, which belongs to another set; rename it, or choose another name for --as", c.unit, c.Line, name)
+				return api.BadRequest("%s:%d: with its prefix the volume is %s, which belongs to another application; rename it, or choose another name for --as", c.unit, c.Line, name)
 			}
 		}
 	}
@@ -214,9 +214,9 @@ func (x *claimIndex) collision(other claimant) (claimant, bool) {
 func collisionError(mine, other claimant, caller control.Caller) error {
 	owner := string(other.unit)
 	if caller.IsDeployer() && !slices.Contains(caller.Sets, other.set) {
-		owner = "a unit of another set"
+		owner = "a unit of another application"
 	} else if other.set != "" {
-		owner += " of the set " + other.set
+		owner += " of the application " + other.set
 	}
 	if other.Kind != unit.ClaimWritten {
 		return api.BadRequest("%s:%d: with its prefix the %s is %s, which %s has already; rename it, or choose another name for --as",

@@ -62,8 +62,8 @@ func (c *changeSet) resolveSecrets(p *status.Snapshot, change api.Change, old, n
 		}
 		if old.GetSecrets()[name] == 0 || old.GetTarget() == registry.Target_GONE {
 			if may := p.Secrets.MayNewlyUse(change.Name, cmp.Or(change.Set, next.GetSet()), name); !may && newText {
-				return api.Refused("%s: its secret %s belongs to another set, whose deployers can change it; use a secret with another name, "+
-					"or apply the unit as part of that set; see clusterctl secret list", change.Name, name)
+				return api.Refused("%s: its secret %s belongs to another application, whose deployers can change it; use a secret with another name, "+
+					"or apply the unit as part of that application; see clusterctl secret list", change.Name, name)
 			} else if !may {
 				continue // it named the secret before that existed, and keeps the machine's
 			}
@@ -115,8 +115,8 @@ func checkRevisions(view registry.View, steps []step) error {
 		had := registry.Lookup[registry.Unit](view, registry.UnitKey(s.name)).GetSecrets()
 		for _, name := range slices.Sorted(maps.Keys(s.record.Secrets)) {
 			if name != forBackup && s.record.Secrets[name] != had[name] && registry.Lookup[registry.Secret](view, registry.SecretKey(name)).GetSet() != s.record.Set {
-				return api.Refused("%s: it would get another value of the secret %s, which does not belong to the set %s; "+
-					"use a secret of the set, or ask an operator to make this change", s.name, name, s.record.Set)
+				return api.Refused("%s: it would get another value of the secret %s, which does not belong to the application %s; "+
+					"use a secret of the application, or ask an operator to make this change", s.name, name, s.record.Set)
 			}
 		}
 	}

@@ -57,7 +57,7 @@ func (h Applier) checkTCPRoutes(
 		if change.has[name] || caller.Sees(ownership.SetOf(p.View, name, set)) {
 			return string(name)
 		}
-		return "a unit of another set"
+		return "a unit of another application"
 	}
 	for _, r := range routes {
 		refusal, note := facts.Judge(r, called)

@@ -34,7 +34,7 @@ func (c *changeSet) checkSettled(p *status.Snapshot, set string, steps []step) e
 	}
 	files := dataFiles{c, p, map[string]deploy.File{}, map[string]bool{}}
 	if lost := forecast.Reductions(files.placed(wanted.loaded()), files.placed(fallback.loaded())); len(lost) > 0 {
-		return api.Conflict("set %s: an operator's change has not settled, so a failure of this one would %s; try again when that has ended", set, lost[0].What)
+		return api.Conflict("application %s: an operator's change has not settled, so a failure of this one would %s; try again when that has ended", set, lost[0].What)
 	}
 	return nil
 }

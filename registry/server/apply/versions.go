@@ -34,7 +34,7 @@ func (c *changeSet) backTo(view registry.View, change *api.Change, old *registry
 		return nil, nil
 	}
 	if _, there := view.Get(registry.FileKey(change.File)); !there {
-		return nil, api.Conflict("%s: the text of version %d is no longer in the registry; submit it from your own copy", change.Name, change.Version)
+		return nil, api.Conflict("%s: the text of version %d is no longer in the cluster store; submit it from your own copy", change.Name, change.Version)
 	}
 	back := c.withKept(view, change.Name, kept[i], old)
 	change.File = unit.Hash(back.GetFile())

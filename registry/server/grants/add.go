@@ -101,13 +101,13 @@ func (pl *plan) addVolume(name string) error {
 	case err != nil || owner.Set == pl.set:
 		return err
 	case owner.Set != "":
-		return api.Refused("volume %s belongs to set %s; to share it, give --external-volume %[1]s; to hand it over, take it back first: clusterctl grant remove --set %[2]s --volume %[1]s", name, owner.Set)
+		return api.Refused("volume %s belongs to application %s; to share it, give --external-volume %[1]s; to hand it over, take it back first: clusterctl grant remove --set %[2]s --volume %[1]s", name, owner.Set)
 	}
 	if err := pl.checkUsers("volume", name, pl.users.volumes[name]); err != nil {
 		return err
 	}
 	if !pl.volumeExists(name) {
-		pl.warn("no machine has a volume %s yet; the name is reserved for set %s", name, pl.set)
+		pl.warn("no machine has a volume %s yet; the name is reserved for application %s", name, pl.set)
 	}
 	owner.Set, pl.has.Volumes = pl.set, append(pl.has.Volumes, name)
 	pl.put(registry.VolumeOwnerKey(name), owner)
@@ -139,13 +139,13 @@ func (pl *plan) addSecret(name string) error {
 		return err
 	}
 	if schedule.GetSecret() == name {
-		return api.Refused("the secret %s says where the backups of the cluster go, so no deployer may have it; give the set another secret", name)
+		return api.Refused("the secret %s says where the backups of the cluster go, so no deployer may have it; give the application another secret", name)
 	}
 	if registry.IsDNSSecret(pl.View, name) {
-		return api.Refused("the secret %s has the credentials of the ingress's DNS provider, so no deployer may have it; give the set another secret", name)
+		return api.Refused("the secret %s has the credentials of the ingress's DNS provider, so no deployer may have it; give the application another secret", name)
 	}
 	if ownership.IsReservedSecret(pl.View, name) {
-		return api.Refused("backups, logins or guards rely on the secret %s, so no deployer may have it; to let the set use it unread, give --backup %[1]s or --route-option password=%[1]s", name)
+		return api.Refused("backups, logins or access rules rely on the secret %s, so no deployer may have it; to let the application use it unread, give --backup %[1]s or --route-option password=%[1]s", name)
 	}
 	if err := pl.checkUsers("secret", name, pl.users.secrets[name]); err != nil {
 		return err
@@ -157,7 +157,7 @@ func (pl *plan) addSecret(name string) error {
 }
 
 func ownedError(kind, name, owner string) error {
-	return api.Refused("%s %s belongs to set %s; take it back first: clusterctl grant remove --set %[3]s --%[1]s %[4]s", kind, name, owner, appcalls.Quoted(name))
+	return api.Refused("%s %s belongs to application %s; take it back first: clusterctl grant remove --set %[3]s --%[1]s %[4]s", kind, name, owner, appcalls.Quoted(name))
 }
 
 // checkUsers refuses what units of another set use. Units without a set are an operator's own,
@@ -165,11 +165,11 @@ func ownedError(kind, name, owner string) error {
 func (pl *plan) checkUsers(kind, name string, all []user) error {
 	for _, u := range all {
 		if u.set != pl.set && u.set != "" {
-			return api.Refused("%s %s is used by %s of set %s; change or destroy that first, or choose another %[1]s", kind, name, someOf(ofSet(all, u.set)), u.set)
+			return api.Refused("%s %s is used by %s of application %s; change or destroy that first, or choose another %[1]s", kind, name, someOf(ofSet(all, u.set)), u.set)
 		}
 	}
 	if loose := ofSet(all, ""); len(loose) > 0 {
-		pl.warn("%s %s is also used outside any set, by %s", kind, name, someOf(loose))
+		pl.warn("%s %s is also used outside any application, by %s", kind, name, someOf(loose))
 	}
 	return nil
 }

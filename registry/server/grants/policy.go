@@ -131,7 +131,7 @@ func (pl *plan) addItem(flag string, list *[]string, item string) error {
 	}
 	*list = with(slices.DeleteFunc(*list, isLike(item)), item)
 	if len(*list) > listMax {
-		return api.BadRequest("set %s would have more than %d values of --%s; remove some first", pl.set, listMax, flag)
+		return api.BadRequest("application %s would have more than %d values of --%s; remove some first", pl.set, listMax, flag)
 	}
 	pl.note(flag, item)
 	return nil
@@ -208,10 +208,10 @@ func (pl *plan) addGuard(line string) error {
 	r := rules[0]
 	isAbove := func(other route.Rule) bool { return other.Route != r.Route && ownership.Covers(other.Route, r.Route) }
 	if r.Guards.IsZero() && !slices.ContainsFunc(ownership.RequiredGuards(pl.record), isAbove) {
-		return api.BadRequest("--guard %q has no guard, and is no exception from one; %s", line, form)
+		return api.BadRequest("--guard %q has no access rule, and is no exception from one; %s", line, form)
 	}
 	if strings.HasPrefix(r.Auth.URL, "/") || slices.Contains(pl.record.Hosts, string(ownership.AuthHost(r.Auth.URL))) {
-		pl.warn("the set itself answers auth=%s, so its deployers decide who passes; run that service in another set", r.Auth.URL)
+		pl.warn("the application itself answers auth=%s, so its deployers decide who passes; run that service in another application", r.Auth.URL)
 	}
 	return cmp.Or(pl.checkAdminsSecret(r.Password), pl.addItem("guard", &pl.record.Guards, r.String()))
 }
@@ -222,7 +222,7 @@ func (pl *plan) checkAdminsSecret(name string) error {
 		return nil
 	}
 	if registry.IsDNSSecret(pl.View, name) {
-		return api.Refused("the secret %s has the credentials of the ingress's DNS provider, so no set may use it; name another", name)
+		return api.Refused("the secret %s has the credentials of the ingress's DNS provider, so no application may use it; name another", name)
 	}
 	secret := registry.Lookup[registry.Secret](pl.View, registry.SecretKey(name))
 	if secret.GetSet() != "" || secret.GetClaimed() || slices.Contains(pl.secrets, name) {
@@ -238,7 +238,7 @@ func (pl *plan) checkAdminsSecret(name string) error {
 func (pl *plan) checkOtherMachines() error {
 	others := ownership.OtherMachines(pl.View)
 	if len(others) == 0 {
-		return api.Refused("all machines are control machines, so set %s could run nowhere; add one with clusterctl token create --worker", pl.set)
+		return api.Refused("all machines are control machines, so application %s could run nowhere; add one with clusterctl token create --worker", pl.set)
 	}
 	isOwn := func(name unit.Name) bool {
 		return registry.Lookup[registry.Unit](pl.View, registry.UnitKey(name)).GetSet() == pl.set
@@ -250,11 +250,11 @@ func (pl *plan) checkOtherMachines() error {
 		}
 	}
 	if learner := registry.Lookup[registry.Learner](pl.View, registry.LearnerKey); learner != nil {
-		pl.warn("%s deletes its copy of the registry and the cluster's keys, so clusterd recover no longer works there", pl.Called(registry.MachineID(learner.Machine)))
+		pl.warn("%s deletes its copy of the cluster store and the cluster's keys, so clusterd recover no longer works there", pl.Called(registry.MachineID(learner.Machine)))
 	}
 	mayBePromoted := func(id registry.MachineID) bool { return pl.Machine(id).Record.GetEtcdPeer() != "" }
 	if i := slices.IndexFunc(others, mayBePromoted); i >= 0 {
-		pl.warn("if %s becomes a control machine, the set's units leave it, and those with volumes there stop; a machine that joins with token create --worker never becomes one", pl.Called(others[i]))
+		pl.warn("if %s becomes a control machine, the application's units leave it, and those with volumes there stop; a machine that joins with token create --worker never becomes one", pl.Called(others[i]))
 	}
 	return nil
 }
@@ -265,7 +265,7 @@ func (pl *plan) warnOfUsage(asked appcalls.Policy) {
 	}
 	warn := func(flag string, used, limit uint64) {
 		if limit > 0 && used > limit {
-			pl.warn("set %s is over its limit of --%s already; nothing is removed, and its deployers can only make it smaller", pl.set, flag)
+			pl.warn("application %s is over its limit of --%s already; nothing is removed, and its deployers can only make it smaller", pl.set, flag)
 		}
 	}
 	used := usageOf(pl.View, pl.set)

@@ -50,7 +50,7 @@ func planRemoval(p *status.Snapshot, asked appcalls.GrantRemoval) (*plan, error)
 }
 
 func (pl *plan) lacks(what string) error {
-	return api.NotFound("set %s has no %s; see clusterctl grant list", pl.set, what)
+	return api.NotFound("application %s has no %s; see clusterctl grant list", pl.set, what)
 }
 
 func (pl *plan) noteRemoved(kind, name string, all []user) {

@@ -115,11 +115,11 @@ func (h handlers) remove(r *handler.Request, in api.ImageRemoval) (*api.Images, 
 				otherSet = record.Set
 			case record.Set != set:
 			case used && images.IsOldTarget(p, record):
-				return nil, nil, api.Conflict("only old versions have %.19s; it is removed by itself once none has, or when a machine needs its room", record.Digest)
+				return nil, nil, api.Conflict("only old versions have %.19s; it is removed by itself once none has, or when a machine needs its space", record.Digest)
 			case used && len(names) > 0 && r.Caller.Sees(registry.Lookup[registry.Unit](p.View, registry.UnitKey(names[0])).GetSet()):
 				return nil, nil, api.Conflict("%s has %.19s, in its present or a kept version; destroy that unit first", names[0], record.Digest)
 			case used:
-				return nil, nil, api.Conflict("a kept release or a unit of another set has %.19s; it is removed by itself once none has", record.Digest)
+				return nil, nil, api.Conflict("a kept release or a unit of another application has %.19s; it is removed by itself once none has", record.Digest)
 			case len(ops) < registry.OpsMin:
 				preconditions, ops = append(preconditions, p.View.Unchanged(registry.ImageKey(record.ID))), append(ops, registry.Op{Delete: registry.Single(registry.ImageKey(record.ID))})
 				removed.Images = append(removed.Images, record.Describe(p))
@@ -129,9 +129,9 @@ func (h handlers) remove(r *handler.Request, in api.ImageRemoval) (*api.Images, 
 		case len(ops) > 0:
 			return preconditions, ops, nil
 		case otherSet != "":
-			return nil, nil, api.NotFound("it belongs to the set %s; add --set %[1]s", otherSet)
+			return nil, nil, api.NotFound("it belongs to the application %s; add --set %[1]s", otherSet)
 		case set != "":
-			return nil, nil, api.NotFound("no image %s was pushed or pulled ahead in the set %s; see clusterctl image list", ref.Familiar(), set)
+			return nil, nil, api.NotFound("no image %s was pushed or pulled ahead in the application %s; see clusterctl image list", ref.Familiar(), set)
 		}
 		return nil, nil, api.NotFound("no image %s was pushed or pulled ahead; see clusterctl image list", ref.Familiar())
 	})

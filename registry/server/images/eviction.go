@@ -118,7 +118,7 @@ func (h handlers) logEviction(machine string, decision images.Decision) {
 		name += fmt.Sprintf(" (%.19s)", record.Digest)
 	}
 	if len(decision.References) == 0 || !record.IsPushed() {
-		reason := fmt.Sprintf("the unused image %s was removed for lack of room on %s", name, machine)
+		reason := fmt.Sprintf("the unused image %s was removed for lack of space on %s", name, machine)
 		h.Log.Info("image given up", "set", record.Set, "reason", reason, registry.EventKey, registry.EventRelease)
 		return
 	}
@@ -138,7 +138,7 @@ func (h handlers) logEviction(machine string, decision images.Decision) {
 			continue
 		}
 		logged[subject] = true
-		reason := fmt.Sprintf("%s is no longer a rollback target: its image %s was given up for lack of room on %s",
+		reason := fmt.Sprintf("%s is no longer a rollback target: its image %s was given up for lack of space on %s",
 			target, name, machine)
 		h.Log.Warn("rollback target given up", subject[0], subject[1], "reason", reason, registry.EventKey, registry.EventRelease)
 	}

@@ -38,9 +38,9 @@ func setOf(caller control.Caller, asked string) (string, error) {
 	case asked == "" && caller.IsDeployer() && len(caller.Sets) == 1:
 		return caller.Sets[0], nil
 	case asked == "" && caller.IsDeployer():
-		return "", api.BadRequest("a deployer's image belongs to one of its sets; add --set")
+		return "", api.BadRequest("a deployer's image belongs to one of its applications; add --set")
 	case !caller.Sees(asked):
-		return "", api.Refused("refused to %s: that set is not one of its own", caller)
+		return "", api.Refused("refused to %s: that application is not one of its own", caller)
 	case asked == "":
 		return "", nil
 	}

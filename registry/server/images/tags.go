@@ -95,10 +95,10 @@ func (h handlers) recordTag(r *handler.Request, in api.ImageTag) error {
 
 func readTag(caller control.Caller, in api.ImageTag) (run.Image, error) {
 	if in.Set == "" || len(in.Set) > api.SetNameMax || api.CheckSetName(in.Set) != nil {
-		return run.Image{}, api.BadRequest("a tag is pulled for a set; give the name of one")
+		return run.Image{}, api.BadRequest("a tag is pulled for an application; give the name of one")
 	}
 	if !caller.Sees(in.Set) {
-		return run.Image{}, api.Refused("refused to %s: that set is not one of its own", caller)
+		return run.Image{}, api.Refused("refused to %s: that application is not one of its own", caller)
 	}
 	return parse(in.Name)
 }

@@ -19,7 +19,7 @@ import (
 
 func (h handlers) volumes(r *handler.Request, in api.ImageQuery) (*api.ImageVolumes, error) {
 	if !r.Caller.Sees(in.Set) {
-		return nil, api.Refused("refused to %s: that set is not one of its own", r.Caller)
+		return nil, api.Refused("refused to %s: that application is not one of its own", r.Caller)
 	}
 	p, err := h.Fresh(r.Context()) // a push may have just ended
 	if err != nil {

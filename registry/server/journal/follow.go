@@ -64,7 +64,7 @@ func (q *journalQuery) follow(ctx context.Context, places map[registry.MachineID
 			case context.Canceled:
 				return nil
 			case errDestroyed:
-				q.note("%s: destroyed", cmp.Or(strings.Join(q.Units, ", "), "set "+q.Set))
+				q.note("%s: destroyed", cmp.Or(strings.Join(q.Units, ", "), "application "+q.Set))
 				return nil
 			default:
 				return cause

@@ -105,7 +105,7 @@ func (h handlers) readJournals(r *handler.Request, request api.JournalRequest) e
 	stop := q.startHeartbeat(h.Heartbeat)
 	found, err := q.sendExisting(ctx, p, places)
 	if err == nil && !found && unknown != "" && request.After == nil && !q.Control && !q.hasAnyEntry(ctx, p, places) {
-		err = api.NoSuchUnit.Errorf("journal of %s: no such unit is in the registry, and no machine has lines of one", unknown)
+		err = api.NoSuchUnit.Errorf("journal of %s: no such unit is in the cluster store, and no machine has lines of one", unknown)
 	}
 	q.searching.Store(nil)
 	if err == nil && q.Follow {
@@ -222,7 +222,7 @@ func (q *journalQuery) places(p *status.Snapshot) (places map[registry.MachineID
 		return nil, "", err
 	}
 	if q.Set != "" && len(q.members(p)) == 0 {
-		return nil, "", api.NotFound("journal: no unit belongs to the set %s; see clusterctl list-sets", q.Set)
+		return nil, "", api.NotFound("journal: no unit belongs to the application %s; see clusterctl list-sets", q.Set)
 	}
 	if len(others) > 0 && q.Scope() != nil { // a deployer has no units outside the registry
 		return nil, "", status.UnknownUnit(unit.Name(others[0]))
@@ -238,7 +238,7 @@ func (q *journalQuery) places(p *status.Snapshot) (places map[registry.MachineID
 	}
 	unknown = cmp.Or(others...)
 	if unknown != "" && !chosen && len(among) > machinesSearchedMax {
-		return nil, "", api.BadRequest("journal of %s: it is not in the registry, and %d machines are too many to search; name those that may have its lines: --machine m1,m2", unknown, len(among))
+		return nil, "", api.BadRequest("journal of %s: it is not in the cluster store, and %d machines are too many to search; name those that may have its lines: --machine m1,m2", unknown, len(among))
 	}
 	if chosen || len(among) <= machinesSearchedMax {
 		for _, m := range among {

@@ -29,7 +29,7 @@ func (h handlers) failureJournal(r *handler.Request, _ api.None) error {
 	releases := registry.Lookup[registry.Set](h.Cache.View(), registry.SetKey(set)).GetReleases()
 	i := slices.IndexFunc(releases, func(release *registry.Release) bool { return fmt.Sprint(release.Number) == number })
 	if !r.Caller.Sees(set) || i < 0 || releases[i].Failure.GetLoadedSinceUnixMs() == 0 || releases[i].EndedUnixMs == 0 {
-		return api.NotFound("set %s: no release %s has ended with a unit that failed on a machine; see clusterctl history --set %[1]s", set, number)
+		return api.NotFound("application %s: no release %s has ended with a unit that failed on a machine; see clusterctl history --set %[1]s", set, number)
 	}
 	f := releases[i].Failure
 	m, since, until := registry.MachineID(f.Machine), time.UnixMilli(f.LoadedSinceUnixMs), time.UnixMilli(releases[i].EndedUnixMs)

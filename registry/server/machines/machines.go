@@ -97,7 +97,7 @@ func planChoice(p *status.Snapshot, m registry.MachineID, choice registry.Choice
 		return nil, nil, api.Conflict("%s has Control=no; take that out of its clusterd.conf, and restart clusterd there", called)
 	}
 	if why := membership.CopyObstacle(state, m); keepCopy && why != "" {
-		return nil, nil, api.Conflict("%s can't keep a copy of the registry: %s", called, why)
+		return nil, nil, api.Conflict("%s can't keep a copy of the cluster store: %s", called, why)
 	}
 	if why := membership.Obstacle(state, m, choice); why != "" {
 		return nil, nil, api.Conflict("%s", why)

@@ -202,7 +202,7 @@ func mayLeaveEtcd(p *status.Snapshot, called string, removed []registry.MachineI
 	}
 	switch {
 	case others == 0:
-		return nil, api.Conflict("%s holds the only etcd member, and with it the whole registry; it can be removed once there are other control machines", called)
+		return nil, api.Conflict("%s holds the only etcd member, and with it the whole cluster store; it can be removed once there are other control machines", called)
 	case living < others/2+1:
 		return nil, api.Conflict("etcd still needs %s: %d of its %d other members are alive; "+
 			"if a member is just being removed, try again in a while; if not, bring the dead ones back or remove them first", called, living, others)

@@ -138,7 +138,7 @@ func TestProductionGetsItsDBAfterStagingsRelease(t *testing.T) {
 		l.release("shop", "", nil, "web.service", "db.service")
 		expect("production has it", true)
 		l.release("shared", "", nil, "db.service")
-		expect("it has moved to a set of its own", false)
+		expect("it has moved to an application of its own", false)
 	})
 }
 

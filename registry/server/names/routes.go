@@ -78,7 +78,7 @@ func (h handlers) names(r *handler.Request, request api.NamesRequest) error {
 	out := r.Open()
 	_, err = out.Write(slices.Concat(h.directory.changedLines(f, h.Cached)...))
 	if p.Stale > 0 {
-		err = api.NoAnswer("the registry does not answer; this is the state of %v ago", p.Stale.Round(time.Second/10))
+		err = api.NoAnswer("the cluster store does not answer; this is the state of %v ago", p.Stale.Round(time.Second/10))
 	}
 	out.End(0, err)
 	return nil

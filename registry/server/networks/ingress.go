@@ -52,7 +52,7 @@ func missingIngress(p *status.Snapshot, n unit.Network, peers []overlay.Peer) (n
 		if !isIngress(p, m) || p.Machine(m).State != api.StateAlive || slices.ContainsFunc(peers, func(peer overlay.Peer) bool { return peer.Machine == m }) {
 			continue
 		}
-		why := "no slice is spare; choose a larger Subnet= or OverlayRange=, or fewer machines with clusterctl ingress enable --machines"
+		why := "no subnet is spare; choose a larger Subnet= or OverlayRange=, or fewer machines with clusterctl ingress enable --machines"
 		for _, held := range registry.Lookup[registry.Tunnel](p.View, registry.TunnelKey(m)).GetNetworks() {
 			if held.GetName() == string(n) && held.GetRefusal() != "" {
 				why = "it refuses the network: " + held.GetRefusal()

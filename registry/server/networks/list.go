@@ -108,7 +108,7 @@ func (d *Directory) describe(p *status.Snapshot, n unit.Network, members map[uni
 	case r == nil:
 		out.Notes = []string{"it has no addresses yet"}
 	case !settled(p.View, r):
-		out.Notes = []string{"the registry was restored: its machines keep what they have until the leader knows which addresses are in use"}
+		out.Notes = []string{"the cluster store was restored: its machines keep what they have until the leader knows which addresses are in use"}
 	case slices.ContainsFunc(instances, func(in netstatus.Instance) bool { return len(in.Routed) > 0 }):
 		out.Notes = missingIngress(p, n, peers)
 	}

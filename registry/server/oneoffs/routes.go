@@ -32,7 +32,7 @@ func (h handlers) find(r *handler.Request) (rec registry.Record, err error) {
 		return rec, err
 	}
 	if !r.Caller.Sees(set) {
-		return rec, api.Refused("set %s: refused to %s; name one of its own sets", set, r.Caller)
+		return rec, api.Refused("application %s: refused to %s; name one of its own applications", set, r.Caller)
 	}
 	name, err := unit.ParseName(r.PathValue("unit"))
 	if err != nil {
@@ -70,7 +70,7 @@ func (h handlers) renew(r *handler.Request, _ api.None) error {
 // admit says why a set can have no further lease.
 func admit(p *status.Snapshot, set string) error {
 	if len(slices.Collect(p.View.Range(registry.Prefix(unitcalls.OneOffKey(set, ""))))) >= leasesMax {
-		return api.Conflict("the set %s has %d one-off containers, which is the limit; wait until one has ended", set, leasesMax)
+		return api.Conflict("the application %s has %d one-off containers, which is the limit; wait until one has ended", set, leasesMax)
 	}
 	return nil
 }

@@ -128,7 +128,7 @@ func PlanLostRevocation(
 }
 
 // RestoredWhy is the reason of a revocation that a machine has written again.
-const RestoredWhy = "known to a machine from before the registry was restored"
+const RestoredWhy = "known to a machine from before the cluster store was restored"
 
 // Certificate returns the person's certificate with a serial number; nil if it is not listed.
 func Certificate(record *registry.Operator, serial string) *registry.OperatorCertificate {

@@ -87,7 +87,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The registry's etcd has {{ $value | humanizePercentage }} of its quota in use
+          summary: The cluster store's etcd has {{ $value | humanizePercentage }} of its quota in use
           next: raise EtcdQuotaMiB= and restart clusterd on the control machines
 
       # clusterd renews these when 121 days are left.

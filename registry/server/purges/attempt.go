@@ -162,7 +162,7 @@ func (a *attempt) reaches(m registry.MachineID) bool {
 func (a *attempt) deleteAll(ctx context.Context) {
 	present, leaving := a.judge.Members()
 	for some := range slices.Chunk(present, api.ChangesMax) {
-		change := api.Apply{Why: "its set is purged", Changes: releases.Destruction(some)}
+		change := api.Apply{Why: "its application is purged", Changes: releases.Destruction(some)}
 		_, err := a.Write(request(ctx, a.record.Who), change)
 		a.did("destroy its units", err)
 	}

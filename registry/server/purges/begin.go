@@ -138,7 +138,7 @@ func (h Purger) propose(
 		return out, nil
 	}
 	if !hasWork {
-		return out, api.NotFound("set %s: there is none; see clusterctl list-sets", set)
+		return out, api.NotFound("application %s: there is none; see clusterctl list-sets", set)
 	}
 	record.Contents = doomed
 	record.Fetchers = j.Fetchers()
@@ -207,7 +207,7 @@ func (h Purger) begin(r *handler.Request, set string, _ api.None) (*appcalls.Pur
 		}
 		if shown := r.URL.Query().Get("shown"); shown != "" && shown != out.Digest() {
 			return transaction{}, api.ChangedSince.Errorf(
-				"set %s: its data has changed since the plan was made; nothing was changed; run the command again", set)
+				"application %s: its data has changed since the plan was made; nothing was changed; run the command again", set)
 		}
 		losses, err := h.losses(p, r.Caller, out)
 		if err != nil {
@@ -216,7 +216,7 @@ func (h Purger) begin(r *handler.Request, set string, _ api.None) (*appcalls.Pur
 		return out.transaction, unprotect.Check(r.Header, losses)
 	})
 	if registry.Unanswered(err) {
-		err = fmt.Errorf("set %s: %w; it is not known whether the purge has begun; run the same command again", set, err)
+		err = fmt.Errorf("application %s: %w; it is not known whether the purge has begun; run the same command again", set, err)
 	}
 	if err != nil {
 		return nil, err

@@ -20,7 +20,7 @@ const (
 
 // declare records a set's data. It changes no unit.
 func (h Purger) declare(r *handler.Request, set string, in appcalls.Declaration) error {
-	tooMany := api.BadRequest("set %s: it declares too many volumes and secrets; divide it into several sets", set)
+	tooMany := api.BadRequest("application %s: it declares too many volumes and secrets; divide it into several applications", set)
 	if len(slices.Concat(in.Volumes, in.Secrets, in.ExternalVolumes, in.ExternalSecrets)) > declaredNamesMax {
 		return tooMany
 	}

@@ -44,7 +44,7 @@ func (a *attempt) discardFetched(ctx context.Context, names calls.ImageNames) {
 				err = rpc.Send(ctx, client, calls.LocalDiscardImagesCall, names)
 			}
 			if err != nil {
-				a.Log.Warn("images of a purged set stay until they expire", "set", a.judge.Set, "machine", m, "error", err)
+				a.Log.Warn("images of a purged application stay until they expire", "set", a.judge.Set, "machine", m, "error", err)
 			}
 		})
 	}

@@ -53,7 +53,7 @@ func planLifetime(
 ) (transaction, error) {
 	isValid := !in.Remove && appcalls.LifetimeMin <= in.Length && in.Length <= appcalls.LifetimeMax
 	if in.Length != 0 && !isValid {
-		return transaction{}, api.BadRequest("set %s: give a lifetime from 1 s to %d days, or remove it",
+		return transaction{}, api.BadRequest("application %s: give a lifetime from 1 s to %d days, or remove it",
 			set, appcalls.LifetimeDaysMax)
 	}
 	if err := releases.CheckNoPurge(p.View, set); err != nil {

@@ -64,7 +64,7 @@ func (h Purger) leads(view registry.View) bool {
 
 // event logs what has become of a set, for clusterctl events.
 func (h Purger) event(set, what string) {
-	h.Log.Info("end of a set", "set", set, "reason", "set "+set+" "+what, registry.EventKey, registry.EventRelease)
+	h.Log.Info("end of an application", "set", set, "reason", "application "+set+" "+what, registry.EventKey, registry.EventRelease)
 }
 
 // request is for work whose author has agreed to its losses, and has passed the checks of their role.

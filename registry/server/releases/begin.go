@@ -78,10 +78,10 @@ func (h handlers) carryOut(r *handler.Request, set string, makePlan func() (plan
 			return p.answer(r, set, h.mask(r)), nil
 		}
 		if registry.Unanswered(err) {
-			return nil, fmt.Errorf("set %s: %w; it is not known whether the release has begun; it is safe to run the same command again", set, err)
+			return nil, fmt.Errorf("application %s: %w; it is not known whether the release has begun; it is safe to run the same command again", set, err)
 		}
 		if !errors.Is(err, registry.ErrPrecondition) || !control.MayRetry(r.Context(), try) {
-			return nil, fmt.Errorf("set %s: %w; nothing was changed, try again", set, err)
+			return nil, fmt.Errorf("application %s: %w; nothing was changed, try again", set, err)
 		}
 	}
 }
@@ -159,15 +159,15 @@ const fileNameMax = 255
 func checkRequest(set string, in api.ReleaseRequest) error {
 	switch {
 	case in.JobTimeout < 0 || len(in.Units) == 0 == (in.BackTo == 0):
-		return api.BadRequest("set %s: give either units or the release to go back to, and no negative time limit", set)
+		return api.BadRequest("application %s: give either units or the release to go back to, and no negative time limit", set)
 	case in.JobTimeout > api.JobTimeoutDaysMax*24*time.Hour:
-		return api.BadRequest("set %s: the time limit for jobs is %s; give at most %d days", set, in.JobTimeout, api.JobTimeoutDaysMax)
+		return api.BadRequest("application %s: the time limit for jobs is %s; give at most %d days", set, in.JobTimeout, api.JobTimeoutDaysMax)
 	case len(in.ComposeFile) > fileNameMax:
-		return api.BadRequest("set %s: the name of the compose file has more than %d bytes; give it without its directory", set, fileNameMax)
+		return api.BadRequest("application %s: the name of the compose file has more than %d bytes; give it without its directory", set, fileNameMax)
 	case in.Origin != nil && in.Origin.Size() > api.SetOriginSizeMax:
-		return api.BadRequest("set %s: its origin has more than %d KiB; leave it out", set, api.SetOriginSizeMax>>10)
+		return api.BadRequest("application %s: its origin has more than %d KiB; leave it out", set, api.SetOriginSizeMax>>10)
 	case calls.ImagesSize(in.Images) > api.ReleaseImagesSizeMax:
-		return api.BadRequest("set %s: the replaced images have more than %d KiB together; write them into the unit files", set, api.ReleaseImagesSizeMax>>10)
+		return api.BadRequest("application %s: the replaced images have more than %d KiB together; write them into the unit files", set, api.ReleaseImagesSizeMax>>10)
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func (h handlers) plan(r *handler.Request, set, id string, in api.ReleaseRequest
 func (h handlers) newDraft(ctx context.Context, set string) (*draft, error) {
 	snapshot, err := h.Fresh(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("set %s: %w; nothing was changed, try again", set, err)
+		return nil, fmt.Errorf("application %s: %w; nothing was changed, try again", set, err)
 	}
 	if err := CheckNoPurge(snapshot.View, set); err != nil {
 		return nil, err
@@ -375,7 +375,7 @@ func checkBasis(p *status.Snapshot, set, basis string, changes []api.Change) err
 	if latest.GetSubmittedUnixMs() > last.ChangedUnixMs {
 		who = latest.Who
 	}
-	return api.ChangedSince.Errorf("set %s: it has changed since the plan was made, last by %s; nothing was changed; run the command again to see the new plan", set, cmp.Or(who, "someone"))
+	return api.ChangedSince.Errorf("application %s: it has changed since the plan was made, last by %s; nothing was changed; run the command again to see the new plan", set, cmp.Or(who, "someone"))
 }
 
 func (h handlers) storeFiles(r *handler.Request, in api.StoredFiles) error {
@@ -405,5 +405,5 @@ func undeclared(view registry.View, in api.ReleaseRequest, routes []api.RouteEff
 	if !slices.ContainsFunc(routes, func(e api.RouteEffect) bool { return e.Kind == exposure.Public }) {
 		return nil
 	}
-	return []string{"the guards and limits of clusterctl ingress declare don't apply to these routes; they need a compose file"}
+	return []string{"the access rules and limits of clusterctl ingress declare don't apply to these routes; they need a compose file"}
 }

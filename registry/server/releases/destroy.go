@@ -75,7 +75,7 @@ func (h handlers) checkDestroy(r *handler.Request, set string) (*status.Snapshot
 	}
 	names := p.Apps.UnitsWithInstances(set)
 	if _, released := p.View.Get(registry.SetKey(set)); !released && len(names) == 0 {
-		return nil, nil, api.NotFound("set %s: there is none; see clusterctl list-sets", set)
+		return nil, nil, api.NotFound("application %s: there is none; see clusterctl list-sets", set)
 	}
 	whole, err := h.Recent(r.Context())
 	if err != nil {
@@ -113,11 +113,11 @@ func (h handlers) destroy(r *handler.Request, set string, _ api.None) (*api.Dest
 		return nil, err
 	}
 	if err := h.deleteRecord(r.Context(), set); err != nil {
-		return nil, fmt.Errorf("destroy set %s: %w", set, err)
+		return nil, fmt.Errorf("destroy application %s: %w", set, err)
 	}
 	p, err := h.seenBy(r).Fresh(r.Context())
 	if err != nil {
-		return nil, fmt.Errorf("destroy set %s: %w; run the same command again to finish", set, err)
+		return nil, fmt.Errorf("destroy application %s: %w; run the same command again to finish", set, err)
 	}
 	names := p.Apps.UnitsWithInstances(set)
 	out := leftBehind(p, set, names)

@@ -16,7 +16,7 @@ func CheckNoPurge(view registry.View, set string) error {
 	key := registry.PurgeKey(set)
 	_, isPurged := view.Get(key)
 	if isPurged && registry.Lookup[registry.Purge](view, key).GetBackupFailedUnixMs() == 0 {
-		return api.Conflict("set %s: it is being purged; choose another name, or wait for that: clusterctl destroy --set %[1]s --purge", set)
+		return api.Conflict("application %s: it is being purged; choose another name, or wait for that: clusterctl destroy --set %[1]s --purge", set)
 	}
 	return nil
 }

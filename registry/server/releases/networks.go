@@ -29,10 +29,10 @@ func checkNetworks(p *status.Snapshot, caller control.Caller, set string, change
 			switch {
 			case !destroyed[network]:
 			case !caller.Sees(u.Set):
-				return api.Refused("set %s: a unit of another set is on its network %s, and would stop with it; nothing was changed; keep the network, or ask an operator", set, network)
+				return api.Refused("application %s: a unit of another application is on its network %s, and would stop with it; nothing was changed; keep the network, or ask an operator", set, network)
 			default:
-				return api.Refused("set %s: %s of the set %s is on its network %s, and would stop with it; nothing was changed; "+
-					"keep the network, or first stop the units of other sets that clusterctl network list %[4]s shows", set, name, u.Set, network)
+				return api.Refused("application %s: %s of the application %s is on its network %s, and would stop with it; nothing was changed; "+
+					"keep the network, or first stop the units of other applications that clusterctl network list %[4]s shows", set, name, u.Set, network)
 			}
 		}
 	}

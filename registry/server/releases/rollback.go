@@ -26,7 +26,7 @@ func restored(p *status.Snapshot, set string, release *registry.Release) ([]api.
 		return nil, nil, err
 	}
 	if earlier.Phase != registry.ReleasePhase_RELEASE_GOOD {
-		return nil, nil, api.Conflict("set %s: release %d has not proved good: it is %s; see clusterctl history --set %[1]s", set, earlier.Number, apps.Words[earlier.Phase])
+		return nil, nil, api.Conflict("application %s: release %d has not proved good: it is %s; see clusterctl history --set %[1]s", set, earlier.Number, apps.Words[earlier.Phase])
 	}
 	release.ComposeFile = earlier.ComposeFile
 	release.Origin = earlier.Origin
@@ -43,7 +43,7 @@ func restored(p *status.Snapshot, set string, release *registry.Release) ([]api.
 			continue
 		}
 		if gone := images.FindGivenUp(p, name, set, u.Want.Version); gone != "" {
-			return nil, nil, api.Conflict("set %s: release %d has the image %s, which was given up for lack of room; "+
+			return nil, nil, api.Conflict("application %s: release %d has the image %s, which was given up for lack of space; "+
 				"push it again, or go back to a later release; see clusterctl history --set %[1]s", set, earlier.Number, gone)
 		}
 		states[name] = u.Want

@@ -47,7 +47,7 @@ func InSet[In, Out any](
 			return nil, err
 		}
 		if !r.Caller.Sees(set) {
-			return nil, api.Refused("set %s: refused to %s, whose sets are %s; name one of them with --set or --as", set, r.Caller, strings.Join(r.Caller.Sets, ", "))
+			return nil, api.Refused("application %s: refused to %s, whose applications are %s; name one of them with --set or --as", set, r.Caller, strings.Join(r.Caller.Sets, ", "))
 		}
 		return handle(r, set, in)
 	}
@@ -102,7 +102,7 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 	if known := r.URL.Query().Get("revision"); known != "" {
 		revision, err := strconv.ParseUint(known, 10, 63)
 		if err != nil {
-			return nil, api.BadRequest("set %s: %s is not a revision", name, known)
+			return nil, api.BadRequest("application %s: %s is not a revision", name, known)
 		}
 		h.awaitChange(r.Context(), registry.SetKey(name), registry.Revision(revision))
 	}
@@ -126,7 +126,7 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 }
 
 func unreadable(set string, err error) error {
-	return api.Conflict("set %s: %v; to start again: clusterctl destroy --set %[1]s", set, err)
+	return api.Conflict("application %s: %v; to start again: clusterctl destroy --set %[1]s", set, err)
 }
 
 func (h handlers) awaitChange(ctx context.Context, key string, known registry.Revision) {
@@ -147,7 +147,7 @@ func (h handlers) awaitChange(ctx context.Context, key string, known registry.Re
 func (h handlers) releaseUnits(r *handler.Request, set string, _ api.None) (*api.ReleaseUnits, error) {
 	number, err := strconv.ParseUint(r.PathValue("release"), 10, 63)
 	if err != nil {
-		return nil, api.BadRequest("set %s: %s is not the number of a release", set, r.PathValue("release"))
+		return nil, api.BadRequest("application %s: %s is not the number of a release", set, r.PathValue("release"))
 	}
 	p, err := h.Recent(r.Context())
 	if err == nil {
@@ -202,7 +202,7 @@ func find(p *status.Snapshot, set string, number uint64) (r *registry.Release, c
 		return findQueued(p, set, record, number)
 	}
 	if content, err = apps.Content(p.View, record.Releases[i]); err != nil {
-		return nil, nil, api.Conflict("set %s: %v", set, err)
+		return nil, nil, api.Conflict("application %s: %v", set, err)
 	}
 	addDigests(p, record.Releases[:i+1], content)
 	return record.Releases[i], content, nil
@@ -214,10 +214,10 @@ func findQueued(
 ) (*registry.Release, *registry.ReleaseContent, error) {
 	i := slices.IndexFunc(record.Queue, func(r *registry.Release) bool { return r.Number == number })
 	if i < 0 {
-		return nil, nil, api.NotFound("set %s: it has no release %d; see clusterctl history --set %[1]s", set, number)
+		return nil, nil, api.NotFound("application %s: it has no release %d; see clusterctl history --set %[1]s", set, number)
 	}
 	if !apps.UnderWay(record.Queue[i]) {
-		return nil, nil, api.Conflict("set %s: release %d never began, so its units are not kept; see clusterctl history --set %[1]s", set, number)
+		return nil, nil, api.Conflict("application %s: release %d never began, so its units are not kept; see clusterctl history --set %[1]s", set, number)
 	}
 	content, err := apps.Content(p.View, record.Queue[i])
 	return record.Queue[i], content, err

@@ -42,7 +42,7 @@ func (b Rollbacks) Check(ctx context.Context, o *registry.Operation) error {
 	}
 	record := registry.Lookup[registry.Set](b.Applier.Cached().View, registry.SetKey(o.Set))
 	if apps.IsBusy(record) {
-		return api.Conflict("set %s: release %d is under way; wait for its end", o.Set, apps.Newest(record).Number)
+		return api.Conflict("application %s: release %d is under way; wait for its end", o.Set, apps.Newest(record).Number)
 	}
 	if o.BackTo == 0 {
 		return nil

@@ -22,7 +22,7 @@ func (o ownership) checkClaim(name string, old *registry.Secret) error {
 		return nil // a note says who can read the value
 	}
 	if old.Set != "" && (owners.IsClaimed(view, old) || owners.IsReservedSecret(view, name)) {
-		return api.Refused("the secret %s belongs to the set %s, whose deployers would read this value; if they may, add --set %[2]s; otherwise use another name, or remove theirs first: clusterctl secret rm %[1]s", name, old.Set)
+		return api.Refused("the secret %s belongs to the application %s, whose deployers would read this value; if they may, add --set %[2]s; otherwise use another name, or remove theirs first: clusterctl secret rm %[1]s", name, old.Set)
 	}
 	isDeployed := func(user unit.Name) bool {
 		return owners.IsDeployed(view, registry.Lookup[registry.Unit](view, registry.UnitKey(user)).GetSet())

@@ -14,7 +14,7 @@ func ForClusterBackup(view registry.View, authority *pki.Authority, name string)
 		return nil, api.NotFound("the secret %s is not set; give it the repository and its password: clusterctl secret set %[1]s FILE", name)
 	}
 	if record.Set != "" {
-		return nil, api.Refused("the secret %s belongs to the set %s, whose deployers can change it; schedule the backups with another one, in --secret", name, record.Set)
+		return nil, api.Refused("the secret %s belongs to the application %s, whose deployers can change it; schedule the backups with another one, in --secret", name, record.Set)
 	}
 	box, err := handlers{authority: authority}.box()
 	if err != nil {

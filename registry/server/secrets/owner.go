@@ -28,7 +28,7 @@ func newOwnership(p *status.Snapshot, caller control.Caller, asked string) owner
 // ownerOf returns the set of a secret after the caller has set it. old is nil for a new secret.
 func (o ownership) ownerOf(name string, old *registry.Secret) (string, error) {
 	if o.asked != "" && !o.caller.Sees(o.asked) {
-		return "", api.Refused("your certificate is not for the set %s; it is for %s", o.asked, strings.Join(o.caller.Sets, ", "))
+		return "", api.Refused("your certificate is not for the application %s; it is for %s", o.asked, strings.Join(o.caller.Sets, ", "))
 	}
 	if o.caller.IsDeployer() && seesAll(o.p, o.caller, o.users[name]...) && o.isForBackups(name, old) {
 		return "", api.Refused("the secret %s is for backups, so only an operator can set it; ask one, or use another name", name)
@@ -49,13 +49,13 @@ func (o ownership) ownerOf(name string, old *registry.Secret) (string, error) {
 	full, users := owner+"-"+name, o.users[name]
 	switch {
 	case len(o.usersIn(owner, name)) == 0 && len(o.usersIn(owner, full)) > 0:
-		return "", api.BadRequest("no unit of the set %s names %s; you probably mean %s, the name that apply --as gives it: clusterctl secret set %s", owner, name, full, full)
+		return "", api.BadRequest("no unit of the application %s names %s; you probably mean %s, the name that apply --as gives it: clusterctl secret set %s", owner, name, full, full)
 	case old != nil:
-		return "", api.Refused("the secret %s exists, and does not belong to the set %s; use another name, or have an admin change its set: clusterctl grant --set %s --secret %s", name, owner, owner, name)
+		return "", api.Refused("the secret %s exists, and does not belong to the application %s; use another name, or have an admin change its application: clusterctl grant --set %s --secret %s", name, owner, owner, name)
 	case len(o.usersIn(owner, name)) < len(users):
-		return "", api.Refused("a unit outside the set %s names %s, and would get this value; use another name, such as %s", owner, name, full)
+		return "", api.Refused("a unit outside the application %s names %s, and would get this value; use another name, such as %s", owner, name, full)
 	case o.caller.IsDeployer() && o.reserved(name, owner):
-		return "", api.Refused("the name %s begins with the prefix of another set; use another name, such as %s", name, full)
+		return "", api.Refused("the name %s begins with the prefix of another application; use another name, such as %s", name, full)
 	}
 	return owner, nil
 }
@@ -76,7 +76,7 @@ func (o ownership) newOwner(name string) (string, error) {
 		}
 	}
 	if owner == "" {
-		return "", api.BadRequest("say which of your sets the secret %s belongs to, with --set: %s", name, strings.Join(sets, ", "))
+		return "", api.BadRequest("say which of your applications the secret %s belongs to, with --set: %s", name, strings.Join(sets, ", "))
 	}
 	return owner, nil
 }
@@ -102,13 +102,13 @@ func (o ownership) usersIn(set, name string) []unit.Name {
 // notes say what the caller may not expect of a secret that it sets.
 func (o ownership) notes(name, owner string) (notes []string) {
 	if owner != "" && o.asked == "" && !o.caller.IsDeployer() {
-		notes = append(notes, fmt.Sprintf("the secret %s belongs to the set %s, whose deployers can use and change it", name, owner))
+		notes = append(notes, fmt.Sprintf("the secret %s belongs to the application %s, whose deployers can use and change it", name, owner))
 	}
 	if len(o.users[name]) > 0 {
 		return notes
 	}
 	if owner != "" && !strings.HasPrefix(name, owner+"-") && len(o.p.Apps.Units(owner)) == 0 {
-		return append(notes, fmt.Sprintf("if you apply the set with --as %s, its units name this secret %s-%s; in that case set it under that name", owner, owner, name))
+		return append(notes, fmt.Sprintf("if you apply the application with --as %s, its units name this secret %s-%s; in that case set it under that name", owner, owner, name))
 	}
 	var meant []string
 	for full, users := range o.users {
@@ -138,5 +138,5 @@ func sharedError(p *status.Snapshot, caller control.Caller, name string, users [
 	if i := slices.IndexFunc(users, visibility.New(p.View, caller.Sets).Detached); i >= 0 {
 		return visibility.DetachedError(users[i])
 	}
-	return api.Refused("a unit outside your sets names the secret %s too, so only an operator can change it; ask one, or use a secret with another name", name)
+	return api.Refused("a unit outside your applications names the secret %s too, so only an operator can change it; ask one, or use a secret with another name", name)
 }

@@ -71,11 +71,11 @@ func (h handlers) getFile(r *handler.Request) error {
 		}
 		view = p.View
 		if rec, ok = view.Get(registry.FileKey(hash)); !ok {
-			return api.NotFound("file %s: not in the registry", hash.Short())
+			return api.NotFound("file %s: not in the cluster store", hash.Short())
 		}
 	}
 	if r.Caller.Withheld(view)[rec.Key] {
-		return api.Refused("file %s: it is bundled with a unit, and such files are shown only to operators and to the set's deployers", hash.Short())
+		return api.Refused("file %s: it is bundled with a unit, and such files are shown only to operators and to the application's deployers", hash.Short())
 	}
 	_, _ = r.Content().Write(rec.Value) // an error means that the client is gone
 	return nil

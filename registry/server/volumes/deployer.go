@@ -22,7 +22,7 @@ func (h handlers) checkRemovalByDeployer(r *handler.Request, own api.Volume) err
 	case err != nil, v.Replication != nil:
 		return api.Refused("volume %s: refused: a deployer may not remove copies and snapshots; ask an operator to run clusterctl volume rm %[1]s", own.Name)
 	case ownership.DeclaredBy(p.View, status.VolumeOwner(p.View, v.Name)).IsExternalVolume(v.Name):
-		return api.Refused("volume %s: refused: it is external to your set; ask an operator to run clusterctl volume rm %[1]s", v.Name)
+		return api.Refused("volume %s: refused: it is external to your application; ask an operator to run clusterctl volume rm %[1]s", v.Name)
 	case operation.CheckVolumeFree(p, v.Name, "") != nil, volumemove.CheckIdle(p, v) != nil:
 		return api.Conflict("volume %s: a unit or an operation is using it; stop your units that have it, or ask an operator", v.Name)
 	}

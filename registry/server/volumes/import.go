@@ -48,7 +48,7 @@ func (h handlers) checkedImport(ctx context.Context, name string,
 	}
 	v, err := importTarget(p, name, in.Machine)
 	if pooled := v.Replication; err == nil && pooled != nil && (pooled.MovingTo != "" || pooled.Waits != "") {
-		err = api.Conflict("volume %s is moving, or has no holder; try again afterwards", v.Name)
+		err = api.Conflict("volume %s is moving, or has no primary; try again afterwards", v.Name)
 	}
 	var client *api.Client
 	if err == nil {

@@ -86,7 +86,7 @@ func foreseeRestore(p *status.Snapshot, a *volumecalls.Application, q volumecall
 	}
 	for _, name := range operation.Stops(p, o) {
 		if q.From != "" && slices.Contains(p.Apps.Units(q.From), unit.Name(name)) {
-			return api.Conflict("%s of set %s would have to stop, too; take out its dependency on the other set", name, q.From)
+			return api.Conflict("%s of application %s would have to stop, too; take out its dependency on the other application", name, q.From)
 		}
 		a.Stops = append(a.Stops, unit.Name(name))
 	}

@@ -213,7 +213,7 @@ func (h handlers) releaseOwner(ctx context.Context, volume string) error {
 		return preconditions, ops, nil
 	})
 	if err != nil && !errors.Is(err, errNothingToWrite) {
-		return fmt.Errorf("volume %s is removed, but its name still belongs to its set: %w", volume, err)
+		return fmt.Errorf("volume %s is removed, but its name still belongs to its application: %w", volume, err)
 	}
 	return nil
 }

@@ -56,6 +56,20 @@ func TestConsequenceOfAnAcknowledgedProblemCounts(t *testing.T) {
 	}
 }
 
+func TestRewordedProblemKeepsItsPreviousSubject(t *testing.T) {
+	for text, want := range map[string]string{
+		"new access rules and passwords don't reach m2":            "new guards and passwords don't reach m2",
+		"the range 10.48.0.0/20 has no subnet for another machine": "the range has no slice for another machine",
+		"the range 10.48.0.0/20 has no space for another network":  "the range has no room for another network",
+		"machine m2 reports a subnet that it was not given":        "machine m2 reports a slice that it was not given",
+		"but the cluster store has no such network":                "but the registry has no such network",
+	} {
+		if got := withPreviousSubject(Problem{What: text}, "x", "kind").previousSubject; got != "x "+want {
+			t.Errorf("got %q, want %q", got, "x "+want)
+		}
+	}
+}
+
 func TestAcknowledgementOfARouteIsCarriedOver(t *testing.T) {
 	intended := monitorcalls.Acknowledgements{
 		ByID: map[monitorcalls.AcknowledgementID]monitorcalls.Acknowledgement{"0123456789ab": {Who: "ann"}},

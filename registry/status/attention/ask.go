@@ -49,7 +49,7 @@ func complete(ctx context.Context, client *api.Client, all []Problem, stale time
 	}
 	if stale > 0 {
 		adviseWithoutRegistry(all)
-		all = slices.Insert(all, 0, Problem{About: "the registry", What: "doesn't answer, so this information may be out of date, and sites may be down: units with Copies= or Fencing=lease may have stopped", Bad: true,
+		all = slices.Insert(all, 0, Problem{About: "the cluster store", What: "doesn't answer, so this information may be out of date, and sites may be down: units with Copies= or Fencing=lease may have stopped", Bad: true,
 			Code: CodeStoreSilent,
 			Next: "check the control machines: clusterctl doctor; if most are permanently lost: clusterd recover --help"})
 	}
@@ -146,7 +146,7 @@ func OfImages(ctx context.Context, client *api.Client) (all []Problem) {
 		t := Problem{About: "image " + i.Name, What: fmt.Sprintf("has %d of %d copies within reach", i.Reachable(), i.Copies), Next: "clusterctl image list", Subject: "image " + i.Name}
 		t.Code = CodeImage
 		if t.Bad = i.Reachable() == 0; t.Bad {
-			t.Next = "bring a keeper back, or push the image again"
+			t.Next = "bring an image host back, or push the image again"
 		}
 		if name, isProgram := strings.CutPrefix(i.Name, bundle.ProgramRegistry+"/"); isProgram {
 			t.About = "program " + name
@@ -184,7 +184,7 @@ const rolledBackFor = 24 * time.Hour
 func OfReleases(ctx context.Context, client *api.Client, known []Problem) (completed, all []Problem) {
 	list, err := api.SetsCall.Do(ctx, client, api.None{})
 	if hidesProblems(err) {
-		return known, []Problem{unknown("sets", err, "clusterctl list-sets")}
+		return known, []Problem{unknown("applications", err, "clusterctl list-sets")}
 	}
 	for _, set := range list.Sets {
 		all = append(all, ofEnd(set, time.Now())...)
@@ -207,7 +207,7 @@ func OfReleases(ctx context.Context, client *api.Client, known []Problem) (compl
 		if r.NotBegun {
 			what = fmt.Sprintf("release %d did not begin: %s", r.Number, strings.ReplaceAll(cause, "\n", "; "))
 		}
-		all = append(all, Problem{Code: CodeRelease, About: "set " + set.Name, What: what, extent: wholeSubject,
+		all = append(all, Problem{Code: CodeRelease, About: "application " + set.Name, What: what, extent: wholeSubject,
 			Next: "apply it again with a fix; see clusterctl history --set " + phrase.ShellWord(set.Name), Subject: setSubject(set.Name), Kind: r.ID})
 	}
 	return afterReleases(known, list.Sets, time.Now()), all

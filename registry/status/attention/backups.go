@@ -33,9 +33,9 @@ func (d *DataLookup) halfBackups() (all []Problem) {
 	for _, set := range slices.Sorted(maps.Keys(c.Undecided)) {
 		volumes := c.Undecided[set]
 		all = append(all, Problem{
-			About: "set " + set, Subject: "backups of set " + set, extent: strings.Join(volumes, " "),
+			About: "application " + set, Subject: "backups of set " + set, extent: strings.Join(volumes, " "),
 			Code: CodeBackupMissing, What: "backs up some of its data, but not " + phrase.SomeOf(volumes),
-			Next: "give that data Backup=daily, Backup=no or Data=fresh, and apply the set again",
+			Next: "give that data Backup=daily, Backup=no or Data=fresh, and apply the application again",
 		})
 	}
 	return all

@@ -26,12 +26,24 @@ func askPrevious(ctx context.Context, client *api.Client) (Report, error) {
 	return Evaluate(ctx, c, client), nil
 }
 
+// previousTerms restores the words that 0.5 has in the problems of routes and networks. Without them,
+// the acknowledgements that 0.5 has stored would no longer be found.
+var previousTerms = strings.NewReplacer(
+	"an access rule", "a guard",
+	"access rule", "guard",
+	"cluster store", "registry",
+	"another application", "another set",
+	"no subnet", "no slice",
+	"reports a subnet", "reports a slice",
+	"no space for another", "no room for another",
+)
+
 // withPreviousSubject completes the problem of a route or a network. 0.5 gives it no kind, and has made its
 // subject of the text: without the cause after a colon, and without words that begin with a digit.
 func withPreviousSubject(p Problem, about, kind string) Problem {
 	head, _, _ := strings.Cut(p.What, ": ")
 	words := slices.DeleteFunc(strings.Fields(head), func(word string) bool { return '0' <= word[0] && word[0] <= '9' })
-	stem := strings.Join(words, " ")
+	stem := previousTerms.Replace(strings.Join(words, " "))
 	p.Subject = about + " " + cmp.Or(kind, stem)
 	p.previousSubject = about + " " + stem
 	return p

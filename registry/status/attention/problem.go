@@ -109,7 +109,7 @@ func OfMachine(m api.Machine) (Problem, bool) {
 	case m.Damaged:
 		t.Next = "clusterctl machine restore " + name
 	case m.RegistryCopyFault != "":
-		t.What, t.Kind = "its copy of the registry is not kept up to date: "+strings.Map(phrase.Printable, m.RegistryCopyFault), "registry copy"
+		t.What, t.Kind = "its copy of the cluster store is not kept up to date: "+strings.Map(phrase.Printable, m.RegistryCopyFault), "registry copy"
 		t.Next = "see clusterctl help cluster-store"
 	case m.State == api.StateAlive && m.Why == "":
 		return Problem{}, false

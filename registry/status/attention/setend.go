@@ -14,7 +14,7 @@ const purgeMax = 5 * time.Minute
 // ofEnd returns the problem of a set that should be gone, or whose lifetime does not count. A lifetime
 // that ends as planned is no problem.
 func ofEnd(set api.Set, now time.Time) []Problem {
-	t := Problem{Code: CodeSetEnd, About: "set " + set.Name, Subject: "end of set " + set.Name}
+	t := Problem{Code: CodeSetEnd, About: "application " + set.Name, Subject: "end of set " + set.Name}
 	purge := "clusterctl destroy --purge --set " + phrase.ShellWord(set.Name)
 	switch {
 	case set.Purge != nil && set.Purge.BackupFailed:

@@ -236,7 +236,7 @@ func OfOldSecrets(u api.Unit) (Problem, bool) {
 		t.What = "has old revisions of the secrets " + phrase.SomeOf(u.OldSecrets)
 	}
 	if u.Set != "" {
-		t.Next = "apply its set again: clusterctl apply --set " + phrase.ShellWord(u.Set) + " DIRECTORY"
+		t.Next = "apply its application again: clusterctl apply --set " + phrase.ShellWord(u.Set) + " DIRECTORY"
 	}
 	return t, true
 }

@@ -66,7 +66,7 @@ func (b Backend) For(rule route.Rule) Backend {
 		return Backend{Wanted: b.Wanted, Why: "the version that it runs doesn't have this route"}
 	}
 	if !keepsGuards(rule, own) {
-		return Backend{Wanted: b.Wanted, Why: "the version that it runs has other guards for this route"}
+		return Backend{Wanted: b.Wanted, Why: "the version that it runs has other access rules for this route"}
 	}
 	b.HTTPS = own.HTTPS
 	b.ProxyProtocol = own.ProxyProtocol
@@ -161,7 +161,7 @@ func (p Backends) locateBackend(
 	}
 	hasOwnPort := func(r route.Rule) bool { return r.Port != 0 }
 	if !known && (len(b.Ports) > 0 || slices.ContainsFunc(about.Routing.Rules, hasOwnPort)) {
-		return Backend{}, "it runs a version that the registry lacks, whose routes may have other ports; adopt or restart the unit"
+		return Backend{}, "it runs a version that the cluster store lacks, whose routes may have other ports; adopt or restart the unit"
 	}
 	if wrong := contradiction(about, b); wrong != "" {
 		return Backend{}, "its machine reports " + wrong + ", which the unit's file doesn't allow; restart the unit, and inspect that machine if this stays"

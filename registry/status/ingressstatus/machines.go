@@ -40,7 +40,7 @@ func FindAccessRuleGaps(p *status.Snapshot) (gaps AccessRuleGaps) {
 func (g AccessRuleGaps) Warnings() (all []string) {
 	hosts := func(names []string) string { return phrase.FirstOf(slices.Sorted(slices.Values(names)), 5) }
 	if len(g.CutOff) > 0 {
-		all = append(all, "new guards and passwords don't reach "+hosts(g.CutOff)+", where the proxy may still serve its last routes; restore the connection to the cluster, or keep visitors away from there")
+		all = append(all, "new access rules and passwords don't reach "+hosts(g.CutOff)+", where the proxy may still serve its last routes; restore the connection to the cluster, or keep visitors away from there")
 	}
 	return all
 }

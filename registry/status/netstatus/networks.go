@@ -53,18 +53,19 @@ func (p Networks) Problems() []overlay.Problem {
 		t, _ := registry.Decode[registry.Tunnel](rec) // one that can't be read refuses nothing
 		for _, held := range t.GetNetworks() {
 			n := unit.Network(held.GetName())
-			if held.GetRefusal() != "" && p.Record(registry.NetworkKey(n)).Key != "" && p.Record(registry.RemovedKey(m)).Key == "" {
+			if held.GetRefusal() != "" && p.Record(registry.NetworkKey(n)).Key != "" &&
+				p.Record(registry.RemovedKey(m)).Key == "" {
 				all = append(all, NetworkProblem(n, "refused "+string(m),
 					"machine "+p.Called(m)+" refuses it: "+held.GetRefusal()))
 			}
 			if p.isUngiven(m, held) {
 				all = append(all, NetworkProblem(n, "ungiven "+string(m), "machine "+p.Called(m)+
-					" reports a slice that it was not given, and is kept out; adopt or destroy its members there, or remove that machine"))
+					" reports a subnet that it was not given, and is kept out; adopt or destroy its members there, or remove that machine"))
 			}
 		}
 		if i := slices.IndexFunc(t.GetNetworks(), p.isUnrecorded); i >= 0 && p.Record(registry.RemovedKey(m)).Key == "" {
 			all = append(all, NetworkProblem(unit.Network(t.Networks[i].Name), "unrecorded "+string(m), "machine "+p.Called(m)+
-				" holds addresses of it, but the registry has no such network; submit its .network file, or destroy its members there, or remove that machine"))
+				" holds addresses of it, but the cluster store has no such network; submit its .network file, or destroy its members there, or remove that machine"))
 		}
 	}
 	slices.SortStableFunc(all, func(a, b overlay.Problem) int { return cmp.Compare(a.Network, b.Network) })
@@ -79,7 +80,8 @@ func (p Networks) isUngiven(m registry.MachineID, held *registry.HeldNetwork) bo
 		return false
 	}
 	cluster := registry.Lookup[registry.Cluster](p.View, registry.ClusterKey)
-	return cluster.GetSubnetProofs() && registry.Lookup[registry.Network](p.View, registry.NetworkKey(n)).GetEpoch() == cluster.GetEpoch()
+	return cluster.GetSubnetProofs() &&
+		registry.Lookup[registry.Network](p.View, registry.NetworkKey(n)).GetEpoch() == cluster.GetEpoch()
 }
 
 // isUnrecorded says whether a machine holds a network that has no record. After a restore, the

@@ -10,9 +10,9 @@ import (
 // The calls.
 var (
 	Call = rpc.Call[api.None, Overview]{Method: "GET", Path: "/overview", Allow: api.ForViewers | api.ForDeployers,
-		Summary: "Problems, machines and sets, with their units counted by state"}
+		Summary: "Problems, machines and applications, with their units counted by state"}
 	ChangesCall = rpc.Call[api.None, Change]{Method: "GET", Path: "/changes", Allow: api.ForViewers | api.ForDeployers, Media: api.MediaLines,
-		Summary: "A line now, and another whenever the registry has changed"}
+		Summary: "A line now, and another whenever the cluster store has changed"}
 	CallerCall = rpc.Call[api.None, Caller]{Method: "GET", Path: "/caller", Allow: api.ForViewers | api.ForDeployers,
 		Summary: "The caller's name and role"}
 )

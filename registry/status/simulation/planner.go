@@ -58,7 +58,7 @@ func (p Planner) planUnits(scenario api.Scenario, f *api.Foreseen) error {
 	}
 	for _, name := range scenario.Remove {
 		if _, ok := p.View.Get(registry.UnitKey(name)); !ok {
-			return api.NoSuchUnit.Errorf("simulate: %s is not in the registry, so it can't be removed", name)
+			return api.NoSuchUnit.Errorf("simulate: %s is not in the cluster store, so it can't be removed", name)
 		}
 	}
 	f.Remove, f.Add = scenario.Remove, slices.Grow(f.Add, len(scenario.Add))
@@ -121,7 +121,7 @@ func (p Planner) planUnit(add api.Addition, files scenarioFiles) (api.ForeseenUn
 			files.stored[hash] = p.View.File(hash)
 		}
 		if to.File, to.Systemd = files.stored[hash], int(has.NeedsSystemd); to.File == nil {
-			return to, api.Conflict("simulate: the file %s of %s is not in the registry; submit it again", hash.Short(), add.Unit)
+			return to, api.Conflict("simulate: the file %s of %s is not in the cluster store; submit it again", hash.Short(), add.Unit)
 		}
 		return to, nil
 	}
@@ -210,7 +210,7 @@ func (p Planner) fileToExplain(name unit.Name) (src []byte, systemd int, err err
 	}
 	file, ok := p.View.Get(registry.FileKey(unit.Hash(u.File)))
 	if !ok {
-		return nil, 0, api.Conflict("explain %s: its file %s is not in the registry; submit it again", name, unit.Hash(u.File).Short())
+		return nil, 0, api.Conflict("explain %s: its file %s is not in the cluster store; submit it again", name, unit.Hash(u.File).Short())
 	}
 	return file.Value, int(u.NeedsSystemd), nil
 }

@@ -15,7 +15,7 @@ func TestBackupCoverage(t *testing.T) {
 		host  = "[Container]\nImage=busybox\nVolume=/srv/web:/files\n"
 	)
 	for _, row := range []struct{ name, set, text, data, want string }{
-		{"a volume of the same set", "shop", files, "files", "[files] map[shop:[files]]"},
+		{"a volume of the same application", "shop", files, "files", "[files] map[shop:[files]]"},
 		{"a state directory", "shop", state, "/var/lib/web", "[/var/lib/web] map[shop:[/var/lib/web]]"},
 		{"it needs none", "shop", files + "Backup=no\n", "files", "[files] map[]"},
 		{"nor does the state directory", "shop", state + "Backup=no\n", "/var/lib/web", "[/var/lib/web] map[]"},

@@ -80,7 +80,7 @@ func (p Confirmations) regainStandby(d status.Dataset) string {
 func (p Confirmations) catchUp(d status.Dataset, standby string) string {
 	for _, id := range []string{standby, d.Primary} {
 		if p.ReplicaReport(d, id).GetPressure() != "" {
-			return "make room in the pool on " + p.Called(registry.MachineID(id))
+			return "free some space in the pool on " + p.Called(registry.MachineID(id))
 		}
 	}
 	if p.ReplicaReport(d, d.Primary).GetSendProblem() != "" {

@@ -27,8 +27,8 @@ func TestAdviceForUnconfirmedCopiesFitsTheCause(t *testing.T) {
 			d.Confirming.Standbys = []string{"m3"}
 		}, "bring m2 back, or wait: after 5 minutes", "add a machine"},
 		{"no spare machine", "m1", "", nil, "bring m2 back, or add a machine", "minutes"},
-		{"a full standby", "m1 m2", "m2", nil, "make room in the pool on m2", "bring"},
-		{"a full holder", "m1 m2", "m1", nil, "make room in the pool on m1", "bring"},
+		{"a full standby", "m1 m2", "m2", nil, "free some space in the pool on m2", "bring"},
+		{"a full holder", "m1 m2", "m1", nil, "free some space in the pool on m1", "bring"},
 		{"a replacement", "m1 m3", "", func(d *dataset) { d.Standbys = []string{"m2", "m3"} }, "wait until the copy on m3 has caught up", "bring"},
 		{"there never was a standby", "m1", "", alone, "bring m2 back, or add a machine", "lower Copies="},
 		{"the routed unit is concerned", "m1", "", nil, "[db.service web.service] none confirms", "lower Copies="},

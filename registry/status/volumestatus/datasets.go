@@ -105,7 +105,7 @@ func (p Replication) unknownCopies() (found []api.CopyProblem) {
 		}
 		if d := registry.Lookup[registry.Dataset](p.View, registry.DatasetKey(name)); !d.InElection() && !slices.Contains(d.Machines(), string(m)) {
 			found = append(found, api.CopyProblem{Volume: name, Units: []unit.Name{}, Kind: "unknown copy " + string(m),
-				What: "has a copy on " + p.Called(m) + " that the registry doesn't know, as after a restore",
+				What: "has a copy on " + p.Called(m) + " that the cluster store doesn't know, as after a restore",
 				Next: "start or adopt its unit with Copies=; if that runs with other data, this copy is in /var/lib/nsrun/pool/" + name + " there"})
 		}
 	}
@@ -122,7 +122,7 @@ func (p Replication) problemsOf(d status.Dataset) (found []api.CopyProblem) {
 	case d.InElection():
 		why, next, _ := strings.Cut(r.Waits, "; ")
 		next = cmp.Or(next, "wait for its machines; see clusterctl volume list")
-		add(api.ProblemNoPrimary, true, "has no holder: "+why, ConfirmationsOf(p.Snapshot).confirmedAtStake(d)+next)
+		add(api.ProblemNoPrimary, true, "has no primary: "+why, ConfirmationsOf(p.Snapshot).confirmedAtStake(d)+next)
 	case ConfirmationsOf(p.Snapshot).hasTwoBranches(d):
 		why, choice, _ := strings.Cut(d.Waits, "; ")
 		add("branches", true, "needs a choice between two copies: "+why, choice)

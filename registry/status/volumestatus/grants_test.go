@@ -97,7 +97,7 @@ func TestAUnitOnAGrantGetsCalls(t *testing.T) {
 		{"the standby's report is old", func(c *grantCase) { c.dataset.Grant.RunsOn, c.living = false, nil }, lost},
 		{"one of two standbys hears it", func(c *grantCase) { c.dataset.Grant.RunsOn, c.dataset.Grant.Grantors = false, []string{"m2", "m3"} }, lost},
 		{"the grant is closed", func(c *grantCase) { c.dataset.Grant.RunsOn, c.dataset.Grant.Open = false, false }, lost},
-		{"the grant is a former holder's", func(c *grantCase) { c.dataset.Grant.Primary = "m3" }, lost},
+		{"the grant is a former primary's", func(c *grantCase) { c.dataset.Grant.Primary = "m3" }, lost},
 		{"an election has begun", func(c *grantCase) { c.dataset.Phase = registry.DatasetPhase_DATASET_ELECTING }, lost},
 		{"its machine is confirmed dead", confirmedDead("m1"), lost},
 		{"an older release fences it", func(c *grantCase) { c.observed.Granted, c.observed.Fenced = false, true }, lost},

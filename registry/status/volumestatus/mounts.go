@@ -91,7 +91,7 @@ func (p Volumes) sharedProblem(volume string, mounts []Mount) api.CopyProblem {
 	others = slices.Compact(slices.Sorted(slices.Values(others)))
 	return api.CopyProblem{
 		Volume: volume, Units: others, Kind: "shared",
-		What: "belongs to the set " + owner + ", but is also used by " + phrase.SomeOf(others),
+		What: "belongs to the application " + owner + ", but is also used by " + phrase.SomeOf(others),
 		Next: "if they are meant to share it, apply these units with " + unit.ExternalVolumeKey + "=" + volume +
 			" in [X-Cluster], or with external: true in a compose file; otherwise give them another volume",
 	}

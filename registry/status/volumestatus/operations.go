@@ -69,7 +69,7 @@ func OperationTitle(p *status.Snapshot, o *registry.Operation) string {
 	case o.Kind == registry.OperationKind_OPERATION_IMPORT:
 		return "import of " + volumes
 	case o.Set != "":
-		return "rollback of set " + o.Set + " with " + volumes
+		return "rollback of application " + o.Set + " with " + volumes
 	}
 	return "restore of " + volumes
 }

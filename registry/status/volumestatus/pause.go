@@ -137,7 +137,7 @@ func (p Confirmations) goAlone(d status.Dataset) string {
 func (p Confirmations) repairStandby(d status.Dataset, id string) string {
 	on := p.Called(registry.MachineID(id))
 	if p.ReplicaReport(d, id).GetPressure() != "" {
-		return "make room in the pool on " + on
+		return "free some space in the pool on " + on
 	}
 	return "check that " + on + " runs, and that " + p.Called(registry.MachineID(d.Primary)) + " reaches it; see journalctl -u clusterd-copies on " + on
 }
@@ -146,7 +146,7 @@ func (p Confirmations) repairStandby(d status.Dataset, id string) string {
 func (p Confirmations) repairSender(d status.Dataset) string {
 	on := p.Called(registry.MachineID(d.Primary))
 	if p.ReplicaReport(d, d.Primary).GetPressure() != "" {
-		return "make room in the pool on " + on
+		return "free some space in the pool on " + on
 	}
 	return "journalctl -u clusterd-copies on " + on
 }

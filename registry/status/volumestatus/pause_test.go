@@ -72,7 +72,7 @@ func TestPausesAndLapsesNameTheirCause(t *testing.T) {
 			s.loseStandby()
 			s.states["m2"] = "alive"
 			s.standby.Pressure = "full"
-		}, "m2 takes no data; make room in the pool on m2", "bring"},
+		}, "m2 takes no data; free some space in the pool on m2", "bring"},
 		{"a burst beyond the default MaxLoss=", func(s strictPair) {
 			s.primary.Pause = "a burst"
 			s.primary.InSync = nil

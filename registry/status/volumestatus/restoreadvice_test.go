@@ -76,8 +76,8 @@ func TestAdviceAboutBackedUpVolumes(t *testing.T) {
 		{"it only reboots", func(s *site) { s.dead, s.reboot = true, &registry.Reboot{Phase: registry.RebootPhase_REBOOT_DOWN} }, "", ""},
 		{"it was removed", func(s *site) { elect(s); s.machine, s.report = nil, nil }, restore, "was removed; its last backup is 3 h old"},
 		{"its disk was wiped", func(s *site) { elect(s); s.report.Live = nil }, restore, "m1 lacks the data"},
-		{"the registry is on a new site", func(s *site) { elect(s); s.dead, s.report = true, nil }, restore, "3 h old"},
-		{"the holder has yet to report", func(s *site) { elect(s); s.report = nil }, "holder: wait for its machines; see clusterctl volume list", ""},
+		{"the cluster store is on a new site", func(s *site) { elect(s); s.dead, s.report = true, nil }, restore, "3 h old"},
+		{"the primary has yet to report", func(s *site) { elect(s); s.report = nil }, "holder: wait for its machines; see clusterctl volume list", ""},
 		{"no backup is recorded", func(s *site) { s.dead, s.dataset.LastBackups = true, nil }, "unlisted backups: clusterctl volume backups rows", "if the repository has one"},
 		{"only an older holder has reported one", func(s *site) {
 			s.dead, s.report.Backup.LastUnixMs, s.dataset.LastBackups = true, s.dataset.LastBackup(), nil

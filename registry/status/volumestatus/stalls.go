@@ -32,7 +32,7 @@ func (p Replication) stallProblems(d status.Dataset) (found []api.CopyProblem) {
 			problem.Next = "thaw or repair that disk; see journalctl -k on " + on
 		}
 		if id == d.Primary {
-			problem.What = "has a stalled holder: " + stall.Describe(on)
+			problem.What = "has a stalled primary: " + stall.Describe(on)
 			problem.Bad = true
 		}
 		if id == d.Primary && len(d.Standbys) > 0 && !d.InElection() {

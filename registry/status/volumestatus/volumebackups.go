@@ -92,7 +92,7 @@ func judgeBackups(primary *registry.BackupState, all []*registry.BackupState, no
 	}
 	switch {
 	case state == nil:
-		b.Problem = has + ": its holder has not scheduled one yet"
+		b.Problem = has + ": its primary has not scheduled one yet"
 	case state.Failure != "":
 		b.Problem = has + ": the attempt at " + backupTime(state.FailedUnixMs) + " failed: " + state.Failure
 		b.Next = state.Next

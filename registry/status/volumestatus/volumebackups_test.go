@@ -22,7 +22,7 @@ func TestJudgeBackups(t *testing.T) {
 		{"then it is overdue", &state{DueUnixMs: 8 * hour}, &state{LastUnixMs: hour}, since + "the one that was due at 1970-01-01 08:00 UTC is overdue"},
 		{"a failover hides no failure", nil, failed, since + "the attempt at 1970-01-01 03:00 UTC failed: wrong password"},
 		{"the new holder's success ends it", &state{LastUnixMs: 9 * hour, DueUnixMs: 20 * hour}, failed, ""},
-		{"silence is no success", nil, nil, "is not being backed up: its holder has not scheduled one yet"},
+		{"silence is no success", nil, nil, "is not being backed up: its primary has not scheduled one yet"},
 	} {
 		if got := judgeBackups(row.primary, []*state{row.primary, row.former}, time.UnixMilli(10*hour)).Problem; got != row.want {
 			t.Errorf("%s: got %q, want %q", row.name, got, row.want)

@@ -21,11 +21,11 @@ func (p Replication) historyProblems(d status.Dataset) (found []api.CopyProblem)
 	for _, id := range d.Machines() {
 		r, on := p.ReplicaReport(d, id), p.Called(registry.MachineID(id))
 		if id == d.Primary && r.GetDamage() != "" {
-			add("damage", true, fmt.Sprintf("is damaged on its holder %s: %s can't be read", on, r.Damage), p.repairOfPrimary(d))
+			add("damage", true, fmt.Sprintf("is damaged on its primary %s: %s can't be read", on, r.Damage), p.repairOfPrimary(d))
 		}
 		if names := r.GetDamagedSnapshots(); len(names) > 0 {
 			add("damaged snapshots "+id, false, fmt.Sprintf("has damaged snapshots on %s: %s", on, strings.Join(names, ", ")),
-				fmt.Sprintf("check that machine's disk; a standby gets them again from the holder; to delete one everywhere: clusterctl volume snapshot %s --delete %s", volume, names[0]))
+				fmt.Sprintf("check that machine's disk; a standby gets them again from the primary; to delete one everywhere: clusterctl volume snapshot %s --delete %s", volume, names[0]))
 		}
 		if why := r.GetScrubProblem(); why != "" {
 			add("scrub "+id, false, fmt.Sprintf("was not scrubbed on %s: %s", on, why), "clusterctl volume scrub "+volume)

@@ -26,7 +26,7 @@ func (m *Member) FollowMinVersion(ctx context.Context, keyPrefix string, raise f
 		}
 		var again <-chan time.Time
 		if err != nil && ctx.Err() == nil {
-			m.log.Warn("the cluster's floor is not kept yet", "error", err)
+			m.log.Warn("the cluster's minimum version is not kept yet", "error", err)
 			again = time.After(minVersionRetry)
 		}
 		select {

@@ -122,7 +122,7 @@ func (f *feed) run(ctx context.Context) error {
 		if f.following.Swap(false) {
 			told = false
 		} else if !told && ctx.Err() == nil {
-			f.log.Warn("gate can't follow the registry: machines are sent to other gates", "error", err)
+			f.log.Warn("gate can't follow the cluster store: machines are sent to other gates", "error", err)
 			told = true
 		}
 		select {

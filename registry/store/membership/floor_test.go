@@ -32,7 +32,7 @@ func TestMachineBelowTheMinVersionHasNoMember(t *testing.T) {
 		if step, _ := Plan(s); (step.Kind == AddLearner) == isBarred {
 			t.Errorf("floor %d: with three machines, the next step is %s", lowest, step)
 		}
-		if why := Obstacle(s, "m2", registry.Choice_PROMOTED); strings.Contains(why, "floor") != isBarred {
+		if why := Obstacle(s, "m2", registry.Choice_PROMOTED); strings.Contains(why, "minimum version") != isBarred {
 			t.Errorf("floor %d: the obstacle to its promotion is %q", lowest, why)
 		}
 		s.Members = append(s.Members, Member{ID: 10, Machine: "m2"}, Member{ID: 11, Machine: "m3"})

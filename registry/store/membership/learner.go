@@ -151,7 +151,7 @@ func CopyObstacle(s State, machine registry.MachineID) string {
 	case s.Wanted == 1:
 		return "the cluster was created with --members=1"
 	case s.KeysConfined:
-		return "a set has --no-control-machines, and its units could run beside the cluster's keys there"
+		return "an application has --no-control-machines, and its units could run beside the cluster's keys there"
 	case c.Peer == "":
 		return "it is a worker, or has Control=no"
 	case c.Outdated:

@@ -204,7 +204,7 @@ func (m members) mustGo(e Member) string {
 	case e.Learner && !c.Alive:
 		return "its machine died before it was a full member"
 	case c.BelowMinVersion, e.Learner && c.Outdated:
-		return "its clusterd is below the cluster's floor"
+		return "its clusterd is below the cluster's minimum version"
 	case c.Alive && c.Fault != "" && c.Lost == e.ID, e.Learner && !c.carries(e.ID):
 		return "its etcd member can't continue: " + c.Fault
 	case c.Choice == registry.Choice_DEMOTED && (e.Learner || !c.carries(e.ID) && len(m.able) > 0):
@@ -382,7 +382,7 @@ func Obstacle(s State, machine registry.MachineID, choice registry.Choice) strin
 	for i := range s.Machines {
 		if s.Machines[i].Machine == machine {
 			if s.Machines[i].Outdated && choice == registry.Choice_PROMOTED {
-				return s.Machines[i].Name() + " has a clusterd below the cluster's floor; upgrade it first"
+				return s.Machines[i].Name() + " has a clusterd below the cluster's minimum version; upgrade it first"
 			}
 			if s.Machines[i].Unreachable && choice == registry.Choice_PROMOTED {
 				return s.Machines[i].Name() + " accepts no incoming connections; clusterctl status has the fix"

@@ -222,13 +222,13 @@ func (j *confirmJudge) checkAnyVolume() bool {
 	case j.OnlyFiles:
 		why = "none of these files has one; give the unit with the data Copies=2"
 	case len(j.visible(j.is.foreign)) > 0:
-		why = "only other sets on its networks have any; add confirm-with=" + strings.Join(j.visible(j.is.foreign), ",")
+		why = "only other applications on its networks have any; add confirm-with=" + strings.Join(j.visible(j.is.foreign), ",")
 	case !j.isNew:
 		why = "this change leaves its application without one; keep Copies=2 for " + phrase.SomeOf(j.was.needed)
 	case j.routed.Set == "":
-		why = "no unit that is tied to this one has any; give a unit with the data Copies=2 and apply both in one set"
+		why = "no unit that is tied to this one has any; give a unit with the data Copies=2 and apply both in one application"
 	default:
-		why = "no started unit of the set " + j.routed.Set + " has one; give the unit with the data Copies=2 and start it"
+		why = "no started unit of the application " + j.routed.Set + " has one; give the unit with the data Copies=2 and start it"
 	}
 	j.object(true, j.rule, nil, "needs a replicated volume, and "+why+", or take confirm= out")
 	return false
@@ -278,7 +278,7 @@ func (j *confirmJudge) checkForeign() {
 	}
 	at, word := j.exemption(foreign)
 	j.object(isNews && !j.RolledBack[j.routed.Name], at, foreign, fmt.Sprintf(
-		"does not cover %s of another set on its networks; if requests write there, write %s, and otherwise %s",
+		"does not cover %s of another application on its networks; if requests write there, write %s, and otherwise %s",
 		phrase.SomeOf(foreign), addition(at, foreign), word))
 }
 
@@ -340,7 +340,7 @@ func (j *confirmJudge) noteUnknownExemptions() {
 func (j *confirmJudge) noteHiddenNeighbours() {
 	isHiddenNeighbour := func(u Unit) bool { return j.Hides(u.Set) && len(within(u.Networks, j.is.networks)) > 0 }
 	if j.isNew && slices.ContainsFunc(j.After, isHiddenNeighbour) {
-		j.say(warning("unconfirmed", j.subject(), "", " may not cover other sets on its networks; "+
+		j.say(warning("unconfirmed", j.subject(), "", " may not cover other applications on its networks; "+
 			"if requests write there, ask an operator to add confirm-with="), nil)
 	}
 }
@@ -355,7 +355,7 @@ func (j *confirmJudge) noteForOtherSet() {
 	}
 	lost := slices.Concat(without(j.is.foreign, j.was.foreign), without(j.was.needed, j.is.needed))
 	if lost = within(sortedSet(lost), own); len(lost) > 0 {
-		j.say(warning("unconfirmed", "confirm= of another set's route does not cover @@ after this change", "",
+		j.say(warning("unconfirmed", "confirm= of another application's route does not cover @@ after this change", "",
 			"; if its requests write there, tell an operator"), lost)
 	}
 }
@@ -382,7 +382,7 @@ func (j *confirmJudge) noteUncovered() {
 			", and "+j.subject()+" covers only volumes with Copies=2"), j.is.plain)
 	}
 	if foreign := j.visible(j.is.foreign); len(j.news(foreign, j.was.foreign)) > 0 {
-		j.say(warning("unconfirmed", j.subject()+" does not cover @@ of another set on its networks", "",
+		j.say(warning("unconfirmed", j.subject()+" does not cover @@ of another application on its networks", "",
 			"; if requests write there, write "+addition(j.rule, foreign)), foreign)
 	}
 }

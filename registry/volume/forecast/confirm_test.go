@@ -100,7 +100,7 @@ func TestJudgeConfirm(t *testing.T) {
 		{"another set", "", web + posts, "REFUSED|confirm-with=posts, and otherwise confirm-except=posts", nil},
 		{"it is covered", "", web + "+confirm-with=posts" + posts, "db.service, posts.service share", nil},
 		{"a misspelt confirm-with=", "", web + "+confirm-with=post" + posts, "REFUSED|correct the name", nil},
-		{"the other set comes later", web, web + posts, "does not cover posts", nil},
+		{"the other application comes later", web, web + posts, "does not cover posts", nil},
 		{"that blocks no release", web + posts, web + " Priority=1" + posts, "does not cover posts", nil},
 		{"it leaves", web + "+confirm-with=posts" + posts, web + "+confirm-with=posts", "no started unit has", nil},
 		{"a rollback", web + "+confirm-except=posts" + posts, web + posts, "does not cover", func(c *ConfirmChange) {
@@ -108,7 +108,7 @@ func TestJudgeConfirm(t *testing.T) {
 		}},
 		{"its own deployer", "", web + posts, "ask an operator|!posts", hiding("blog")},
 		{"that can't guess names", "", web + "+confirm-except=p?sts" + posts, "ask an operator|names no", hiding("blog")},
-		{"the other's deployer", web, web + posts, "another set's route|!web|!pg", hiding("shop")},
+		{"the other's deployer", web, web + posts, "another application's route|!web|!pg", hiding("shop")},
 
 		{"replicated refuses nothing", "", lenient + "+confirm-with=x" + keys + cache + posts,
 			"keys, pg can go back to different instants|cache has no standby|confirm-with=x,posts", nil},

@@ -10,7 +10,7 @@ import (
 func TestCoverages(t *testing.T) {
 	for _, tt := range []struct{ name, units, set, want string }{
 		{"no data", "", "shop", "{[] []}"},
-		{"a database of the set", "db Volume=pg:/d Copies=2; web Volume=up:/u", "shop", "{[pg] [up]}"},
+		{"a database of the application", "db Volume=pg:/d Copies=2; web Volume=up:/u", "shop", "{[pg] [up]}"},
 		{"no standby", "db Volume=pg:/d Copies=1", "shop", "{[] [pg]}"},
 		{"another set's", "blog/db Volume=pg:/d Copies=2", "shop", "{[] []}"},
 		{"another set's on its machine", "blog/db Volume=pg:/d Copies=2; web MachineOf=db.service", "shop", "{[] []}"},

@@ -224,7 +224,7 @@ func (f *forecast) compareCopies(name string, was, is volume) {
 func (f *forecast) compareFresh(name string, was, is volume) {
 	for _, u := range slices.Sorted(slices.Values(is.fresh)) {
 		if !slices.Contains(was.fresh, u) {
-			f.add(warning("fresh", "Data=fresh of "+u+" contradicts the Copies=, Backup= or DataMax= of @@", "", ": the data has one holder; take Data=fresh out, or give the unit a volume of its own"), name)
+			f.add(warning("fresh", "Data=fresh of "+u+" contradicts the Copies=, Backup= or DataMax= of @@", "", ": the data has one primary; take Data=fresh out, or give the unit a volume of its own"), name)
 		}
 	}
 }

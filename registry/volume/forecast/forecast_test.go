@@ -264,7 +264,7 @@ func TestBackupsAndLimits(t *testing.T) {
 
 func TestFreshUnitWithAVolumeThatHasAPrimary(t *testing.T) {
 	const web = "web Volume=media.volume:/m "
-	const want = "!Data=fresh of web.service contradicts the Copies=, Backup= or DataMax= of systemd-media: the data has one holder"
+	const want = "!Data=fresh of web.service contradicts the Copies=, Backup= or DataMax= of systemd-media: the data has one primary"
 	check(t, []row{
 		{name: "through its file", after: web + "Data=fresh; media-volume Copies=2", want: want},
 		{name: "with backups", after: web + "Data=fresh; media-volume Backup=daily", want: want},

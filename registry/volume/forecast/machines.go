@@ -83,7 +83,7 @@ func (f *forecast) compareSpace(names []string) {
 }
 
 func (f *forecast) warnOfSpace(name string, entersPool bool, hadBytes, reservedBytes int64) {
-	const fix = "; if the program sizes itself by free room, reserve enough with DataFree="
+	const fix = "; if the program sizes itself by free space, reserve enough with DataFree="
 	size := func(bytes int64) string { return phrase.Size(uint64(bytes)) }
 	primary := f.Stored[name].Primary
 	room, known := f.FreeSpace(name)
@@ -94,13 +94,13 @@ func (f *forecast) warnOfSpace(name string, entersPool bool, hadBytes, reservedB
 	switch after := room.Visible(reservedBytes); {
 	case !known && reservedBytes > hadBytes: // status reports a reservation that is not met
 	case !known:
-		f.add(warning("room", "the free room in @@ may fall: "+primary+" has not reported its room", "", fix), name)
+		f.add(warning("room", "the free space in @@ may fall: "+primary+" has not reported its space", "", fix), name)
 	case after < reservedBytes:
-		text := fmt.Sprintf("@@ can't get %s of free room: %s can spare %s",
+		text := fmt.Sprintf("@@ can't get %s of free space: %s can spare %s",
 			size(reservedBytes), primary, size(room.TotalBytes))
-		f.add(warning("room", text, "", "; make room on that disk, or lower DataFree="), name)
+		f.add(warning("room", text, "", "; free some space on that disk, or lower DataFree="), name)
 	case after < before-before/20: // two looks at one disk differ a little
-		text := fmt.Sprintf("the free room in @@ falls from %s to about %s", size(before), size(after))
+		text := fmt.Sprintf("the free space in @@ falls from %s to about %s", size(before), size(after))
 		f.add(warning("room", text, "", fix), name)
 	}
 }
@@ -126,16 +126,16 @@ func (f *forecast) warnOfOtherPools(name string, is volume) {
 		switch {
 		case spareBytes >= is.reserved(), machine == stored.Primary:
 		case isStandby:
-			text := fmt.Sprintf("@@ can't get %s of free room after a failover: the standby %s can spare %s",
+			text := fmt.Sprintf("@@ can't get %s of free space after a failover: the standby %s can spare %s",
 				wanted, machine, phrase.Size(uint64(spareBytes)))
-			f.add(warning("room", text, "", "; make room on that disk, or lower DataFree="), name)
+			f.add(warning("room", text, "", "; free some space on that disk, or lower DataFree="), name)
 		case getsCopy:
 			short = append(short, machine)
 		}
 	}
 	if len(short) > 0 {
-		text := fmt.Sprintf("@@ can't get %s of free room if placed on %s", wanted, phrase.SomeOf(short))
-		fix := "; make room there, lower DataFree=, or choose other machines with MachineMetadata="
+		text := fmt.Sprintf("@@ can't get %s of free space if placed on %s", wanted, phrase.SomeOf(short))
+		fix := "; free some space there, lower DataFree=, or choose other machines with MachineMetadata="
 		f.add(warning("room", text, "", fix), name)
 	}
 }

@@ -41,7 +41,7 @@ func TestThePlanNamesPoolsThatLackReservedRoom(t *testing.T) {
 		stored              map[string]Stored
 		want                string
 	}{
-		{"a new volume", "", "DataFree=20G", nil, "can't get 20 GiB of free room if placed on m3"},
+		{"a new volume", "", "DataFree=20G", nil, "can't get 20 GiB of free space if placed on m3"},
 		{"no standby", "Copies=1", "DataFree=20G", alone, ""},
 		{"a new standby gets the data too", "DataFree=20G", "DataFree=20G Copies=2", alone, "if placed on m2, m3"},
 		{"a standby with room", "Copies=2", "DataFree=20G Copies=2", copied, ""},

@@ -62,7 +62,7 @@ func (f *forecast) warnOfStandby(name string, _, is volume) {
 		if isOnOther {
 			other = control
 		}
-		rest = "either machine is down, since the registry needs both; add a third machine, or run: clusterctl machine demote --keep-copy " + other
+		rest = "either machine is down, since the cluster store needs both; add a third machine, or run: clusterctl machine demote --keep-copy " + other
 	case isOnOther:
 		rest = StandbyIsDown(control, g.Volumes[0], when)
 	default:

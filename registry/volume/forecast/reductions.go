@@ -60,7 +60,7 @@ func reductionsOf(name string, was, is volume) (all []Reduction) {
 		}
 	}
 	if is.reserved() < was.reserved() {
-		add("DataFree", "give up room that is reserved for %s")
+		add("DataFree", "give up space that is reserved for %s")
 	}
 	hasOtherKey := was.backup != "" || was.limit > 0 || was.reserved() > 0
 	isOnlyImplied := was.copies == 1 && hasOtherKey

@@ -50,7 +50,7 @@ func (j *confirmJudge) checkUnion(g *group.Group) {
 // called names a unit, if the caller may know it.
 func (j *confirmJudge) called(u Unit) string {
 	if j.Hides(u.Set) {
-		return "a unit of another set"
+		return "a unit of another application"
 	}
 	return string(u.Name)
 }

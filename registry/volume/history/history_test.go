@@ -51,7 +51,7 @@ func TestExpired(t *testing.T) {
 		{"daily", "999h daily" + strings.Repeat(" 1h daily", 14), true, "999h daily"},
 		{"releases and restores", "3h release 2h before-restore" + strings.Repeat(" 1h release 1h before-restore", 10), true, "2h before-restore 3h release"},
 		{"the holder ignores age", "9999h hourly", true, ""},
-		{"a former holder does not", "337h release 335h hourly", false, "337h release"},
+		{"a former primary does not", "337h release 335h hourly", false, "337h release"},
 		{"manual ones stay", strings.Repeat(" 9999h manual", ManualMax+1), false, ""},
 		{"those from the future displace none", "1m hourly" + strings.Repeat(" -1h hourly", 24), true, ""},
 	} {

@@ -96,7 +96,7 @@ func TestLacks(t *testing.T) {
 		{"the holder won that election", "1.1.5/a/0 1.3.6/b/0", "1.1.9/a/0", 1, true},
 		{"a standby without marks is behind", "1.1.5/a/0 1.1.9/b/0", "1.1.7/0/0", 1, false},
 		{"a standby without marks is ahead", "1.1.5/a/0", "1.1.7/0/0", 1, true},
-		{"the holder has begun to draw marks", "1.1.5/0/0 1.1.9/b/0", "1.1.4/0/0", 1, false},
+		{"the primary has begun to draw marks", "1.1.5/0/0 1.1.9/b/0", "1.1.4/0/0", 1, false},
 		{"it was reverted to before its first mark", "1.1.5/0/0 1.1.90/c/0", "1.1.5/0/0 1.1.9/b/0", 1, true},
 	} {
 		if got := Parse(tt.primary).Lacks(Parse(tt.standby), &registry.Term{Epoch: 1, Count: tt.since}); got != tt.want {

@@ -71,7 +71,7 @@ func TestWaitThatWasGivenUpStillHoldsBackAFailover(t *testing.T) {
 		"the dataset lacks the skipped barrier": func(b bench) {
 			b.changeRows(func(d *registry.Dataset) { d.BarrierSkipped = 0 })
 		},
-		"a later holder repeats the restore": func(b bench) {
+		"a later primary repeats the restore": func(b bench) {
 			b.changeRows(func(d *registry.Dataset) {
 				d.Term = &registry.Term{Count: 2}
 				d.BarrierPassed = d.BarrierAsked

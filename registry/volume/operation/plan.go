@@ -69,7 +69,7 @@ func Plan(p *status.Snapshot, o *registry.Operation, elapsed Elapsed) Step {
 	k.elapsed = elapsed
 	switch {
 	case k.Epoch < epochOf(p):
-		k.abandon("the registry was restored or recovered meanwhile")
+		k.abandon("the cluster store was restored or recovered meanwhile")
 	case k.Ended():
 		k.discardSpares()
 	case k.Phase == Start:

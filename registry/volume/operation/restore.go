@@ -83,7 +83,7 @@ func (k *planner) onPrimary(i int, verb Verb, done bool) bool {
 		unchanged := verb == RevertVolumes && part.Kept == ""
 		return unchanged || k.replicated(part)
 	case d.Phase != registry.DatasetPhase_DATASET_SERVING || !k.reachable(d.Primary):
-		k.wait("volume %s has no holder that answers", part.Volumes[0])
+		k.wait("volume %s has no primary that answers", part.Volumes[0])
 	default:
 		k.step.Task = Task{Verb: verb, Machine: d.Primary, Part: i, Dataset: d.Name, Term: d.Term.GetCount()}
 	}

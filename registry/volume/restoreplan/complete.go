@@ -75,7 +75,7 @@ func (all setBackups) cutToComplete() (decided map[string]bool, notes []string) 
 	for _, name := range chosen {
 		s := all.byVolume[name]
 		if newest[name] < len(s.backups)-1 {
-			notes = append(notes, fmt.Sprintf("volume %s has a later backup, of %s, but not all volumes of its set have; "+
+			notes = append(notes, fmt.Sprintf("volume %s has a later backup, of %s, but not all volumes of its application have; "+
 				"a restore of its unit alone takes that one", name, when(s.last().Instant)))
 		}
 		s.backups = s.backups[:newest[name]+1]
@@ -109,7 +109,7 @@ func absenceNote(v Volume, chosen []volumecalls.Backup) string {
 	namesIt := func(b volumecalls.Backup) bool { return slices.Contains(setbackup.VolumesIn(b.Tags), v.Of) }
 	why := v.Of + " has no backup, as when it has always been empty"
 	if slices.ContainsFunc(chosen, namesIt) {
-		why = "the backups of its set lack " + v.Of + ", so its data may not match the others'"
+		why = "the backups of its application lack " + v.Of + ", so its data may not match the others'"
 	}
 	return "volume " + v.Name + " is left out: " + why
 }

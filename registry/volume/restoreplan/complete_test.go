@@ -41,7 +41,7 @@ func TestChooseTakesTheNewestCompleteBackupOfASet(t *testing.T) {
 		{"the latest", "ab", first + "a20/ab b20/ab", 0, "[a20 b20] []"},
 		{"an earlier one", "ab", first + "a20/ab b20/ab", 19, "[a10 b10] []"},
 		{"one is still being sent", "ab", first + "a20/ab", 0, "[a10 b10]" + later},
-		{"a new holder was alone", "ab", first + "a20", 0, "[a10 b10]" + later},
+		{"a new primary was alone", "ab", first + "a20", 0, "[a10 b10]" + later},
 		{"each failed once", "ab", first + "a20/ab b30/ab", 0, "[a10 b10]" + later},
 		{"one has been away for days", "ab", first + "a90000/ab a900000/ab", 0, "[a10 b10]" + later},
 		{"only one is restored", "a", first + "a20/ab", 0, "[a20] []"},
@@ -54,7 +54,7 @@ func TestChooseTakesTheNewestCompleteBackupOfASet(t *testing.T) {
 		{"different schedules", "ab", first + "a20/a", 0, "[a20 b10] [the volumes a, b" + mixed},
 		{"the way to the last whole one", "ab", first + "a20/a", 0, "--at '1970-01-01 00:00:10 UTC' chooses"},
 		{"two share a schedule", "abc", "a5/abc b5/abc c5/abc " + first + "a20/ab", 0, "[a10 b10 c5]"},
-		{"one has never arrived", "ab", "a10/ab", 0, "[a10] [volume b is left out: the backups of its set lack b"},
+		{"one has never arrived", "ab", "a10/ab", 0, "[a10] [volume b is left out: the backups of its application lack b"},
 		{"one was always empty", "ab", "a10/a", 0, "[a10] [volume b is left out: b has no backup, as when"},
 		{"files are omitted", "ab", "a10/ab- b10/ab", 0, "[a10 b10] [backup a10 of a lacks files"},
 	} {

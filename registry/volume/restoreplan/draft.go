@@ -90,11 +90,11 @@ func checkTarget(p *status.Snapshot, v api.Volume, d status.Dataset, b volumecal
 	case d.Removed:
 		return api.Conflict("volume %s is being removed", v.Name)
 	case lost != (b.LostOn != ""):
-		return api.Conflict("the holder of volume %s has left or returned since the plan; repeat the command", v.Name)
+		return api.Conflict("the primary of volume %s has left or returned since the plan; repeat the command", v.Name)
 	case lost:
 		return checkDead(p, d, v.Name)
 	case d.InElection() || volumestatus.VolumesOf(p).Reachable(v) != nil:
-		return api.Conflict("volume %s has no holder, but a machine has a copy that may be newer than the backup; let that take over first: clusterctl volume problems", v.Name)
+		return api.Conflict("volume %s has no primary, but a machine has a copy that may be newer than the backup; let that take over first: clusterctl volume problems", v.Name)
 	}
 	return nil
 }

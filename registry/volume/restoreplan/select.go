@@ -78,11 +78,11 @@ func (s *selector) check(q volumecalls.RestoreQuery) error {
 	case len(given) != 1, q.From != "" && q.Set == "":
 		return api.BadRequest("a restore needs exactly one of set, units, volumes and all; from needs set")
 	case q.From != "" && q.From == q.Set:
-		return api.BadRequest("--from names the set itself; leave it out to restore %s from its own backups", q.Set)
+		return api.BadRequest("--from names the application itself; leave it out to restore %s from its own backups", q.Set)
 	}
 	for _, set := range []string{q.Set, q.From} {
 		if set != "" && len(s.p.Apps.Units(set)) == 0 {
-			return api.NotFound("the cluster has no set %s; apply it first, or see clusterctl list-units", set)
+			return api.NotFound("the cluster has no application %s; apply it first, or see clusterctl list-units", set)
 		}
 	}
 	return nil
@@ -198,9 +198,9 @@ func (s *selector) copyOf(set, from string) Application {
 	for _, volume := range s.volumesOf(s.p.Apps.Units(set)) {
 		switch of := counterpart(volume, set, from, theirs); {
 		case slices.Contains(theirs, volume):
-			s.leaveOut(volume, "set %s uses it, too", from)
+			s.leaveOut(volume, "application %s uses it, too", from)
 		case of == "":
-			s.leaveOut(volume, "set %s has none with a matching name", from)
+			s.leaveOut(volume, "application %s has none with a matching name", from)
 		case !s.isBackedUp(of):
 			s.leaveOut(volume, "no unit on a machine asks for backups of %s with Backup=", of)
 		default:

@@ -12,11 +12,11 @@ import (
 var (
 	BeginCall = rpc.Call[Question, Begun]{
 		Method: "POST", Path: repository.Prefix + "set-backup", Allow: api.ForMachines, Scope: api.ControlOnly,
-		Summary: "Begin a backup of a volume that is due, with the others of its set",
+		Summary: "Begin a backup of a volume that is due, with the others of its application",
 	}
 	CompleteCall = rpc.Call[Question, CompleteBackups]{
 		Method: "POST", Path: repository.Prefix + "complete-backups", Allow: api.ForMachines, Scope: api.ControlOnly,
-		Summary: "The backups of a volume that belong to a complete backup of its set",
+		Summary: "The backups of a volume that belong to a complete backup of its application",
 	}
 )
 
@@ -25,17 +25,17 @@ var (
 	LocalOfferCall = rpc.Call[Invitation, Offer]{
 		Method: "POST", Path: "/local/datasets/{dataset}/set-backup/offer",
 		Allow: api.ForControl, Scope: api.EachMachine,
-		Summary: "Say which volumes can take part in a backup of their set",
+		Summary: "Say which volumes can take part in a backup of their application",
 	}
 	LocalTakeCall = rpc.Call[Take, Taken]{
 		Method: "POST", Path: "/local/datasets/{dataset}/set-backup/take",
 		Allow: api.ForControl, Scope: api.EachMachine,
-		Summary: "Take the snapshot for a backup of a set",
+		Summary: "Take the snapshot for a backup of an application",
 	}
 	LocalSendCall = rpc.Call[Send, api.VolumeBackups]{
 		Method: "POST", Path: "/local/datasets/{dataset}/set-backup/send",
 		Allow: api.ForControl, Scope: api.EachMachine,
-		Summary: "Send the snapshot for a backup of a set",
+		Summary: "Send the snapshot for a backup of an application",
 	}
 )
 

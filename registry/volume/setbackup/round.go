@@ -29,7 +29,7 @@ const (
 
 // ErrNoOffer says that the primary of the round's own volume can't take part, as while an earlier
 // backup is under way. It may still be able to make a backup by itself.
-var ErrNoOffer = errors.New("the other volumes of its set were not backed up with it")
+var ErrNoOffer = errors.New("the other volumes of its application were not backed up with it")
 
 // Member is a dataset in a round.
 type Member struct {
@@ -184,7 +184,7 @@ func (r *Round) result() (all api.VolumeBackups) {
 			return slices.ContainsFunc(m.made.Backups, func(b api.VolumeBackup) bool { return b.Volume == volume })
 		})
 		if len(lacking) > 0 {
-			warnings = append(warnings, fmt.Sprintf("the backup of the set is not complete: it lacks %s: %v",
+			warnings = append(warnings, fmt.Sprintf("the backup of the application is not complete: it lacks %s: %v",
 				strings.Join(lacking, ", "), cmp.Or(m.Err, errHeld)))
 		}
 	}

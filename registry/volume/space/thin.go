@@ -14,7 +14,7 @@ const (
 	WorthBytes = 16 << 20
 	// OtherFiles is reported for a pool that is short of space, though its datasets together take
 	// less than WorthBytes.
-	OtherFiles = "its volumes are small, so other files have taken the room"
+	OtherFiles = "its volumes are small, so other files have taken the space"
 )
 
 // Expendable returns those of the sorted snapshots that may be deleted for space, in that order: the

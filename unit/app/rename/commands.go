@@ -83,7 +83,7 @@ func (r *renamer) commands() string {
 			r.runsContainer = true
 			r.runtimeCommand(name, args)
 			if !r.startsContainer() {
-				r.fail("a service that calls "+name+" gets the set's names only in its containers, and ExecStart= runs none", "move this command into a unit of its own")
+				r.fail("a service that calls "+name+" gets the application's names only in its containers, and ExecStart= runs none", "move this command into a unit of its own")
 			}
 		case name == "systemctl":
 			verb := firstOperand(args)

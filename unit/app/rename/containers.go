@@ -104,7 +104,7 @@ func (r *renamer) use(k kind, short string) string {
 	case !isFile && (k == aVolume || r.makes(k, short)): // a volume is made by its first use
 		return r.define(k, short)
 	default:
-		r.fail("no file of this directory makes the "+string(k)+" "+short+", so every copy of the directory would share it", "add the file that makes it; units of other sets are reached by their published ports")
+		r.fail("no file of this directory makes the "+string(k)+" "+short+", so every copy of the directory would share it", "add the file that makes it; units of other applications are reached by their published ports")
 	}
 	return short
 }
@@ -195,7 +195,7 @@ func (r *renamer) network(name, options string) string {
 	case slices.Contains([]string{"host", "none", "bridge", "default", "podman", "pasta", "slirp4netns"}, name):
 		return name + options
 	case name == "ns":
-		r.fail("a container in another network namespace would not find the set's own units by name", "use a .network file, or Network=host")
+		r.fail("a container in another network namespace would not find the application's own units by name", "use a .network file, or Network=host")
 		return name + options
 	case name == "container" && options != "":
 		return name + ":" + r.use(aContainer, options[1:])

@@ -41,7 +41,7 @@ func (r *renamer) checkLookups(words []string) {
 	if host == "" {
 		return
 	}
-	where := "where " + host + fullName + " is not the set's own " + host
+	where := "where " + host + fullName + " is not the application's own " + host
 	if strings.HasPrefix(strings.TrimLeft(words[0], "@-:"), "+") {
 		r.fail("the prefix + runs this command outside the service's mounts, "+where, "run it without +, as a service of its own")
 		return
@@ -56,7 +56,7 @@ func (r *renamer) checkResolvers(own []byte, files []bundle.File, contents map[u
 	check := func(what string, text []byte, line int) {
 		if host := r.hostIn(string(text)); host != "" && namesResolved().Match(text) {
 			r.problems = append(r.problems, unit.SyntaxError{Line: line,
-				What: what + " asks systemd-resolved, for which " + host + fullName + " is not the set's own " + host,
+				What: what + " asks systemd-resolved, for which " + host + fullName + " is not the application's own " + host,
 				Fix:  "ask 169.254.86.53, or write " + scope.Name(r.set, host) + fullName + " in an overlay directory"})
 		}
 	}

@@ -50,7 +50,7 @@ func (r *renamer) bind(word string) string {
 	case parts[min(1, len(parts)-1)] != "/etc/resolv.conf" || r.runsContainer:
 		return r.paths(word)
 	case parts[0] != clusterResolv:
-		r.fail("with another resolv.conf the service would not find the set's own units by name", "take "+word+" out")
+		r.fail("with another resolv.conf the service would not find the application's own units by name", "take "+word+" out")
 	}
 	return strings.Replace(word, clusterResolv, path.Join(path.Dir(clusterResolv), scope.ResolvDir, r.set), 1)
 }

@@ -127,7 +127,7 @@ func (r *renamer) unitName() unit.Name {
 	_, still := name.Called()
 	switch _, err := unit.ParseName(string(name)); {
 	case slices.Contains([]string{"mount", "automount", "swap"}, r.name.Type()):
-		fail(fmt.Sprintf("%s is named after its path, so --as can't rename it", r.name), "apply it as a set of its own, without --as")
+		fail(fmt.Sprintf("%s is named after its path, so --as can't rename it", r.name), "apply it as an application of its own, without --as")
 	case len(name) > unit.NameMax:
 		fail(tooLong("the unit's name", string(name), unit.NameMax), shorter)
 	case err != nil:

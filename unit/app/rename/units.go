@@ -188,7 +188,7 @@ func (r *renamer) systemdSetting() string {
 	case "ImportCredential":
 		r.fail("it takes the machine's credentials by their names, which --as can't rename", "write LoadCredential=NAME for each")
 	case "BusName":
-		r.fail("a machine has each D-Bus name once, and --as can't rename it", "apply this unit as a set of its own, without --as")
+		r.fail("a machine has each D-Bus name once, and --as can't rename it", "apply this unit as an application of its own, without --as")
 	case "Description":
 	default:
 		return r.paths(r.Value)

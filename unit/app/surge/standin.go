@@ -48,16 +48,16 @@ func exclusive(name unit.Name, f *unit.File) error {
 	}
 	for _, key := range []string{"RuntimeDirectory", "PIDFile", "BusName", "Sockets"} {
 		if _, has := f.Last("Service", key); has {
-			return fmt.Errorf("two copies would share its %s=", key)
+			return fmt.Errorf("two instances would share its %s=", key)
 		}
 	}
 	for _, flag := range []string{"ip", "ip6", "mac-address", "pod", "cidfile"} {
 		if len(f.RunFlags(flag)) > 0 {
-			return fmt.Errorf("two copies would share its container's --%s", flag)
+			return fmt.Errorf("two instances would share its container's --%s", flag)
 		}
 	}
 	if slices.ContainsFunc(f.RunFlags("network"), sharedNetwork().MatchString) {
-		return errors.New("two copies would share its container's address")
+		return errors.New("two instances would share its container's address")
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func (d *deriver) check(text []byte) error {
 	}
 	names, err := containerNames(d.name.StandIn(), loaded.File)
 	if i := slices.IndexFunc(names, func(name string) bool { return slices.Contains(d.containers, name) }); i >= 0 {
-		return fmt.Errorf("two copies would share the container name %s", names[i])
+		return fmt.Errorf("two instances would share the container name %s", names[i])
 	}
 	return err
 }

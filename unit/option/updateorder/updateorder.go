@@ -18,7 +18,7 @@ const (
 // Key declares UpdateOrder=.
 func Key() option.Key[Order] {
 	return option.New("UpdateOrder", option.OneWord, option.NoRestart, string(StartFirst),
-		"With `start-first`, a new copy of the unit is healthy before the old one stops; with `stop-first`, the two never overlap. See [updates](rollouts.md#starting-first) for the default.",
+		"With `start-first`, a new instance of the unit is healthy before the old one stops; with `stop-first`, the two never overlap. See [updates](rollouts.md#starting-first) for the default.",
 		func(_ Order, w option.Word) (Order, error) {
 			if o := Order(w.Text); o == StartFirst || o == StopFirst {
 				return o, nil

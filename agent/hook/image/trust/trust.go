@@ -160,7 +160,7 @@ func (h *Hook) store() error {
 	return nil
 }
 
-var errNoRecord = errors.New("the registry has no record of them; to replace them: clusterctl image trust")
+var errNoRecord = errors.New("the cluster store has no record of them; to replace them: clusterctl image trust")
 
 // decide returns the rules that the machine is to have. If the registry can't be believed, these
 // are the old ones, and kept says why.

@@ -85,7 +85,7 @@ func (h *Hook) closeAhead(u unit.Name) error {
 		err = h.Closer.Apply()
 	}
 	if err != nil {
-		return fmt.Errorf("close the port behind the guard of %s to other hosts: %w", u, err)
+		return fmt.Errorf("close the port behind the access rule of %s to other hosts: %w", u, err)
 	}
 	return nil
 }
@@ -112,7 +112,7 @@ func (h *Hook) setClosed(u unit.Name, ports closed.Ports) {
 	}
 	changed, err := h.Closer.Directory.Set(u, ports)
 	if err != nil {
-		h.env.Log.Warn("ports behind guards not updated", "unit", u, "error", err)
+		h.env.Log.Warn("ports behind access rules not updated", "unit", u, "error", err)
 	}
 	if changed {
 		hook.Signal(h.closedChanged)
@@ -128,7 +128,7 @@ func (h *Hook) keepClosed(ctx context.Context) {
 		case <-h.closedChanged:
 		}
 		if err := h.Closer.Apply(); err != nil {
-			h.env.Log.Warn("ports behind guards not updated; retrying", "error", err)
+			h.env.Log.Warn("ports behind access rules not updated; retrying", "error", err)
 			backoff.Sleep(ctx, lookMax)
 			hook.Signal(h.closedChanged)
 		}

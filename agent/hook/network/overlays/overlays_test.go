@@ -299,7 +299,7 @@ func TestOnlyNewerViewsOfTheAgentsRegistryCount(t *testing.T) {
 		_, before := m.tunnel()
 		m.store.Cut()
 		m.send(view(1, 12, slice1))
-		m.want("newer, without the registry", m.filed(), "1/12 "+slice1)
+		m.want("newer, without the cluster store", m.filed(), "1/12 "+slice1)
 		m.store.Heal()
 		m.send(views.View{})
 		m.send(view(1, 11, slice1))

@@ -47,7 +47,7 @@ func (h *Hook) checkHolds(d demand, hasWaited bool) error {
 		}
 		isOrderLate := o.DataFreeBytes < d.freeBytes && !hasWaited
 		if isOrderLate || !hasGrown(o, h.reports[name]) {
-			return fmt.Errorf("waits for volume %s: its room is being reserved", firstVolume(o))
+			return fmt.Errorf("waits for volume %s: its space is being reserved", firstVolume(o))
 		}
 		if why := d.heldBy(o, h.reports[name]); why != nil {
 			return why

@@ -286,7 +286,7 @@ func (h *Hook) confirm(ctx context.Context, d demand) error {
 		if err == nil && now.GetTerm().Compare(o.Term) == 0 {
 			continue
 		}
-		return fmt.Errorf("waits for the registry to confirm that this machine holds volume %s", firstVolume(o))
+		return fmt.Errorf("waits for the cluster store to confirm that this machine holds volume %s", firstVolume(o))
 	}
 	return nil
 }

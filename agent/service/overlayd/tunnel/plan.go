@@ -70,7 +70,7 @@ func NewPlan(states []overlay.State, outside ...netip.Addr) (Plan, error) {
 			}
 			key, err := wgtypes.ParseKey(p.Key)
 			if err != nil || p.Key == s.Own.Key || !p.Endpoint.IsValid() || !inBlocks(p.MachineSubnet, s.Blocks) || p.MachineSubnet.Overlaps(s.Own.MachineSubnet) {
-				problems = append(problems, fmt.Errorf("connect to %s in %s: its key, address or slice is invalid; see journalctl -u clusterd on %[1]s", p.Hostname, s.Name))
+				problems = append(problems, fmt.Errorf("connect to %s in %s: its key, address or subnet is invalid; see journalctl -u clusterd on %[1]s", p.Hostname, s.Name))
 				continue
 			}
 			peer, known := plan.Peers[key]
@@ -106,7 +106,7 @@ func (p Plan) Carries(n unit.Network) bool {
 // check says why a network can't be carried beside others.
 func check(s overlay.State, others []overlay.State) error {
 	if !inBlocks(s.Own.MachineSubnet, s.Blocks) {
-		return fmt.Errorf("this machine's slice %s is not in its blocks", s.Own.MachineSubnet)
+		return fmt.Errorf("this machine's subnet %s is not in its blocks", s.Own.MachineSubnet)
 	}
 	for _, block := range s.Blocks {
 		if !isSubnet(block) {

@@ -39,7 +39,7 @@ func New(r ingress.Route, old *Checker) *Checker {
 		if r.Guards == "" {
 			return nil
 		}
-		r.Refused = "this release doesn't know the guard " + r.Guards
+		r.Refused = "this release doesn't know the access rule " + r.Guards
 	}
 	g := &Checker{rules: rules{r.Allow, r.Passwords, r.Auth, r.Refused, reservedBy(r), r.NamedOnly}}
 	if g.Equal(old) {

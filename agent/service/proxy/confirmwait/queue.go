@@ -89,7 +89,7 @@ func describeDelay(d ingress.Dataset, lastErr error) error {
 	case lastErr != nil:
 		return fmt.Errorf("volume %s at %s: %w", d.Name, d.Address, lastErr)
 	}
-	return fmt.Errorf("volume %s at %s: its holder has not answered", d.Name, d.Address)
+	return fmt.Errorf("volume %s at %s: its primary has not answered", d.Name, d.Address)
 }
 
 // longestWait tells the primary how much time is left for a slow standby.

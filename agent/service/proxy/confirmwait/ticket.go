@@ -134,9 +134,9 @@ func (t *Ticket) AwaitNote(ctx context.Context, route string) error {
 
 func notReady(d ingress.Dataset) error {
 	if d.Electing {
-		return fmt.Errorf("volume %s is getting a new holder", d.Name)
+		return fmt.Errorf("volume %s is getting a new primary", d.Name)
 	}
-	return fmt.Errorf("the holder of volume %s has not reported yet", d.Name)
+	return fmt.Errorf("the primary of volume %s has not reported yet", d.Name)
 }
 
 // follow takes the set's new table. A dataset that has left the table is still asked at its last primary.

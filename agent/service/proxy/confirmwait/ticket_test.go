@@ -147,7 +147,7 @@ func TestWaits(t *testing.T) {
 		"a table repeats no confirmed dataset": two + "ok db; table db@m1/1 up@m2/5; ok up: a confirmed",
 
 		"an error is followed by a pause":   waiting + "error db; wait b; after 99ms; after 1ms: ask db@m1/1; ok db: a confirmed, b confirmed",
-		"a new holder ends the pause":       waiting + "error db; table db@m2/1: ask db@m2/1; ok db: a confirmed",
+		"a new primary ends the pause":      waiting + "error db; table db@m2/1: ask db@m2/1; ok db: a confirmed",
 		"a hand-over cancels the call":      waiting + "table db@m2/1: ask db@m2/1, cancel db; ok db: a confirmed",
 		"a hand-over before the answer":     one + "send a; table db@m2/1; wait a: ask db@m2/1",
 		"nobody is asked in an election":    waiting + "table db@m1/1?: cancel db; after 5s; table db@m1/1: ask db@m1/1; ok db: a confirmed",

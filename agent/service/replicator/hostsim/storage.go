@@ -75,7 +75,7 @@ func (s storage) CheckOn(string) error { return nil }
 func (s storage) Reserve(bytes int64) error {
 	return s.do("Reserve", s.pool, func() error {
 		if s.freeBytes() < bytes+SpareBytes {
-			return fmt.Errorf("the pool %s %w; make room on its disk", s.pool, pool.ErrFull)
+			return fmt.Errorf("the pool %s %w; free some space on its disk", s.pool, pool.ErrFull)
 		}
 		return nil
 	})

@@ -79,7 +79,7 @@ func TestConfirmations(t *testing.T) {
 		"its next round lists it":         {alone + "ask; quick b; round b", "replicated [b]"},
 		"an earlier round does not":       {"ask; begin b; " + alone + "quick b; end", "replicated []"},
 		"a periodic round covers nothing": {alone + "ask; round b; quick b", "waiting []"},
-		"the holder has rebooted":         {"reboot; ask; round b; round c", "not serving []"},
+		"the primary has rebooted":        {"reboot; ask; round b; round c", "not serving []"},
 		"an election begins":              {"ask; round b; round c; elect", "not serving []"},
 		"the stretch ends":                {"ask; round b; round c; next-stretch", "lost [b c]"},
 		"units have yet to move":          {alone + "move; ask", "alone []"},

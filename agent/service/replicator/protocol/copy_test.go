@@ -65,7 +65,7 @@ func TestRole(t *testing.T) {
 	}{
 		"the holder holds":                      {primary, order(), Hold},
 		"a standby stands by":                   {standby, order(), StandBy},
-		"an election has no holder":             {primary, order(electing), CloseTerm},
+		"an election has no primary":            {primary, order(electing), CloseTerm},
 		"a closed term stays closed":            {closed, order(), Refuse},
 		"an order of a closed term drops none":  {closed, order(removed), Refuse},
 		"a machine without data takes any term": {Replica{Machine: "a", Term: term(4)}, order(), Hold},

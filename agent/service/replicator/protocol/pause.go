@@ -8,7 +8,7 @@ import (
 // The reasons for which confirm=always takes no writes.
 var (
 	ErrNoStandby = errors.New("no working standby has a complete copy")
-	ErrUnproven  = errors.New("the holder has not been compared with a standby since its reboot")
+	ErrUnproven  = errors.New("the primary has not been compared with a standby since its reboot")
 	ErrBurst     = errors.New("a burst of writes is still on its way to the standby")
 )
 

@@ -48,8 +48,8 @@ type Offer struct {
 }
 
 var (
-	errNotNewer = errors.New("it has a newer snapshot than the holder")
-	errChanged  = errors.New("its copy has changed since the holder compared it")
+	errNotNewer = errors.New("it has a newer snapshot than the primary")
+	errChanged  = errors.New("its copy has changed since the primary compared it")
 )
 
 // Check says why a standby in a term must refuse the stream. newest is the standby's newest

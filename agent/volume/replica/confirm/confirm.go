@@ -28,7 +28,7 @@ const (
 )
 
 // ErrLost says that the stretch has ended, so that the write may be gone. Asking again won't help.
-var ErrLost = errors.New("the volume's holder has changed or rebooted since the request began")
+var ErrLost = errors.New("the volume's primary has changed or rebooted since the request began")
 
 // Call is a question to a dataset's primary.
 type Call struct {

@@ -114,7 +114,7 @@ func (s *site) split(guard Wish) {
 		switch {
 		case !w.sharesHost(guard):
 		case !guard.Route.Host.Includes(w.Route.Host):
-			s.whole = s.whole.blockedUntil(guard.Key, "it guards one host of a wildcard", "give that host a site of its own")
+			s.whole = s.whole.blockedUntil(guard.Key, "it protects one host of a wildcard", "give that host a site of its own")
 		case !covers(folded(w).Route, folded(Wish{Route: part}).Route), slices.ContainsFunc(s.targets, isCloser):
 		case !covers(w.Route, part):
 			s.whole = s.whole.blockedUntil(guard.Key, "its path differs in case from that of "+w.Key, "write them alike")

@@ -79,7 +79,7 @@ func inherit(wishes []Wish, rules func(ruler, w Wish) bool) {
 				continue
 			}
 			if w.lacksGuardOf(ruler) {
-				w = w.noting(w.Key, fmt.Sprintf("%s also gets the guards of %s of %s, which matches the same requests; to avoid that, give it a longer path and a higher priority", w.Name(), ruler.Key, ruler.Service))
+				w = w.noting(w.Key, fmt.Sprintf("%s also gets the access rules of %s of %s, which matches the same requests; to avoid that, give it a longer path and a higher priority", w.Name(), ruler.Key, ruler.Service))
 			}
 			wishes[i] = w.and(w.Key, ruler)
 		}
@@ -118,7 +118,7 @@ func withhold(wishes, withheld []Wish) (guarded []Wish, changed bool) {
 		if at := slices.IndexFunc(withheld, w.isGuardedBy); at >= 0 {
 			w = w.blockedBy(withheld[at])
 		} else if at := slices.IndexFunc(loose, w.opensPartOf); at >= 0 {
-			w = w.blockedUntil(w.Key, fmt.Sprintf("it would serve paths such as %s-old, which %s of %s guards", loose[at].Route.Path, loose[at].Key, loose[at].Service),
+			w = w.blockedUntil(w.Key, fmt.Sprintf("it would serve paths such as %s-old, which %s of %s protects", loose[at].Route.Path, loose[at].Key, loose[at].Service),
 				loose[at].slashAdvice()+w.publishAdvice())
 		} else if w.login.service != "" && w.login.url(w.Route, wishes) == "" {
 			w = w.login.block(w)
@@ -146,7 +146,7 @@ func (w Wish) blockedBy(other Wish) Wish {
 }
 
 func (w Wish) slashAdvice() string {
-	return fmt.Sprintf("if only %s and the paths below it need the guard, write %[1]s/ there", w.Route.Path)
+	return fmt.Sprintf("if only %s and the paths below it need the access rule, write %[1]s/ there", w.Route.Path)
 }
 
 // publishAdvice is for a public route beside an access rule, which a deployed service gets only on request.

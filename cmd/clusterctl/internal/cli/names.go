@@ -167,7 +167,7 @@ func ResolveUnits(ctx context.Context, client *api.Client, verb string, args []s
 	for i, name := range unknown {
 		lines[i] = NotInRegistry(verb, name)
 		if fix := SuggestFix(ctx, client, verb, name); fix != "" {
-			lines[i] = fmt.Sprintf("%s %s: not in the registry; %s", verb, name, fix)
+			lines[i] = fmt.Sprintf("%s %s: not in the cluster store; %s", verb, name, fix)
 		}
 	}
 	return nil, api.NoSuchUnit.Errorf("%s", strings.Join(lines, "\n"))
@@ -227,7 +227,7 @@ func Unique[T any, K comparable](items []T, key func(T) K) []T {
 // NotInRegistry says what to do about a unit that nobody knows: submit it, for verbs that
 // would run it.
 func NotInRegistry(verb string, name unit.Name) string {
-	text := fmt.Sprintf("%s %s: not in the registry; ", verb, name)
+	text := fmt.Sprintf("%s %s: not in the cluster store; ", verb, name)
 	switch verb {
 	case "start", "load", "restart", "scale", "move":
 		return text + "submit it first: clusterctl submit " + string(name)

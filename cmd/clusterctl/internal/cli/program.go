@@ -94,7 +94,7 @@ func (p *Program) NoteStale(stale time.Duration) error {
 	if stale <= 0 {
 		return nil
 	}
-	p.Note("clusterctl: the registry does not answer; this is the state of %s ago", stale.Round(time.Second/10))
+	p.Note("clusterctl: the cluster store does not answer; this is the state of %s ago", stale.Round(time.Second/10))
 	return ExitStatus(api.ExitNoAnswer)
 }
 

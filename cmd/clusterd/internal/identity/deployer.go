@@ -25,10 +25,10 @@ func DescribeSets(ctx context.Context, socket string, sets []string) (notes []st
 		if !g.Isolated || !slices.Contains(sets, g.Set) {
 			continue
 		}
-		notes = append(notes, fmt.Sprintf("the set %s is isolated, so it runs only images that are public, pushed for it, or granted with --run-image; "+
+		notes = append(notes, fmt.Sprintf("the application %s is isolated, so it runs only images that are public, pushed for it, or granted with --run-image; "+
 			"see clusterctl grant list --set %[1]s --output wide", g.Set))
 		if !g.NoControlMachines {
-			notes = append(notes, fmt.Sprintf("the set %s may run on control machines, which have the cluster's keys; "+
+			notes = append(notes, fmt.Sprintf("the application %s may run on control machines, which have the cluster's keys; "+
 				"with a worker in the cluster, prevent that: clusterctl grant --set %[1]s --no-control-machines", g.Set))
 		}
 	}

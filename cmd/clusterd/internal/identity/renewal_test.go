@@ -34,8 +34,8 @@ func TestRenewalKeepsTheRights(t *testing.T) {
 		{"a revoked viewer", of(had("viewer", "revoked")), Operator{}, "viewer []"},
 		{"a revoked admin", of(had("admin", "revoked")), Operator{}, "admin []"},
 		{"a revoked name", of(had("", "revoked")), Operator{}, " []"},
-		{"without the registry", silent, Operator{}, " []"},
-		{"a repair without the registry", silent, Operator{Role: pki.Admin}, "admin []"},
+		{"without the cluster store", silent, Operator{}, " []"},
+		{"a repair without the cluster store", silent, Operator{Role: pki.Admin}, "admin []"},
 	} {
 		o, _ := tt.history.Complete(tt.given)
 		if got := fmt.Sprint(o.Role, " ", o.Sets); got != tt.want {

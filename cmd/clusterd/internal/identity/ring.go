@@ -117,7 +117,7 @@ func isOfCluster(ctx context.Context, token pki.Token, cluster string) bool {
 func rejoin(ctx context.Context, c config.Config, id *Identity, token pki.Token) (api.Joined, error) {
 	dir := PKI(c.DataDir)
 	if dir.Has(pki.CAKey) && c.CheckNotRunning() != nil {
-		return api.Joined{}, errors.New("clusterd runs here with a registry and keys that are no longer the cluster's; stop it first, which stops no unit: systemctl stop clusterd")
+		return api.Joined{}, errors.New("clusterd runs here with a cluster store and keys that are no longer the cluster's; stop it first, which stops no unit: systemctl stop clusterd")
 	}
 	joined, err := askAgain(ctx, dir, id, token)
 	if err != nil {
@@ -125,7 +125,7 @@ func rejoin(ctx context.Context, c config.Config, id *Identity, token pki.Token)
 	}
 	for _, data := range []string{c.EtcdDir(), c.CopyDir()} {
 		if _, err := etcd.PutAside(data); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return joined, fmt.Errorf("put this machine's outdated registry aside: %w", err)
+			return joined, fmt.Errorf("put this machine's outdated cluster store aside: %w", err)
 		}
 	}
 	id.Gates = joined.Gates

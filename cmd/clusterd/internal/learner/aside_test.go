@@ -74,7 +74,7 @@ func TestANewerCopyIsNeverDeleted(t *testing.T) {
 		"the copy is no longer wanted":           {[]meeting{{2, 30, false}}, false, 0},
 		"a person restores a backup":             {[]meeting{{3, 5, false}}, false, 0},
 		"the disk is set back":                   {[]meeting{setBack}, true, 0},
-		"and the registry goes on":               {[]meeting{setBack, {2, 30, false}}, true, 0},
+		"and the cluster store goes on":          {[]meeting{setBack, {2, 30, false}}, true, 0},
 		"and a third machine joins":              {[]meeting{setBack, {2, 30, true}, {2, 31, true}}, false, 1},
 		"and a backup is restored":               {[]meeting{setBack, {3, 5, false}}, false, 1},
 		"a third joins before that is noticed":   {[]meeting{{2, 5, true}}, false, 1},

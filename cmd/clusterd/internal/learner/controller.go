@@ -64,7 +64,7 @@ func (k *Controller) Advice() string {
 	if ReadStamp(k.Etcd.Dir).Complete.IsZero() {
 		return ""
 	}
-	return k.Hostname + " has a copy of the registry; if the control machine is permanently lost, run as root on " + k.Hostname + ": " +
+	return k.Hostname + " has a copy of the cluster store; if the control machine is permanently lost, run as root on " + k.Hostname + ": " +
 		"systemctl stop clusterd && clusterd recover && systemctl start clusterd"
 }
 
@@ -91,7 +91,7 @@ func (k *Controller) report(r Report) {
 		return
 	}
 	if r.Fault != "" && r.Fault != k.reported.Fault {
-		k.Log.Warn("the copy of the registry is not kept up to date", "reason", r.Fault)
+		k.Log.Warn("the copy of the cluster store is not kept up to date", "reason", r.Fault)
 	}
 	k.reported = r
 	k.Report(r)
@@ -169,7 +169,7 @@ func (k *Controller) do(ctx context.Context, s situation, asked time.Time) (agai
 	switch s.next() {
 	case preserve:
 		k.Stop()
-		k.report(Report{Fault: "the control machine's registry is older than the copy"})
+		k.report(Report{Fault: "the control machine's cluster store is older than the copy"})
 		if !s.stamp.Ahead {
 			s.stamp.Ahead = true
 			err = s.stamp.Write(k.Etcd.Dir)
@@ -258,7 +258,7 @@ func (k *Controller) remove(isNewer bool) error {
 		return os.RemoveAll(k.Etcd.Dir)
 	}
 	aside := fmt.Sprintf("%s.newer-%x-%d", k.Etcd.Dir, stamp.EtcdID, stamp.Revision)
-	k.Log.Warn("the copy has changes that the registry has lost, so it is kept aside", "data", aside)
+	k.Log.Warn("the copy has changes that the cluster store has lost, so it is kept aside", "data", aside)
 	return atomicfile.Rename(k.Etcd.Dir, aside)
 }
 
@@ -267,7 +267,7 @@ func (k *Controller) Discard() { k.end(false) }
 
 func (k *Controller) end(isNewer bool) {
 	if err := k.remove(isNewer); err != nil {
-		k.Log.Warn("copy of the registry not deleted", "error", err)
+		k.Log.Warn("copy of the cluster store not deleted", "error", err)
 	}
 	k.troubled = time.Time{}
 	k.report(Report{})

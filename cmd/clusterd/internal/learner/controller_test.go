@@ -151,7 +151,7 @@ func TestAControlMachineKeepsNoCopy(t *testing.T) {
 
 func TestACopyAheadOfTheRegistryStaysUntilARestore(t *testing.T) {
 	onSecond(t, func(_ *testing.T, m *second) {
-		older := Report{Fault: "the control machine's registry is older than the copy"}
+		older := Report{Fault: "the control machine's cluster store is older than the copy"}
 		m.hasCopyAt(10)
 		m.after(time.Second, "recoverable", older)
 		for range 20 { // the registry's revision passes the copy's, with other changes

@@ -24,7 +24,7 @@ const (
 	giveUp   action = "ask for a new learner"
 	pause    action = "wait for room"
 	start    action = "start the learner"
-	compare  action = "compare the copy with the registry"
+	compare  action = "compare the copy with the cluster store"
 )
 
 // etcd ends the process when it can't write, and takes room for its log in steps of 64 MB.

@@ -28,10 +28,10 @@ func TestNext(t *testing.T) {
 		{"the disk fills up", func(s *situation) { s.freeBytes = 70 << 20 }, pause},
 		{"room to run", func(s *situation) { s.freeBytes = 100 << 20 }, compare},
 		{"is too little to start", func(s *situation) { s.freeBytes, s.isRunning = 100<<20, false }, pause},
-		{"the registry was set back", func(s *situation) { s.revision = 49 }, preserve},
+		{"the cluster store was set back", func(s *situation) { s.revision = 49 }, preserve},
 		{"to before this copy", func(s *situation) { s.revision, s.record = 3, nil }, preserve},
 		{"and has gone on since", func(s *situation) { s.revision, s.stamp.Ahead = 99, true }, preserve},
-		{"the registry was emptied", func(s *situation) { s.epoch, s.record = 0, nil }, preserve},
+		{"the cluster store was emptied", func(s *situation) { s.epoch, s.record = 0, nil }, preserve},
 		{"a person has restored it", func(s *situation) { s.epoch, s.revision, s.record, s.stamp.Ahead = 2, 3, nil, true }, discard},
 	} {
 		s := situation{
@@ -51,7 +51,7 @@ func TestAdviceNamesTheMachine(t *testing.T) {
 	if err := (Stamp{EtcdID: 7, Complete: time.Now()}).Write(k.Etcd.Dir); err != nil {
 		t.Fatal(err)
 	}
-	want := "m2 has a copy of the registry; if the control machine is permanently lost, run as root on m2: " +
+	want := "m2 has a copy of the cluster store; if the control machine is permanently lost, run as root on m2: " +
 		"systemctl stop clusterd && clusterd recover && systemctl start clusterd"
 	if got := k.Advice(); got != want {
 		t.Errorf("got  %q\nwant %q", got, want)

@@ -18,7 +18,7 @@ import (
 
 // ErrSuperseded says that the cluster goes on with a different registry from this
 // machine's: it was restored from a backup, or recovered on another control machine.
-var ErrSuperseded = errors.New("the cluster continues on other machines with a newer registry")
+var ErrSuperseded = errors.New("the cluster continues on other machines with a newer cluster store")
 
 // epochEach is how often a control machine checks what the others report about themselves.
 const epochEach = time.Second
@@ -69,7 +69,7 @@ func (p *Peers) laterEpoch(ctx context.Context) (epoch uint64, isRemoved bool) {
 	defer cancel()
 	found, err := p.Self.Ask(ctx, gates, registry.Single(registry.ClusterKey))
 	if err != nil || len(found.Records) == 0 {
-		p.Log.Debug("a newer registry was announced, but not found", "gates", gates, "error", err)
+		p.Log.Debug("a newer cluster store was announced, but not found", "gates", gates, "error", err)
 		return 0, errors.Is(err, registry.ErrRemoved)
 	}
 	cluster, err := registry.Decode[registry.Cluster](found.Records[0])
@@ -152,7 +152,7 @@ func (p *Peers) epoch() uint64 { return max(p.Self.Snapshot().Epoch, 1) }
 
 // keepEpoch keeps a later epoch, for a start without a quorum.
 func (p *Peers) keepEpoch(epoch uint64) {
-	p.remember("epoch of the registry not saved", func(id *identity.Identity) bool {
+	p.remember("epoch of the cluster store not saved", func(id *identity.Identity) bool {
 		if epoch <= max(id.Epoch, 1) {
 			return false
 		}

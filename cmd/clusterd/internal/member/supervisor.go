@@ -133,7 +133,7 @@ func (s *Supervisor) Reconcile(ctx context.Context, read bool, own *registry.Mem
 		return member, err
 	case membership.Resume:
 		if f.Reason == membership.DiskFull {
-			s.Log.Info("the etcd member is started again", s.event("has room for its etcd member again")...)
+			s.Log.Info("the etcd member is started again", s.event("has space for its etcd member again")...)
 		}
 		s.setFault(membership.Fault{})
 		return nil, ErrResume

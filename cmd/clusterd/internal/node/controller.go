@@ -92,7 +92,7 @@ func (c *controller) run(ctx context.Context) error {
 	c.cluster.Store(copied)
 	copied.Subscribe(func(registry.Changes) { c.processors.Wake() })
 	waitServing := start(serving, c.stop, []task{
-		{"copy of the registry", func(ctx context.Context) error { return migrateAndCache(ctx, migrated, copied) }},
+		{"copy of the cluster store", func(ctx context.Context) error { return migrateAndCache(ctx, migrated, copied) }},
 		{"ingress", loop(c.proxy.Follow(copied, c.store))},
 		{"addresses of machines", loop(reached.Checker{Cache: copied, Store: c.store, Identify: server.Identifier(c.id.Credentials), Log: c.log}.Follow())},
 		{"kept images", loop(c.images.Follow(copied, c.store))},

@@ -33,7 +33,7 @@ func (c *controller) leaderWork(copied *registry.Cache) []duty {
 		{name: "operations on volumes", standing: loop(c.server.RunOperations)},
 		// Without a leader that knows them, every control machine tries to begin them.
 		{name: "waiting releases", standing: loop(c.server.RunReleaseQueues)},
-		{name: "purges and lifetimes of sets", standing: loop(c.server.RunPurges)},
+		{name: "purges and lifetimes of applications", standing: loop(c.server.RunPurges)},
 		{name: "rotation of the keys", standing: loop(c.server.RunRotations)},
 		{name: "notifications", inTerm: func(ctx context.Context, precondition registry.Precondition) error {
 			return c.notify(ctx, copied, c.store, precondition)
@@ -46,7 +46,7 @@ func (c *controller) leaderWork(copied *registry.Cache) []duty {
 			c.backupVerifier(copied, precondition).Run(ctx)
 			return nil
 		}},
-		{name: "keepers of pushed images", inTerm: func(ctx context.Context, precondition registry.Precondition) error {
+		{name: "hosts of pushed images", inTerm: func(ctx context.Context, precondition registry.Precondition) error {
 			imagehosts.Run(ctx, copied, c.store, precondition, c.log)
 			return nil
 		}},

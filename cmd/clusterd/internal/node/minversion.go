@@ -12,7 +12,7 @@ import (
 // keepMinVersion saves the minimum version on a machine without a running etcd member.
 func (d *daemon) keepMinVersion(view registry.View) {
 	if err := d.id.KeepMinVersion(version.MinVersion(view)); err != nil {
-		d.log.Warn("the cluster's floor is not kept yet", "error", err)
+		d.log.Warn("the cluster's minimum version is not kept yet", "error", err)
 	}
 }
 

@@ -71,7 +71,7 @@ func (d *daemon) rolesWithKeys(ctx context.Context) error {
 			running, err = d.ordinary(ctx)
 		}
 		if errors.Is(err, registry.ErrRestored) {
-			d.log.Warn("the cluster continues with a restored registry; this machine switches to it")
+			d.log.Warn("the cluster continues with a restored cluster store; this machine switches to it")
 			err = nil
 		}
 		if err = ignoreCanceled(err); err != nil {

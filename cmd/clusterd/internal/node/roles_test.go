@@ -63,7 +63,7 @@ func TestStatus(t *testing.T) {
 			}
 		}
 	}
-	shows("the engine is paused: the registry has no cluster record")
+	shows("the engine is paused: the cluster store has no cluster record")
 	_, err = c.store.Commit(ctx, nil, []registry.Op{{Key: registry.ClusterKey, Value: registry.Encode(&registry.Cluster{Id: "test", Epoch: 1})}})
 	must(t, err)
 	shows("its engine leads")

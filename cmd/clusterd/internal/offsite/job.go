@@ -92,7 +92,7 @@ func (j Job) Run(ctx context.Context, repo files, fetch Fetch) (string, error) {
 		return "", err
 	}
 	if len(missing) > 0 {
-		return "", fmt.Errorf("the registry is saved, but %d of %d images are not, such as %w", len(missing), len(j.Images), missing[0])
+		return "", fmt.Errorf("the cluster store is saved, but %d of %d images are not, such as %w", len(missing), len(j.Images), missing[0])
 	}
 	if err := j.expire(ctx, repo, id); err != nil {
 		return id, fmt.Errorf("the backup is complete, but old ones were not deleted: %w", err)

@@ -166,7 +166,7 @@ func TestIncompleteImageNeverCounts(t *testing.T) {
 		onSite(t, func(s *site) {
 			s.job.Keep = unit.BackupKeep{Daily: 1}
 			must(s.T, s.backUp())
-			s.fails(s.backUp(s.image("web", fault)), "the registry is saved, but 1 of 1 images")
+			s.fails(s.backUp(s.image("web", fault)), "the cluster store is saved, but 1 of 1 images")
 			s.has(2, 1)
 			s.fails(s.restore(""), "lacks it")
 			must(s.T, errors.Join(s.backUp(s.image("web", fault, "whole")), s.restore("")))

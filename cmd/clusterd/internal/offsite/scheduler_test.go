@@ -88,7 +88,7 @@ func TestScheduleOutlastsItsLeader(t *testing.T) {
 		l.elect()
 		idle := l.copied.Revision()
 		if l.after(23*time.Hour, 0); l.copied.Revision() != idle {
-			l.Error("the registry was written between two backups")
+			l.Error("the cluster store was written between two backups")
 		}
 		l.after(time.Hour, 1)
 		l.resign()

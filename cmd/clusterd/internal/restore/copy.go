@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	errIncomplete = errors.New("this machine's copy of the registry was never complete; bring the control machine back, or restore a backup: clusterd restore FILE")
+	errIncomplete = errors.New("this machine's copy of the cluster store was never complete; bring the control machine back, or restore a backup: clusterd restore FILE")
 	errAnswers    = errors.New("the control machine still answers, so there would be two clusters; turn it off first, " +
 		"or hand its role over: start clusterd here, and run clusterctl machine demote --keep-copy NAME with its name")
 )
@@ -44,7 +44,7 @@ func recoverCopy(ctx context.Context, c config.Config, id *identity.Identity, st
 		return errAnswers
 	}
 	fmt.Fprintf(stdout, `This machine, %s at %s, becomes the only control machine of cluster %s.
-Its copy of the registry was last seen complete at %s, %v ago; later changes may be lost.
+Its copy of the cluster store was last seen complete at %s, %v ago; later changes may be lost.
 The control machine (%s) must be off. If it is only cut off, units run twice, and their data diverges.
 `, id.Machine.Short(), id.Address, id.Cluster, stamp.Complete.Local().Format(time.DateTime), time.Since(stamp.Complete).Round(time.Second), strings.Join(id.APIs, ", "))
 	if err := confirm(); err != nil {

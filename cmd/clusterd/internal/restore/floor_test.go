@@ -91,7 +91,7 @@ func TestMemberDoesNotStartBelowItsMinVersion(t *testing.T) {
 	later := registry.Encode(&registry.MinVersion{Release: uint32(version.Current) + 1})
 	saved.Records = append([]registry.Record{{Key: registry.MinVersionKey, Value: later}}, saved.Records...)
 	p := restoredPeer(t, saved, "a")
-	if err := p.PreparePeer(time.Now()); !strings.Contains(fmt.Sprint(err), "below the cluster's floor") {
+	if err := p.PreparePeer(time.Now()); !strings.Contains(fmt.Sprint(err), "below the cluster's minimum version") {
 		t.Errorf("got %v", err)
 	}
 	must(t, p.Self.KeepMinVersion(0)) // an older backup was restored elsewhere
@@ -103,7 +103,7 @@ func TestAProgramBelowTheMinVersionNeitherRestoresNorRecovers(t *testing.T) {
 	t.Parallel()
 	for lowest, wantRefusal := range map[version.Number]bool{version.Current: false, version.Current + 1: true} {
 		check := func(verb string, err error) {
-			isRefused := strings.Contains(fmt.Sprint(err), "below the cluster's floor")
+			isRefused := strings.Contains(fmt.Sprint(err), "below the cluster's minimum version")
 			if isRefused != wantRefusal || err != nil && !isRefused {
 				t.Errorf("%s under the floor %v: %v", verb, lowest, err)
 			}

@@ -30,9 +30,9 @@ func recoverable(ctx context.Context, c config.Config) (*identity.Identity, erro
 	}
 	switch {
 	case len(c.EtcdEndpoints) > 0:
-		return nil, errors.New("the registry is in an external etcd; its administrators have to recover it")
+		return nil, errors.New("the cluster store is in an external etcd; its administrators have to recover it")
 	case !etcd.Initialised(c.EtcdDir()) && !hasOnlyCopy(c), !identity.PKI(c.DataDir).Has(pki.CAKey):
-		return nil, errors.New("this machine is not a control machine, so it has no registry; run this on a control machine, or restore a backup: clusterd restore FILE")
+		return nil, errors.New("this machine is not a control machine, so it has no cluster store; run this on a control machine, or restore a backup: clusterd restore FILE")
 	}
 	if err := version.Check(version.Current, id.MinVersion); err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func raiseEpoch(ctx context.Context, store registry.Store, own registry.MachineI
 		}
 	}
 	if cluster == nil {
-		return 0, errors.New("the registry here has no record of the cluster; use a backup: clusterd restore FILE")
+		return 0, errors.New("the cluster store here has no record of the cluster; use a backup: clusterd restore FILE")
 	}
 	settings, err := store.Range(ctx, registry.Prefix(registry.SettingsPrefix))
 	if err != nil {

@@ -268,7 +268,7 @@ func (r *Request) printCautions(saved backup.Cluster) {
 		step("its ingress", fmt.Sprintf(text, ports[0]))
 	}
 	if _, enabled := find(saved, registry.IngressKey); enabled {
-		step("guards added since", "are lost if no ingress machine survives; apply your files before visitors reach this machine")
+		step("access rules added since", "are lost if no ingress machine survives; apply your files before visitors reach this machine")
 		step("its root for HTTPS", "has the domains of the backup; check clusterctl ingress ca before you give it to new clients")
 	}
 	step("destroyed since", "these units start again, and so may stopped ones; destroy or stop them again")

@@ -168,7 +168,7 @@ func (c Cluster) layOut(want Demand) (*draft, error) {
 		d = newDraft(pieceBitsOf(block), netip.Prefix{})
 		d.addBlock(block)
 	} else if !d.addBlock(c.nextBlock(d, want.Name)) {
-		return nil, fmt.Errorf("the range %s has no room for another network; %s, or set Subnet= in %s", c.Range, widenRange, want.Name)
+		return nil, fmt.Errorf("the range %s has no space for another network; %s, or set Subnet= in %s", c.Range, widenRange, want.Name)
 	}
 	d.addPool(d.piece(0))
 	return d, nil
@@ -277,7 +277,7 @@ func (c Cluster) full(d *draft, name unit.Network, unserved []string) (string, r
 	if len(d.pieces) < d.pieceCount() || c.nextBlock(d, name).IsValid() {
 		return "", registry.Shortage_SHORTAGE_UNSPECIFIED
 	}
-	lacks := "no slice for another machine"
+	lacks := "no subnet for another machine"
 	shortage := registry.Shortage_SHORTAGE_SLICES
 	if len(unserved) > 0 {
 		lacks += ", and no service address for " + unserved[0]

@@ -162,7 +162,7 @@ func (p *pass) advance(s *Step, m *Member, hasTurn bool) progress {
 	case m.Want == nil && (!s.StopsFirst || !m.exists() || p.foreign(m)):
 		return passed
 	case p.foreign(m):
-		return p.fail(s, m, fmt.Sprintf("the name is taken by a unit that is not in the set %s", p.Set))
+		return p.fail(s, m, fmt.Sprintf("the name is taken by a unit that is not in the application %s", p.Set))
 	case p.at(m, registry.ReleaseStage_STAGE_TAKEN):
 		return p.judge(s, m)
 	case m.Want != nil && m.Before != nil && !m.exists():

@@ -186,7 +186,7 @@ func TestNext(t *testing.T) {
 		{"and leaves the units after a failed job loaded", "first", "m >j1 take failed awaited; b >v1 prepare after:0", "removing: m: it ended"},
 		{"an unplaced unit waits while others may make room", "forward", "a >v1 take unplaced; b v1>v2 take", "wait"},
 		{"and then fails", "forward", "a >v1 take unplaced; b v1>v2 take settled", "back: a: " + registry.ReasonNoMachine + "it ended"},
-		{"a name that another set has taken", "forward", "a >v1 foreign", "back: a: the name is taken by a unit that is not in the set shop"},
+		{"a name that another application has taken", "forward", "a >v1 foreign", "back: a: the name is taken by a unit that is not in the application shop"},
 
 		{"and those after a unit that had to become healthy", "first", "a >v1 take failed health-gate; b >v1 prepare after:0", "removing: a: it ended"},
 		{"a job that runs is awaited", "forward", "m j1>j2 take awaited; b v1>v2 after:0", "wait for 50s"},

@@ -19,7 +19,7 @@ func unrecorded(t *testing.T, phase, steps string) migration {
 }
 
 func TestMigrationThatRemainsWaitsForItsBarrier(t *testing.T) {
-	for event, want := range map[string]string{"begin": "wait", "pass": "take web", "die": "back: m: volume db lost its holder"} {
+	for event, want := range map[string]string{"begin": "wait", "pass": "take web", "die": "back: m: volume db lost its primary"} {
 		m := unrecorded(t, "forward", "m r1>r2 busy 0s; web v1>v2 after:0")
 		m.job.State, m.job.Record.Rollout = Healthy, nil
 		m.settle()

@@ -92,7 +92,7 @@ func (r *Release) nextWork(m *Member, now time.Time) *registry.JobWork {
 			continue // the job can't have written to it
 		}
 		if seen != nil && !d.continues(seen) {
-			return lostWork(m, "volume "+d.Volume+" lost its holder before the job's work was durable")
+			return lostWork(m, "volume "+d.Volume+" lost its primary before the job's work was durable")
 		}
 		is := &registry.JobDataset{Name: d.Name, Term: d.Term, Primary: d.Primary, Boot: cmp.Or(d.Boot, seen.GetBoot())}
 		if m.succeeded() {

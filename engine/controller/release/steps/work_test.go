@@ -77,7 +77,7 @@ func (m migration) happen(event string) {
 func TestWorkOfJobs(t *testing.T) {
 	const (
 		awaited = "m j1>j2 busy 0s awaited; web v1>v2 after:0"
-		lost    = "m: volume db lost its holder"
+		lost    = "m: volume db lost its primary"
 	)
 	for _, tt := range []struct {
 		name, phase, steps string
@@ -111,7 +111,7 @@ func TestWorkOfJobs(t *testing.T) {
 		{"moves lose nothing", "forward", awaited, "begin move finish move pass", "take web", false},
 		{"nor does a death after the barrier", "forward", awaited, "begin finish pass die", "take web", false},
 		{"or a failover before the job", "forward", awaited, "die elect finish pass", "take web", false},
-		{"a holder that was dead all along holds nothing up", "forward", awaited, "die finish pass", "take web", false},
+		{"a primary that was dead all along holds nothing up", "forward", awaited, "die finish pass", "take web", false},
 
 		{"the next release goes on waiting", "forward", awaited, "begin finish supersede", "wait", false},
 		{"and notices a loss", "forward", awaited, "begin finish supersede+elect+pass", "back: " + lost, true},

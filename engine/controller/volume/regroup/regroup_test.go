@@ -68,7 +68,7 @@ func TestWhatHoldsUpAJoin(t *testing.T) {
 		waits  string // empty: nothing does
 	}{
 		"nothing":                  {func(*scene) {}, ""},
-		"a holder that was lost":   {func(s *scene) { s.wal.Reports["m2"].Live = &registry.Term{Count: 3} }, "former holder m2"},
+		"a primary that was lost":  {func(s *scene) { s.wal.Reports["m2"].Live = &registry.Term{Count: 3} }, "former primary m2"},
 		"one that has handed over": {func(s *scene) { s.wal.Reports["m2"].Live = &registry.Term{Count: 4} }, ""},
 		"the only whole standby":   {func(s *scene) { s.base.Reports["m2"].Complete = false }, "no standby in common"},
 		"its earlier directory":    {func(s *scene) { s.base.Erased = []string{"wal"} }, "last change of wal"},
@@ -104,15 +104,15 @@ func TestMissingVolumeStaysOutOfThePool(t *testing.T) {
 
 func TestStagedCopyCountsOnlyWhileItIsCurrent(t *testing.T) {
 	for name, change := range map[string]func(*scene){
-		"":                            func(*scene) {},
-		"the report's term is over":   func(s *scene) { s.base.Term = &registry.Term{Epoch: 1, Count: 7} },
-		"the join was called off":     func(s *scene) { s.base.Joining = nil },
-		"the source has moved":        func(s *scene) { s.wal.Primary = "m3" },
-		"the source is about to move": func(s *scene) { s.wal.Successor = "m2" },
-		"the target is about to move": func(s *scene) { s.base.MoveTo = "m2" },
-		"the source has no holder":    func(s *scene) { s.wal.Phase = registry.DatasetPhase_DATASET_ELECTING },
-		"the registry was restored":   func(s *scene) { s.Epoch++ },
-		"an operation has the volume": func(s *scene) { s.Locked = []string{"wal"} },
+		"":                               func(*scene) {},
+		"the report's term is over":      func(s *scene) { s.base.Term = &registry.Term{Epoch: 1, Count: 7} },
+		"the join was called off":        func(s *scene) { s.base.Joining = nil },
+		"the source has moved":           func(s *scene) { s.wal.Primary = "m3" },
+		"the source is about to move":    func(s *scene) { s.wal.Successor = "m2" },
+		"the target is about to move":    func(s *scene) { s.base.MoveTo = "m2" },
+		"the source has no primary":      func(s *scene) { s.wal.Phase = registry.DatasetPhase_DATASET_ELECTING },
+		"the cluster store was restored": func(s *scene) { s.Epoch++ },
+		"an operation has the volume":    func(s *scene) { s.Locked = []string{"wal"} },
 	} {
 		s := newScene(t)
 		s.base.Joining, s.base.Reports["m1"].Staged = []string{"wal"}, []string{"wal"}
@@ -230,7 +230,7 @@ func TestMergeIsRepeatedOnlyOnTheWordOfARecentPrimary(t *testing.T) {
 		"it was a standby":                    func(s *scene) { s.base.Reports["m1"].Live = nil },
 		"it was replaced before the backup":   func(s *scene) { s.wal.Reports["m1"].Live = &registry.Term{Count: 3} },
 		"the volume has just come from there": func(s *scene) { s.wal.Sources = map[string]string{"wal": "base"} },
-		"the registry was not restored":       func(s *scene) { s.wal.Phase = registry.DatasetPhase_DATASET_ELECTING },
+		"the cluster store was not restored":  func(s *scene) { s.wal.Phase = registry.DatasetPhase_DATASET_ELECTING },
 	} {
 		s := newScene(t)
 		s.base.Reports["m1"].Unlisted = []string{"wal"}
@@ -248,8 +248,8 @@ func TestSplitIsRepeatedOnlyOnTheWordOfARecentPrimary(t *testing.T) {
 		heldIn    uint64
 		isGivenUp bool
 	}{
-		"the holder of the backup":       {"m1", 4, true},
-		"a later holder":                 {"m2", 6, true},
+		"the primary of the backup":      {"m1", 4, true},
+		"a later primary":                {"m2", 6, true},
 		"one replaced before the backup": {"m2", 2, false},
 	} {
 		s := newScene(t)

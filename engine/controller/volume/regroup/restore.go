@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/unit/run"
 )
 
-const joinedSinceBackup = " had joined after the backup of the registry"
+const joinedSinceBackup = " had joined after the backup of the cluster store"
 
 // afterRestore drops the orders to delete data: their names may mean other data by now. A volume that
 // was split off since the backup is given up, so that enrol finds its copies.

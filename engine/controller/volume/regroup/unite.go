@@ -71,7 +71,7 @@ func (p *planner) merge(g *group.Group, from, to *Dataset) {
 	for _, id := range from.Machines()[1:] {
 		// Its last writes are not among the kept snapshots yet. A hand-over takes one term, and leaves none.
 		if live := from.Reports[id].GetLive(); live != nil && live.Count+1 != from.Term.GetCount() {
-			to.JoinWaits = "bring the former holder " + p.Cluster.Machine(id).Name + " back, or remove that machine"
+			to.JoinWaits = "bring the former primary " + p.Cluster.Machine(id).Name + " back, or remove that machine"
 			return
 		}
 	}

@@ -149,7 +149,7 @@ func (k *decider) doubt(best string) string {
 			return k.machine(id).Name + " has a copy that it has not read yet; wait for it, or turn it off and go on"
 		}
 		if best == "" || k.Reports[id].PrimaryTerm.Compare(k.Reports[best].PrimaryTerm) > 0 {
-			return k.machine(id).Name + " reports a newer copy that the restored registry doesn't know; to use the newest copy"
+			return k.machine(id).Name + " reports a newer copy that the restored cluster store doesn't know; to use the newest copy"
 		}
 	}
 	// A later primary has its data from the last known one, or from a standby that this had noted.
@@ -158,9 +158,9 @@ func (k *decider) doubt(best string) string {
 		switch m, r := k.machine(id), k.current(id); {
 		case id == "":
 		case m.Removed:
-			return m.Name + " had a copy, and is not in the restored registry; bring it back, or go on without it"
+			return m.Name + " had a copy, and is not in the restored cluster store; bring it back, or go on without it"
 		case r != nil && r.PrimaryTerm == nil:
-			return m.Name + " no longer has its copy, so a machine that the restored registry doesn't know may have a newer one; wait until all are back, or go on"
+			return m.Name + " no longer has its copy, so a machine that the restored cluster store doesn't know may have a newer one; wait until all are back, or go on"
 		}
 	}
 	return ""
@@ -196,11 +196,11 @@ func (k *decider) obstacle(best, absent string) string {
 	case best == "":
 		return ""
 	case recovering && absent != "" && !gone.Fenced:
-		return "the registry was restored, and " + gone.Name + " may be writing to a newer copy; once that machine is off, confirm it: clusterctl machine confirm-dead " + gone.Name
+		return "the cluster store was restored, and " + gone.Name + " may be writing to a newer copy; once that machine is off, confirm it: clusterctl machine confirm-dead " + gone.Name
 	case recovering && k.recoveryObstacle() != "":
 		return k.recoveryObstacle()
 	case recovering && absent != "" && !k.d.AcceptLoss:
-		return "the registry was restored, and " + gone.Name + " may have a newer copy; to go on without it: " + promote
+		return "the cluster store was restored, and " + gone.Name + " may have a newer copy; to go on without it: " + promote
 	case best == k.d.Primary && k.setBack() != nil && !k.d.AcceptLoss:
 		return "the disk of " + primary.Name + " was set back, and no reachable machine has a newer copy; bring one back, or go on with the older data: " + promote
 	case recovering || best == k.d.Primary:

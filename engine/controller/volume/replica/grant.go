@@ -162,7 +162,7 @@ func (k *decider) recoveryObstacle() string {
 	}
 	switch {
 	case len(unreached) > 1:
-		return "the registry was restored, and " + unreached[0] + " may be writing together with " + unreached[1] +
+		return "the cluster store was restored, and " + unreached[0] + " may be writing together with " + unreached[1] +
 			"; once it is off, confirm it: clusterctl machine confirm-dead " + unreached[0]
 	case absent != "" && promiser != "":
 		return promiser + " waits until its last promise to " + absent + " has ended"

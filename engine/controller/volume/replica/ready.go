@@ -60,7 +60,7 @@ func flawOf(id string, fit Fit, own, primary *registry.DatasetReplica) flaw {
 	case fit.Misfit != "":
 		return flaw{kind: "misfit", why: fit.Misfit, noticeAfter: strandedAfter, replaceAfter: misfitReplaceAfter}
 	case primary.GetSendProblem() != "": // a whole copy for another machine needs no damaged parent
-		why := "gets no snapshots from its holder: " + primary.SendProblem
+		why := "gets no snapshots from its primary: " + primary.SendProblem
 		return flaw{"rounds", why, failureNoticeAfter, ReplaceAfter, true}
 	case primary.GetStandbyProblems()[id] != "":
 		return flaw{"rounds", "takes no snapshots: " + primary.StandbyProblems[id], failureNoticeAfter, ReplaceAfter, true}
@@ -70,7 +70,7 @@ func flawOf(id string, fit Fit, own, primary *registry.DatasetReplica) flaw {
 	case fit.ImageProblem != "":
 		return flaw{"image", "lacks the image " + fit.Image + ": " + fit.ImageProblem, failureNoticeAfter, ReplaceAfter, true}
 	case own.GetLacksFree() && primary != nil && !primary.LacksFree: // no other machine may have the room either
-		return flaw{"room", "lacks the free room of DataFree=", failureNoticeAfter, ReplaceAfter, true}
+		return flaw{"room", "lacks the free space of DataFree=", failureNoticeAfter, ReplaceAfter, true}
 	case primary.GetMissingSnapshots()[id] != "":
 		return flaw{"snapshots", primary.MissingSnapshots[id], 0, pullReplaceAfter, true}
 	case fit.Image != "":

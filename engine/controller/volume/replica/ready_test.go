@@ -280,7 +280,7 @@ func TestAStandbyWithoutTheReservedRoomIsReplaced(t *testing.T) {
 	s.after(2*ReplaceAfter, "a [b]") // the value is too large, and a new copy would not help
 	s.Reports["a"].LacksFree = false
 	s.after(ReplaceAfter, "a [b c]")
-	s.says(s.Dataset.Unready["b"], "lacks the free room of DataFree=")
+	s.says(s.Dataset.Unready["b"], "lacks the free space of DataFree=")
 	if why := refuses("b", s.Reports, s); why != "" {
 		t.Errorf("a drain or an operator can't move the volume to b, which %s", why)
 	}

@@ -67,7 +67,7 @@ func (k *decider) concernsReboot(id string) bool {
 func (k *decider) unsettled() string {
 	switch {
 	case k.d.InElection():
-		return "has no holder"
+		return "has no primary"
 	case k.d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER:
 		return "is moving to its standby"
 	case k.current(k.d.Primary).GetLive() == nil:

@@ -52,7 +52,7 @@ func (k *decider) rescueObstacle() string {
 	}
 	for _, id := range k.strangers() {
 		if k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING && k.offersData(id) {
-			return k.machine(id).Name + " has a copy that the restored registry doesn't know; see clusterctl volume problems"
+			return k.machine(id).Name + " has a copy that the restored cluster store doesn't know; see clusterctl volume problems"
 		}
 	}
 	if k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING {

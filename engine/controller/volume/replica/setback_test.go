@@ -154,7 +154,7 @@ func TestLossIsAnUpperBound(t *testing.T) {
 		restarted, overdue bool
 		want               string
 	}{
-		{"a holder that is cut off writes until its fence", lease, 9, 21_500, false, false, "from a; up to 22 s of writes are lost (7 s if a lost its power)."},
+		{"a primary that is cut off writes until its fence", lease, 9, 21_500, false, false, "from a; up to 22 s of writes are lost (7 s if a lost its power)."},
 		{"the time after the fence does not count", Machine{Silent: time.Hour, FencesWithin: fence}, 9, 3_606_500, false, false, "from a; up to 22 s"},
 		{"manual fencing, confirmed late", Machine{Silent: 45 * time.Second, FencesWithin: fence, Unfenced: true}, 9, 51_000, false, false, waits + "up to 52 s of writes are lost (7 s"},
 		{"manual fencing, confirmed soon", Machine{Silent: 5 * time.Second, Unfenced: true}, 9, 11_000, false, false, "from a; up to 12 s"},

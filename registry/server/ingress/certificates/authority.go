@@ -27,7 +27,7 @@ func (h Handlers) ownAuthority(ctx context.Context) (*pki.Authority, error) {
 		}
 		text, err := unseal(p.View, box, authorityKey)
 		if err != nil {
-			return nil, fmt.Errorf("read the authority of the ingress: %w", err)
+			return nil, fmt.Errorf("read the CA of the ingress: %w", err)
 		}
 		if _, key := pem.Decode(text); text != nil {
 			return pki.ParseAuthority(text, key)

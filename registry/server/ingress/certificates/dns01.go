@@ -107,7 +107,7 @@ func (r *Reader) credentials(which ingress.Secret) ([]byte, error) {
 	}
 	// The settings refuse such a secret, but they can outlast a restore that brings one.
 	if registry.Lookup[registry.Secret](r.view, registry.SecretKey(which.Name)).GetSet() != "" {
-		return nil, fmt.Errorf("the DNS provider's secret %s belongs to a set, whose deployers control it; name another in --acme-dns-secret", which.Name)
+		return nil, fmt.Errorf("the DNS provider's secret %s belongs to an application, whose deployers control it; name another in --acme-dns-secret", which.Name)
 	}
 	sealed := registry.Lookup[registry.Sealed](r.view, registry.SealedKey(which.Name, which.Revision))
 	text, err := r.box.Open(which.Name, which.Revision, sealed.GetText())

@@ -29,7 +29,7 @@ func (l Limit) permits(host route.Host) bool {
 
 // outsideLimit names no domain, because deployers read it.
 func outsideLimit() string {
-	return "it is outside the domains of the cluster's own authority; use another name or RouteCertificate=, or list them with this one: clusterctl ingress ca --domains DOMAINS"
+	return "it is outside the domains of the cluster's own CA; use another name or RouteCertificate=, or list them with this one: clusterctl ingress ca --domains DOMAINS"
 }
 
 // Excluded is a routed host that needs the cluster's own authority, and is outside its limit.

@@ -96,7 +96,7 @@ func preflightOf(name route.Route, units []*routed) (origins route.Origins) {
 	return origins
 }
 
-const sameGuardsFix = "; let their update end, or give them the same guards"
+const sameGuardsFix = "; let their update end, or give them the same access rules"
 
 func requirePassword(r *ingress.Route, secrets []passwords) {
 	common := slices.Clone(secrets[0].entries)

@@ -26,8 +26,8 @@ func TestRouteHasAffinityOnlyInAnUpdateOrOnRequest(t *testing.T) {
 		{"different units share it", []ops{two.with(changed).running()}, "false false 0"},
 		{"no new copy serves yet", []ops{one.with(changed).submitted()}, "false false 0"},
 		{"an update", []ops{one.with(changed).submitted(), two.with(changed).running()}, "true false 1"},
-		{"a stand-in beside the old copy", []ops{one.with(changed).submitted(), standsIn}, "true false 1"},
-		{"a stand-in beside the new copy", []ops{one.with(changed).running(), standsIn}, "false false 0"},
+		{"a surge instance beside the old copy", []ops{one.with(changed).submitted(), standsIn}, "true false 1"},
+		{"a surge instance beside the new copy", []ops{one.with(changed).running(), standsIn}, "false false 0"},
 		{"sticky", []ops{one.with(shop + " sticky=yes").submitted()}, "true true 0"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -179,7 +179,7 @@ func TestLateFollowerGetsNoOlderRevision(t *testing.T) {
 		c.write(put("other", &registry.Alive{}))
 		table, err := c.received(c.join("a"))
 		if c.must(err); table.Revision != int64(c.cache.Revision()) {
-			c.Errorf("revision %d, and the registry has %d", table.Revision, c.cache.Revision())
+			c.Errorf("revision %d, and the cluster store has %d", table.Revision, c.cache.Revision())
 		}
 	})
 }
@@ -256,8 +256,8 @@ func TestOlderClaimKeepsTheHost(t *testing.T) {
 		c.write(slices.Concat(edited.submitted(history(at(edited, 90), at(web1, 20))), web2.submitted(history(at(web2, 80))))...)
 		c.write(slices.Concat(ops{first.stored()}, late.submitted(history(at(late, 30), at(first, 10))), late.placed())...)
 		c.expect(f, "nothing")
-		c.expectList(all, "shop.test shop 2/2", "shop.test/api alpha 0/1! its host belongs to web@1.service of another set, which named it first; remove Route= from one of them")
-		c.expectList(func(set string) bool { return set == "alpha" }, "shop.test/api alpha 0/1! its host belongs to another set, which named it first; remove Route= from one of them")
+		c.expectList(all, "shop.test shop 2/2", "shop.test/api alpha 0/1! its host belongs to web@1.service of another application, which named it first; remove Route= from one of them")
+		c.expectList(func(set string) bool { return set == "alpha" }, "shop.test/api alpha 0/1! its host belongs to another application, which named it first; remove Route= from one of them")
 		c.write(drop(registry.UnitKey(web1.name)))
 		c.expect(f, "shop/api a-late=.3:80")
 	})

@@ -27,10 +27,10 @@ func (d *Directory) follow(ctx context.Context, m registry.MachineID) (f *follow
 			return err
 		}
 		if d.restore.awaitsReports(p) {
-			return api.Conflict("follow routes: the registry was restored, and waits for the proxies to report their guards; try again")
+			return api.Conflict("follow routes: the cluster store was restored, and waits for the proxies to report their access rules; try again")
 		}
 		if d.restore.waits(p, d.index) {
-			return api.NoAnswer("follow routes: the registry was restored, and doesn't know yet where its units run; try again")
+			return api.NoAnswer("follow routes: the cluster store was restored, and doesn't know yet where its units run; try again")
 		}
 		f = &follower{machine: m, floor: p.View.Revision(), wake: feed.NewSignal()}
 		d.followers[f] = true

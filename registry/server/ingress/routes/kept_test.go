@@ -36,7 +36,7 @@ func TestRestoreOpensNoRoute(t *testing.T) {
 		backup, last  app
 		want, problem string
 	}{
-		{"the same guards", one("x.test password=admins"), one("x.test password=admins", "y.test"), "x/ ann one=.1:80", ""},
+		{"the same access rules", one("x.test password=admins"), one("x.test password=admins", "y.test"), "x/ ann one=.1:80", ""},
 		{"a guard that was removed", one("x.test password=admins"), one("x.test"), "x/ ann one=.1:80", ""},
 		{"a path that a shorter route guards alike", one("x.test auth=https://sso.test/a"), one("x.test x.test/a auth=https://sso.test/a"), "x/ https://sso.test/a one=.1:80", ""},
 		{"a new guard", one("x.test"), one("x.test password=admins"), "x/ refused one=.1:80",

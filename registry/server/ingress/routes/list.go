@@ -228,9 +228,9 @@ func addPorts(r *ingress.RouteState, name route.Route, units []*routed) {
 }
 
 func takenBy(h *host, sees func(set string) bool) string {
-	owner := "another set"
+	owner := "another application"
 	if sees(h.owner) {
-		owner = string(inSet(h.claimants(), h.owner)[0].name) + " of another set"
+		owner = string(inSet(h.claimants(), h.owner)[0].name) + " of another application"
 	}
 	return "its host belongs to " + owner + ", which named it first; remove Route= from one of them"
 }
@@ -250,7 +250,7 @@ func describeRoute(p *status.Snapshot, name route.Route, units []*routed) ingres
 		r.Units = append(r.Units, u.name)
 	}
 	if hasVersion(claimsOn(name, units...), rolledBack) {
-		r.Warn("kept guards", "it keeps the guards of a version that was rolled back; apply a corrected version"+dropAdvice(name))
+		r.Warn("kept guards", "it keeps the access rules of a version that was rolled back; apply a corrected version"+dropAdvice(name))
 	}
 	if r.Redirect = redirectOf(name, units); r.Redirect != "" {
 		return r

@@ -121,9 +121,9 @@ func TestReportedPortsMustFitTheFile(t *testing.T) {
 		{"all are published", run("-P"), &registry.Backend{Port: 32768, Ports: ports{90: 32768, 91: 32769}}, "admin/ a:32769; files/ a:32768"},
 		{"a member outside its network", run("--network n.network"), &registry.Backend{Port: 90, Ports: ports{90: 90, 91: 91}}, refused + "the port 90,"},
 		{"on another network", run("--network n.network"), &registry.Backend{Port: 90, Network: "o.network"}, refused + `the network "o.network",`},
-		{"the file of another unit", twoPorts, &registry.Backend{File: other.file(), Port: 90, Ports: ports{90: 90, 91: 91}}, "admin/; files/ ! it runs a version that the registry lacks"},
+		{"the file of another unit", twoPorts, &registry.Backend{File: other.file(), Port: 90, Ports: ports{90: 90, 91: 91}}, "admin/; files/ ! it runs a version that the cluster store lacks"},
 		{"a version after the backup", "Route=x.test", &registry.Backend{File: "lost", Port: 80}, "x/ a:80"},
-		{"that has several ports", "Route=x.test", &registry.Backend{File: "lost", Port: 80, Ports: ports{90: 90}}, "x/ ! it runs a version that the registry lacks"},
+		{"that has several ports", "Route=x.test", &registry.Backend{File: "lost", Port: 80, Ports: ports{90: 90}}, "x/ ! it runs a version that the cluster store lacks"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

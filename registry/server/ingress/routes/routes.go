@@ -51,7 +51,7 @@ func (h handlers) follow(r *handler.Request, _ api.None) error {
 	defer h.directory.leave(f)
 	feed.Serve(r, h.Heartbeat, f.wake, func() ([][]byte, error) {
 		if err := h.directory.forgetRegained(r.Context(), h.writer.Commit); err != nil { // the next table tries again
-			h.Log.Warn("regained guards not recorded", "error", err)
+			h.Log.Warn("regained access rules not recorded", "error", err)
 		}
 		return h.directory.news(f)
 	})

@@ -67,7 +67,7 @@ func TestSitesThatAreDown(t *testing.T) {
 		return put(registry.PendingKey(a.name), &registry.Pending{Refusals: []*registry.Refusal{{Rule: "data"}}})
 	}
 	restorable := []api.CopyProblem{
-		{Volume: "rows", Kind: "holder", What: "has no holder", Next: "clusterctl volume list", Bad: true, Units: []unit.Name{db.name}},
+		{Volume: "rows", Kind: "holder", What: "has no primary", Next: "clusterctl volume list", Bad: true, Units: []unit.Name{db.name}},
 		{Volume: "rows", Kind: "restore", What: "is lost", Next: "clusterctl restore --set shop",
 			Restores: true, Bad: true, Units: []unit.Name{db.name}},
 	}

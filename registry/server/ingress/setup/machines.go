@@ -96,7 +96,7 @@ func (a answer) problem(host string) string {
 	case a.Status.Silent > ingress.SilenceMax:
 		return "its proxy hears no control machine, and serves the routes that it last knew; see clusterctl doctor"
 	case a.Status.Unsaved != "" && a.Status.SavedIsStale:
-		return "its proxy can't save its routes (" + a.Status.Unsaved + "), so earlier guards may return at a reboot; repair its disk"
+		return "its proxy can't save its routes (" + a.Status.Unsaved + "), so earlier access rules may return at a reboot; repair its disk"
 	case a.Status.Unsaved != "":
 		return "its proxy serves, but can't save its routes (" + a.Status.Unsaved + "); free or repair its disk"
 	}

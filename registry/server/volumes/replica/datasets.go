@@ -79,7 +79,7 @@ func FindToChange(p *status.Snapshot, volume string) (status.Dataset, error) {
 func AskPrimary[In, Out any](ctx context.Context, remote *control.Remote, p *status.Snapshot, d status.Dataset, call rpc.Call[In, Out], in In) (*Out, error) {
 	primary := registry.MachineID(d.Primary)
 	if m := p.Machine(primary); !m.Reachable() {
-		return nil, api.Conflict("volume %s: it is on %s, which is %s; try again once it has a holder", d.Volumes[0], p.Called(primary), m.State)
+		return nil, api.Conflict("volume %s: it is on %s, which is %s; try again once it has a primary", d.Volumes[0], p.Called(primary), m.State)
 	}
 	client, err := remote.Peer(p, primary)
 	if err != nil {
@@ -124,7 +124,7 @@ func (h handlers) promote(r *handler.Request, _ api.None) error {
 			d.Accepted = slices.Compact(slices.Sorted(slices.Values(accepted)))
 			return nil
 		case p.Machine(registry.MachineID(d.Primary)).Reachable():
-			return api.Conflict("%s holds volume %s, and is alive; to choose another holder: clusterctl volume move %[2]s MACHINE", primary, r.PathValue("volume"))
+			return api.Conflict("%s holds volume %s, and is alive; to choose another primary: clusterctl volume move %[2]s MACHINE", primary, r.PathValue("volume"))
 		case len(d.Standbys) == 0:
 			return api.Conflict("volume %s has no standby copy; %s must return", r.PathValue("volume"), primary)
 		}
@@ -163,7 +163,7 @@ func CheckHandOver(p *status.Snapshot, d status.Dataset, volume string, to regis
 	case d.Removed:
 		return api.Conflict("volume %s is being removed", volume)
 	case d.InElection() || !p.Machine(primary).Reachable():
-		return api.Conflict("volume %s has no holder that could hand it over; see clusterctl volume problems", volume)
+		return api.Conflict("volume %s has no primary that could hand it over; see clusterctl volume problems", volume)
 	case d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && d.Successor != string(to) && to != primary:
 		return api.Conflict("volume %s is just moving to %s; try again afterwards", volume, p.Called(registry.MachineID(d.Successor)))
 	}

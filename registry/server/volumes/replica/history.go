@@ -151,7 +151,7 @@ func CheckRestore(ctx context.Context, remote *control.Remote, p *status.Snapsho
 	case err != nil:
 		return nil, err
 	case s.Kind == history.Kept:
-		return nil, api.BadRequest("%s has writes of a former holder, and can't be restored; export it, and import what you need: clusterctl volume export %s FILE --snapshot %[1]s", s.Name, in.Volumes[0])
+		return nil, api.BadRequest("%s has writes of a former primary, and can't be restored; export it, and import what you need: clusterctl volume export %s FILE --snapshot %[1]s", s.Name, in.Volumes[0])
 	case s.Machine != primary:
 		return nil, api.Conflict("snapshot %s is on %s, and %s holds the volume; move it there first: clusterctl volume move %s %[2]s", s.Name, p.Called(s.Machine), p.Called(primary), in.Volumes[0])
 	}

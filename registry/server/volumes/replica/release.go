@@ -127,7 +127,7 @@ func (d *setDataset) mayPass(p *status.Snapshot) bool {
 }
 
 func (d *setDataset) movingError(p *status.Snapshot, set string) error {
-	const format = "set %s: volume %s is moving to %s; the release has not begun; try again after the move"
+	const format = "application %s: volume %s is moving to %s; the release has not begun; try again after the move"
 	return api.VolumeMoving.Errorf(format, set, strings.Join(d.used, ", "), p.Called(registry.MachineID(d.Successor)))
 }
 
@@ -167,5 +167,5 @@ func (r Release) conclude(
 		return failures, nil
 	}
 	discard(call.Context(), remote, p, all)
-	return nil, api.Conflict("set %s: %s; the release has not begun; correct that, or go on without a way back for the data: --allow-no-snapshot", r.Set, strings.Join(failures, "; "))
+	return nil, api.Conflict("application %s: %s; the release has not begun; correct that, or go on without a way back for the data: --allow-no-snapshot", r.Set, strings.Join(failures, "; "))
 }

@@ -78,7 +78,7 @@ func PartialNotes(p *status.Snapshot, restored []string) []string {
 		return nil
 	}
 	return []string{"this restore leaves out " + strings.Join(slices.Sorted(maps.Keys(left)), ", ") +
-		" of the same set; if the data must match, restore the whole set with clusterctl restore --set SET"}
+		" of the same application; if the data must match, restore the whole application with clusterctl restore --set SET"}
 }
 
 func (h handlers) newRound(p *status.Snapshot, datasets []status.Dataset, in api.BackupRequest) *setbackup.Round {

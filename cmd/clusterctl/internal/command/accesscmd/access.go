@@ -21,7 +21,7 @@ const operatorLong = `
 A viewer reads everything but secrets, and changes nothing. An operator also changes units,
 their secrets and volumes, and cordons and drains machines. An admin also decides which machines
 and people belong to the cluster, and takes backups. A deployer runs confined containers in its
-sets, and sees no other units.
+applications, and sees no other units.
 
 A unit may run any program as any user. So an operator has root access to the machines.
 

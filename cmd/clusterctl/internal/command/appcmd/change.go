@@ -76,13 +76,13 @@ func (c Change) Rollback(ctx context.Context, numbers []uint64) error {
 		return c.rollBackWithData(ctx, set, present, to, text)
 	}
 	if text == "" && !set.Latest().UnderWay() {
-		fmt.Fprintf(c.Stdout, "Set %s is as in release %d already%s\n%s", c.Set, to.Number, exceptFor(checked.Kept), protections)
+		fmt.Fprintf(c.Stdout, "Application %s is as in release %d already%s\n%s", c.Set, to.Number, exceptFor(checked.Kept), protections)
 		if !c.DryRun {
 			unitreport.ConcludeUnchanged(c.Program)
 		}
 		return c.acceptRollback(ctx, set)
 	}
-	fmt.Fprintf(c.Stdout, "Set %s: back to release %s\n%s", c.Set, describe(ctx, to), text)
+	fmt.Fprintf(c.Stdout, "Application %s: back to release %s\n%s", c.Set, describe(ctx, to), text)
 	if c.DryRun {
 		unitreport.RecordChanges(c.Program)
 		return cli.ExitStatus(api.ExitChanges)

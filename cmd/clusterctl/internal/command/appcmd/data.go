@@ -42,7 +42,7 @@ func (c Change) rollBackWithData(ctx context.Context, set api.Set, present conte
 	if differences != "" || set.Begun().Latest().State == api.ReleaseRolledBack {
 		r.Release = c.awaitRelease
 	}
-	fmt.Fprintf(c.Stdout, "Set %s: back to release %s\n%s", c.Set, describe(ctx, to), differences)
+	fmt.Fprintf(c.Stdout, "Application %s: back to release %s\n%s", c.Set, describe(ctx, to), differences)
 	return c.Data(ctx, r)
 }
 

@@ -58,7 +58,7 @@ func Diff(ctx context.Context, p *cli.Program, client *api.Client, name string, 
 		p.Note("releases %d and %d of %s are the same", numbers[0], numbers[1], name)
 		return nil
 	}
-	_, err = io.WriteString(p.Stdout, fmt.Sprintf("Set %s: from release %d to %d\n%s", name, numbers[0], numbers[1], text))
+	_, err = io.WriteString(p.Stdout, fmt.Sprintf("Application %s: from release %d to %d\n%s", name, numbers[0], numbers[1], text))
 	return err
 }
 

@@ -21,7 +21,7 @@ import (
 func NewListSets(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list-sets",
-		Short: "List the sets that were applied, with their latest releases",
+		Short: "List the applications that were applied, with their latest releases",
 		Example: `  clusterctl list-sets
   clusterctl history --set shop`,
 		Args: cli.CheckArgs(cobra.NoArgs),
@@ -122,7 +122,7 @@ func releasesOf(ctx context.Context, client *api.Client, verb, name string) (api
 		return set, fmt.Errorf("%s: %w", verb, err)
 	}
 	if len(set.Releases) == 0 {
-		return set, cli.Failure(api.ExitUnknown, "%s --set %s: no release of that set is recorded; see clusterctl list-sets", verb, name)
+		return set, cli.Failure(api.ExitUnknown, "%s --set %s: no release of that application is recorded; see clusterctl list-sets", verb, name)
 	}
 	return set, nil
 }

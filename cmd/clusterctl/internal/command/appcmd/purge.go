@@ -45,7 +45,7 @@ func (c Change) Purge(ctx context.Context) error {
 	}
 	call := volumecalls.WaivingBackup(rpc.At(appcalls.PurgeCall, c.Set), c.AllowNoBackup)
 	if !c.Yes && !shown.UnderWay {
-		if err := c.Confirm(ctx, "destroy", "Delete the set "+c.Set+" with all this, permanently?"); err != nil {
+		if err := c.Confirm(ctx, "destroy", "Delete the application "+c.Set+" with all this, permanently?"); err != nil {
 			return err
 		}
 		call = rpc.With(call, "shown", shown.Digest())
@@ -106,7 +106,7 @@ func (c Change) reportPurge(plan appcalls.PurgePlan) {
 // awaitPurge does not wait for a machine that is off, and outlasts a change of the leader.
 func (c Change) awaitPurge(ctx context.Context) (hasEnded bool, _ error) {
 	if c.Wait.NoBlock {
-		fmt.Fprintf(c.Stdout, "Triggered the purge of set %s\n", c.Set)
+		fmt.Fprintf(c.Stdout, "Triggered the purge of application %s\n", c.Set)
 		return false, nil
 	}
 	const timeout = time.Minute // with a cluster that does not answer
@@ -116,7 +116,7 @@ func (c Change) awaitPurge(ctx context.Context) (hasEnded bool, _ error) {
 	for backoff.Sleep(ctx, purgePoll) {
 		set, err := api.SetCall.At(c.Set).Do(ctx, c.Client, api.None{})
 		if err == nil && set.Stale > 0 {
-			err = api.NoAnswer("the registry doesn't answer")
+			err = api.NoAnswer("the cluster store doesn't answer")
 		}
 		switch {
 		case err != nil && api.ExitCode(err) == api.ExitNoAnswer && time.Since(answered) < timeout:
@@ -128,7 +128,7 @@ func (c Change) awaitPurge(ctx context.Context) (hasEnded bool, _ error) {
 			return false, cli.Failure(api.ExitFailed, "destroy: %s; the units are gone, but no data was deleted; correct that, or add --%s",
 				set.Purge.Obstacle, volumecalls.AllowNoBackup)
 		case set.Purge.AbsentMachine != "":
-			fmt.Fprintf(c.Stdout, "Set %s is not purged yet: %s; the rest is deleted when that machine is back\n",
+			fmt.Fprintf(c.Stdout, "Application %s is not purged yet: %s; the rest is deleted when that machine is back\n",
 				c.Set, set.Purge.Obstacle)
 			return false, nil
 		default:
@@ -139,7 +139,7 @@ func (c Change) awaitPurge(ctx context.Context) (hasEnded bool, _ error) {
 			}
 		}
 		if c.Wait.Timeout > 0 && time.Since(begun) > c.Wait.Timeout {
-			return false, cli.Failure(api.ExitTimeout, "destroy: set %s is not purged after %v; the cluster goes on with it",
+			return false, cli.Failure(api.ExitTimeout, "destroy: application %s is not purged after %v; the cluster goes on with it",
 				c.Set, c.Wait.Timeout)
 		}
 	}
@@ -164,9 +164,9 @@ func (c Change) conclude(ctx context.Context, plan appcalls.PurgePlan) (appcalls
 		plan.Keeps = append(plan.Keeps, item)
 	}
 	if len(plan.Keeps) > 0 {
-		fmt.Fprintf(c.Stdout, "Set %s is purged, except for what is kept\n", c.Set)
+		fmt.Fprintf(c.Stdout, "Application %s is purged, except for what is kept\n", c.Set)
 	} else {
-		fmt.Fprintf(c.Stdout, "Set %s is purged\n", c.Set)
+		fmt.Fprintf(c.Stdout, "Application %s is purged\n", c.Set)
 	}
 	return plan, nil
 }
@@ -175,7 +175,7 @@ func (c Change) conclude(ctx context.Context, plan appcalls.PurgePlan) (appcalls
 func (c Change) noteLifetime(ctx context.Context) {
 	set, err := api.SetCall.At(c.Set).Do(ctx, c.Client, api.None{})
 	if err == nil && set.Lifetime != nil && !set.Lifetime.Suspended {
-		c.Note("clusterctl: note: the set's lifetime goes on, so its volumes and secrets are deleted after %s",
+		c.Note("clusterctl: note: the application's lifetime goes on, so its volumes and secrets are deleted after %s",
 			output.LocalTime(set.Lifetime.Ends, time.DateTime))
 	}
 }

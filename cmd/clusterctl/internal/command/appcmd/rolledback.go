@@ -23,7 +23,7 @@ func (c Change) saysRolledBack(set api.Set) bool {
 	if failed.State != api.ReleaseRolledBack || set.Latest().UnderWay() || !isKnown {
 		return false
 	}
-	fmt.Fprintf(c.Stdout, "Set %s runs release %d: release %d was rolled back already\n", c.Set, running.Number, failed.Number)
+	fmt.Fprintf(c.Stdout, "Application %s runs release %d: release %d was rolled back already\n", c.Set, running.Number, failed.Number)
 	c.Note("clusterctl: note: nothing was changed; to go further back, name a release: see clusterctl history --set %s", phrase.ShellWord(c.Set))
 	if !c.DryRun {
 		unitreport.ConcludeUnchanged(c.Program)

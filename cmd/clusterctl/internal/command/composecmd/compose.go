@@ -30,7 +30,7 @@ one above it. The flags below stand before the command. See clusterctl help comp
 	})
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&c.given.Files, "file", "f", nil, "compose file; later ones override earlier ones")
-	flags.StringVarP(&c.given.Name, "project-name", "p", "", "name of the project, and of its set")
+	flags.StringVarP(&c.given.Name, "project-name", "p", "", "name of the project, and of its application")
 	flags.StringVar(&c.given.Dir, "project-directory", "", "where relative paths begin (default: the directory of the first file)")
 	flags.StringArrayVar(&c.given.Profiles, "profile", nil, "also use the services of this profile; can be repeated")
 	flags.StringArrayVar(&c.given.EnvFiles, "env-file", nil, "read variables from this file instead of .env; can be repeated")

@@ -52,7 +52,7 @@ func (c *command) findDeployed(cmd *cobra.Command, services ...string) (*deploye
 		pr.Services = append(pr.Services, compose.Service{Name: name, Active: true})
 	}
 	if len(pr.Services) == 0 && len(d.units) > 0 {
-		return nil, api.NoSuchUnit.Errorf("%sthe set %s has units, but no compose service; see clusterctl list-sets", pr.prefix, pr.name)
+		return nil, api.NoSuchUnit.Errorf("%sthe application %s has units, but no compose service; see clusterctl list-sets", pr.prefix, pr.name)
 	}
 	if len(pr.Services) == 0 && len(services) > 0 {
 		return nil, api.NoSuchUnit.Errorf("%sthe project %s is not deployed; see clusterctl list-sets", pr.prefix, pr.name)

@@ -30,14 +30,14 @@ func (c *command) newDown() *cobra.Command {
 		Use:   "down [SERVICE...]",
 		Short: "Stop and remove services",
 		Long: `Stop and remove services, and those that depend on them. With the last service, the rest of the
-project's set goes. Secrets stay.
+project's application goes. Secrets stay.
 
 With -v, their named and anonymous volumes are deleted, with all copies and snapshots. A volume
 that has backups gets a last one first; if that fails, the services are only stopped. External
 volumes, paths such as ./data, and volumes that another unit has used stay.
 
-The command asks only if it would end backups, a standby or a guard; see clusterctl help releases.
-A project that came from another directory is refused, unless -p names it.`,
+The command asks only if it would end backups, a standby or an access rule; see clusterctl help
+releases. A project that came from another directory is refused, unless -p names it.`,
 		Example: "  clusterctl compose down\n  clusterctl compose down -v --dry-run",
 	}
 	volumes := cmd.Flags().BoolP("volumes", "v", false, "also delete their named and anonymous volumes")
@@ -237,7 +237,7 @@ func (d *deployed) eachOwnVolume(
 		switch doubt := d.otherOwner(v.Name, list.Volumes); {
 		case err != nil:
 		case v.Owner != "" && v.Owner != d.name:
-			stays("Volume %s stays, since it belongs to the set %s; to delete its data: clusterctl volume rm %[1]s\n", v.Name, v.Owner)
+			stays("Volume %s stays, since it belongs to the application %s; to delete its data: clusterctl volume rm %[1]s\n", v.Name, v.Owner)
 		case len(users) > 0:
 			stays("Volume %s stays, since %s has used it too\n", v.Name, phrase.Join(users, ", "))
 		case len(mounting[v.Name]) > 0:

@@ -32,7 +32,7 @@ func (c *command) newPs() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	known := []string{"running", "paused", "restarting", "exited", "created", "pending", "unknown"}
-	all := flags.BoolP("all", "a", false, "also list those that are stopped, and the copies of compose run")
+	all := flags.BoolP("all", "a", false, "also list those that are stopped, and the containers of compose run")
 	quiet := flags.BoolP("quiet", "q", false, "print only the names of their units")
 	services := flags.Bool("services", false, "print only the names of their services")
 	orphans := flags.Bool("orphans", true, "also list the services of other profiles, and those that the files no longer have")

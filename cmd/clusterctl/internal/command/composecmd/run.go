@@ -24,11 +24,11 @@ type runOptions struct {
 func (c *command) newRun() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run SERVICE [COMMAND...]",
-		Short: "Run a command once, in a fresh copy of a service",
-		Long: `Run a command once, in a fresh copy of a service. The exit code is the command's.
+		Short: "Run a command once, in a fresh instance of a service",
+		Long: `Run a command once, in a fresh instance of a service. The exit code is the command's.
 
-The copy has the service's image, entrypoint, variables, secrets, networks and volumes, but not
-its ports, routes and names. Dependencies that don't run are started first. The copy is removed
+The instance has the service's image, entrypoint, variables, secrets, networks and volumes, but not
+its ports, routes and names. Dependencies that don't run are started first. The instance is removed
 when the command or clusterctl ends, even without --rm. See clusterctl help compose-files.`,
 		Example: "  clusterctl compose run --rm web cat /etc/hosts",
 		Args:    cli.ArgsAtLeast(1, "no service given"),
@@ -41,10 +41,10 @@ when the command or clusterctl ends, even without --rm. See clusterctl help comp
 	flags.StringArrayVar(&o.copied.EnvFiles, "env-from-file", nil, "set the variables of this file")
 	flags.StringVarP(&o.copied.User, "user", "u", "", "run as USER[:GROUP]")
 	flags.StringVarP(&o.copied.WorkDir, "workdir", "w", "", "run in this directory")
-	flags.StringVar(&o.copied.Name, "name", "", "give the copy this name on its networks")
+	flags.StringVar(&o.copied.Name, "name", "", "give the instance this name on its networks")
 	flags.StringArrayVarP(&o.copied.Labels, "label", "l", nil, "add a label: NAME=value")
 	flags.StringArrayVarP(&o.copied.Volumes, "volume", "v", nil, "add a mount, written as in volumes:")
-	flags.StringArrayVarP(&o.copied.Publish, "publish", "p", nil, "publish a port on the copy's machine")
+	flags.StringArrayVarP(&o.copied.Publish, "publish", "p", nil, "publish a port on the instance's machine")
 	flags.StringSliceVar(&o.copied.CapAdd, "cap-add", nil, "add a capability")
 	flags.StringSliceVar(&o.copied.CapDrop, "cap-drop", nil, "drop a capability")
 	flags.BoolVarP(&o.copied.ServicePorts, "service-ports", "P", false, "publish the service's ports")
@@ -58,7 +58,7 @@ when the command or clusterctl ends, even without --rm. See clusterctl help comp
 	flags.Lookup("no-TTY").Hidden = true
 	flags.BoolVar(&c.given.Build, "build", false, "build the image even if it could be pulled")
 	ignore(cmd, "rm quiet-build quiet-pull")
-	lack(cmd, "detach,d", "the copy ends with clusterctl; give the command a service with a profile, and start that with clusterctl compose up -d SERVICE")
+	lack(cmd, "detach,d", "the instance ends with clusterctl; give the command a service with a profile, and start that with clusterctl compose up -d SERVICE")
 	lack(cmd, "remove-orphans", "run removes no service; use clusterctl compose up -d --remove-orphans")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {

@@ -49,7 +49,7 @@ Without -d, it then prints their output until all have ended. Ctrl-C ends only t
 	flags.BoolVar(&o.recreate, "force-recreate", false, "also replace the containers that have not changed")
 	flags.BoolVar(&o.removeOrphans, "remove-orphans", false, "remove the services that the files no longer have")
 	flags.BoolVar(&o.dryRun, "dry-run", false, "print the plan, and exit with 8 if it has changes")
-	flags.BoolVar(&o.noPrecheck, "no-precheck", false, "run a migration even if later services seem to lack their images or room")
+	flags.BoolVar(&o.noPrecheck, "no-precheck", false, "run a migration even if later services seem to lack their images or capacity")
 	flags.StringVarP(&o.why, "message", "m", "", "reason for the change, stored with it")
 	flags.Var(&o.scale, "scale", "run this many replicas, instead of the number in the file; can be repeated")
 	o.interrupt = await.AddInterruptFlag(cmd)

@@ -22,15 +22,16 @@ func NewGrant(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "grant --set SET",
 		Aliases: []string{"grants"},
-		Short:   "Give ports, volumes, secrets and hosts to a set, and limit its memory and CPU",
-		Long: `Give ports, volumes, secrets, host names and floating addresses to a set, so that its deployers may
-use them. Each belongs to one set at most. The set keeps what it has already. Only admins may change
-grants.
+		Short:   "Give ports, volumes, secrets and hosts to an application, and limit its memory and CPU",
+		Long: `Give ports, volumes, secrets, host names and floating addresses to an application, so that its
+deployers may use them. Each belongs to one application at most. The application keeps what it has
+already. Only admins may change grants.
 
---memory and --cpus limit the sum of MemoryMax= and of CPUQuota= over the set's placed units,
-whoever applies them. A unit beyond the limit waits. Lowering a limit stops nothing.
+--memory and --cpus limit the sum of MemoryMax= and of CPUQuota= over the application's placed
+units, whoever applies them. A unit beyond the limit waits. Lowering a limit stops nothing.
 
-The other flags say what its deployers may do with data, guards and storage; see clusterctl help grants.`,
+The other flags say what its deployers may do with data, access rules and storage; see clusterctl
+help grants.`,
 		Example: `  clusterctl grant --set shop --port 8080 --port 9000-9010/udp
   clusterctl grant --set shop --volume pgdata --secret db-password
   clusterctl grant --set shop --host shop.example.org --address 192.0.2.53
@@ -73,7 +74,7 @@ The other flags say what its deployers may do with data, guards and storage; see
 
 func addItemFlags(cmd *cobra.Command, set *string, items *appcalls.GrantItems) {
 	flags := cmd.Flags()
-	flags.StringVar(set, "set", "", "name of the set")
+	flags.StringVar(set, "set", "", "name of the application")
 	flags.StringSliceVar(&items.Ports, "port", nil, "port or range of ports of the machines, such as 8080 or 9000-9010/udp; may be repeated")
 	flags.StringSliceVar(&items.Volumes, "volume", nil, "named volume; may be repeated")
 	flags.StringSliceVar(&items.Secrets, "secret", nil, "secret; may be repeated")
@@ -95,7 +96,7 @@ func checkFlags(cmd *cobra.Command, policy appcalls.Policy) error {
 	}
 	switch {
 	case !flags.Changed("set"):
-		return cli.UsageError("%sno set given; name one with --set, or see all grants: clusterctl grant list", cli.ErrorPrefix(cmd))
+		return cli.UsageError("%sno application given; name one with --set, or see all grants: clusterctl grant list", cli.ErrorPrefix(cmd))
 	case !slices.ContainsFunc([]string{"port", "volume", "secret", "host", "address", "memory", "cpus"}, flags.Changed) && policy.IsEmpty():
 		return cli.UsageError("%snothing to change; give --port, --volume, --secret, --host, --address, --memory, --cpus or another flag of --help", cli.ErrorPrefix(cmd))
 	}
@@ -106,9 +107,10 @@ func newRemove(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "remove --set SET",
 		Aliases: []string{"rm", "revoke"},
-		Short:   "Take ports, volumes, secrets and hosts from a set, and remove its limits",
-		Long: `Take ports, volumes, secrets, host names and floating addresses from a set, and remove its limits.
-No unit is stopped, and no volume or secret is deleted. The units that still use them are named.`,
+		Short:   "Take ports, volumes, secrets and hosts from an application, and remove its limits",
+		Long: `Take ports, volumes, secrets, host names and floating addresses from an application, and remove
+its limits. No unit is stopped, and no volume or secret is deleted. The units that still use them
+are named.`,
 		Example: "  clusterctl grant remove --set shop --port 8080\n  clusterctl grant remove --set shop --memory --cpus",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
@@ -151,7 +153,8 @@ func printResult(p *cli.Program, done appcalls.GrantResult) {
 	if !done.Changed {
 		verb = "already has"
 	}
-	fmt.Fprintf(p.Stdout, "Set %s %s %s\n", done.Grant.Set, verb, cmp.Or(strings.Join(describe(done.Grant), "; "), "no grants and no limits"))
+	has := cmp.Or(strings.Join(describe(done.Grant), "; "), "no grants and no limits")
+	fmt.Fprintf(p.Stdout, "Application %s %s %s\n", done.Grant.Set, verb, has)
 	p.WarnEach(done.Warnings)
 }
 
@@ -178,13 +181,13 @@ func newList(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the grants and limits of sets",
-		Long:    "List the grants and limits of sets. A deployer sees those of its own sets.\n--output wide shows all settings, and the storage that each set uses.",
+		Short:   "List the grants and limits of applications",
+		Long:    "List the grants and limits of applications. A deployer sees those of its own applications.\n--output wide shows all settings, and the storage that each application uses.",
 		Example: "  clusterctl grant list\n  clusterctl grant list --set shop --output json",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
 	flags := output.AddTableFlags(cmd, columns, "set", "ports", "volumes", "secrets", "memory", "cpus", "hosts", "addresses")
-	set := cmd.Flags().String("set", "", "list only this set")
+	set := cmd.Flags().String("set", "", "list only this application")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, _ []string) error {
 		list, err := rpc.Do(cmd.Context(), client, appcalls.ListGrantsCall, api.None{})
 		if err != nil {

@@ -18,15 +18,15 @@ import (
 // addPolicyFlags adds the flags that are the same for grant and grant remove.
 func addPolicyFlags(cmd *cobra.Command, p *appcalls.Policy) {
 	flags := cmd.Flags()
-	flags.BoolVar(&p.Isolated, "isolate", false, "refuse what would let its deployers reach beyond the set")
+	flags.BoolVar(&p.Isolated, "isolate", false, "refuse what would let its deployers reach beyond the application")
 	flags.BoolVar(&p.NoControlMachines, "no-control-machines", false, "keep its units off control machines")
-	flags.BoolVar(&p.MayUnprotect, "may-unprotect", false, "let its deployers end or reduce copies, backups and guards")
+	flags.BoolVar(&p.MayUnprotect, "may-unprotect", false, "let its deployers end or reduce copies, backups and access rules")
 	flags.StringArrayVar(&p.RunImages, "run-image", nil, "allow the private images that match this `pattern`, as in 'registry.example/shop/*'; may be repeated")
 	flags.StringArrayVar(&p.BackupSecrets, "backup", nil, "allow Backup= to the repository in this `secret`, which deployers can't read; may be repeated")
 	flags.StringArrayVar(&p.ExternalVolumes, "external-volume", nil,
-		"allow mounting this `volume` as an external one, which other sets may mount too; may be repeated")
+		"allow mounting this `volume` as an external one, which other applications may mount too; may be repeated")
 	flags.StringArrayVar(&p.RouteOptions, "route-option", nil, "allow this `option` in Route=: password=SECRET, auth=URL or confirm-with=VOLUME; may be repeated")
-	flags.StringArrayVar(&p.Guards, "guard", nil, "require the guards of this `route`, as in 'example.org/admin password=admins'; may be repeated")
+	flags.StringArrayVar(&p.Guards, "guard", nil, "require the access rules of this `route`, as in 'example.org/admin password=admins'; may be repeated")
 	if cmd.Name() == "remove" {
 		for _, name := range []string{
 			"isolate", "no-control-machines", "may-unprotect",

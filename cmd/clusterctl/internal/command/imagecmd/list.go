@@ -95,7 +95,7 @@ func newRemove(p *cli.Program) *cobra.Command {
 		Example: "  clusterctl image rm myapp:2\n  clusterctl image rm busybox",
 		Args:    cli.ArgsAtLeast(1, "an image"),
 	}
-	set := cmd.Flags().String("set", "", "the set that the image belongs to")
+	set := cmd.Flags().String("set", "", "the application that the image belongs to")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		for _, name := range args {
 			removed, err := api.RemoveImageCall.Do(cmd.Context(), client, api.ImageRemoval{Name: name, Set: *set})

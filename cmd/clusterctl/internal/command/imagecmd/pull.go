@@ -24,7 +24,7 @@ these are the machines whose units have an image of the same repository, or all 
 	flags := cmd.Flags()
 	flags.StringSliceVar(&request.Machines, "machine", nil, "a machine that is to pull it; may be repeated")
 	all := flags.Bool("all", false, "all machines that are alive")
-	flags.StringVar(&request.Set, "set", "", "the set whose pushed image the name may stand for")
+	flags.StringVar(&request.Set, "set", "", "the application whose pushed image the name may stand for")
 	flags.DurationVar(&request.Keep, "keep", api.ImageKeepDefault, "how long the machines keep it, even on a filling disk")
 	timeout := flags.Duration("timeout", 10*time.Minute, "how long to wait for the machines")
 	cmd.RunE = p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {

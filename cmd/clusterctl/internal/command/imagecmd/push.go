@@ -24,7 +24,7 @@ Units name the image as it is named here, and get the new one at their next appl
 	push := imagepush.Push{Program: p}
 	flags := cmd.Flags()
 	flags.StringVar(&push.Name, "name", "", "the image's name in the cluster (default: its own)")
-	flags.StringVar(&push.Set, "set", "", "let only the units of this set get it by its name (default: all units, or a deployer's set)")
+	flags.StringVar(&push.Set, "set", "", "let only the units of this application get it by its name (default: all units, or a deployer's application)")
 	flags.IntVar(&push.Copies, "copies", api.ImageCopiesDefault, "how many machines keep it")
 	flags.DurationVar(&push.Keep, "keep", api.ImageKeepDefault, "how long it stays while no unit and no kept release names it")
 	flags.DurationVar(&push.Timeout, "timeout", imagepush.CopiesTimeout, "how long to wait for the further copies")

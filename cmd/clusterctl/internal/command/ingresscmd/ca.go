@@ -16,11 +16,11 @@ import (
 func newCA(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ca",
-		Short: "Print the root of the cluster's own authority for HTTPS",
-		Long: `Print the root certificate of the cluster's own authority for HTTPS, in PEM.
+		Short: "Print the root of the cluster's own CA for HTTPS",
+		Long: `Print the root certificate of the cluster's own CA for HTTPS, in PEM.
 
 It signs the certificates of all routes while the ingress has no ACME server, and otherwise those
-of private names and of certificate=cluster. It is made on first use, and is not the authority
+of private names and of certificate=cluster. It is made on first use, and is not the CA
 that admits machines and people.
 
 A client that trusts the root accepts the cluster's certificates for any host name. With --domains,

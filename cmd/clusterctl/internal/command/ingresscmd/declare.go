@@ -15,7 +15,7 @@ import (
 	"github.com/clusterd/clusterd/registry/ingress/declare"
 )
 
-const appliesLater = "clusterctl: note: deployed projects keep their routes and guards until you apply them again; clusterctl routes shows what they have now"
+const appliesLater = "clusterctl: note: deployed projects keep their routes and access rules until you apply them again; clusterctl routes shows what they have now"
 
 func newDeclare(p *cli.Program) *cobra.Command {
 	return &cobra.Command{
@@ -66,7 +66,7 @@ func warnOfSecret(ctx context.Context, p *cli.Program, client *api.Client, d dec
 	case i < 0:
 		p.Note("clusterctl: warning: the secret %s is not set; set it before a project uses it: clusterctl secret set %[1]s FILE", o.Password)
 	case list.Secrets[i].Set != "":
-		p.Note("clusterctl: warning: the secret %s belongs to the set %s, whose deployers can choose its users; declare a secret that has no set", o.Password, list.Secrets[i].Set)
+		p.Note("clusterctl: warning: the secret %s belongs to the application %s, whose deployers can choose its users; declare a secret that has no application", o.Password, list.Secrets[i].Set)
 	}
 }
 
@@ -118,7 +118,7 @@ func newUndeclare(p *cli.Program) *cobra.Command {
 			fmt.Fprintf(p.Stdout, "Removed %s: %s\n", d.Subject(), previous.Meaning)
 			p.Note(appliesLater)
 			if d.Kind == declare.EntryPoint && previous.Meaning != declare.Harmless {
-				p.Note("clusterctl: note: on a usual entry point, such as websecure, that apply takes the guard from the routes; check its plan")
+				p.Note("clusterctl: note: on a usual entry point, such as websecure, that apply takes the access rule from the routes; check its plan")
 			}
 			return nil
 		}),

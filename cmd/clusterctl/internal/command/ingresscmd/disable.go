@@ -17,7 +17,8 @@ func newDisable(p *cli.Program) *cobra.Command {
 		Use:   "disable",
 		Short: "Stop serving all routes",
 		Long: `Stop serving all routes, free ports 80 and 443 and the floating addresses, and forget the settings.
-Units keep running. The registry keeps the certificates for the next enable. Only admins may do this.`,
+Units keep running. The cluster store keeps the certificates for the next enable. Only admins may
+do this.`,
 		Example: "  clusterctl ingress disable",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}
@@ -60,7 +61,7 @@ func planDisable(ctx context.Context, p *cli.Program, client *api.Client) error 
 		return err
 	}
 	if was.Stale > 0 {
-		return cli.Failure(api.ExitNoAnswer, "the registry does not answer; a majority of the control machines must be up")
+		return cli.Failure(api.ExitNoAnswer, "the cluster store does not answer; a majority of the control machines must be up")
 	}
 	reportDisabling(p, was)
 	result := &routesResult{Routes: []string{}}

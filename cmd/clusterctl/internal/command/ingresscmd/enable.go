@@ -48,7 +48,7 @@ func newEnable(p *cli.Program) *cobra.Command {
 		Long: `Serve the routes of units on ports 80 and 443 of all machines, or of those that --machines selects.
 These machines hold all certificates, and join all networks that have routes. Only admins may do this.
 
-With --acme you accept that authority's terms of service. Without it, the cluster's own authority
+With --acme you accept that CA's terms of service. Without it, the cluster's own CA
 signs the certificates, and nothing outside is contacted; clusterctl ingress ca prints its root.
 
 Run the command again to change a setting. A flag that you leave out keeps its value, and an empty

@@ -19,8 +19,8 @@ func TestHasStarted(t *testing.T) {
 	}{
 		{"all that answer serve", ingress.State{Machines: serving}, true},
 		{"a proxy starts", ingress.State{Machines: []ingress.Machine{{Serving: true}, {Starting: true}}}, false},
-		{"the address has no holder", ingress.State{Machines: serving, Settings: floating}, false},
-		{"the address has a holder", ingress.State{Machines: serving, Settings: floating, Holder: api.MachineName{Machine: "1"}}, true},
+		{"the address has no primary", ingress.State{Machines: serving, Settings: floating}, false},
+		{"the address has a primary", ingress.State{Machines: serving, Settings: floating, Holder: api.MachineName{Machine: "1"}}, true},
 		{"the provider has not answered", ingress.State{Machines: serving, Settings: floating, Holder: api.MachineName{Machine: "1"}, Unconfirmed: true}, false},
 		{"a stale answer from before the change", ingress.State{Stale: time.Second}, false},
 	} {

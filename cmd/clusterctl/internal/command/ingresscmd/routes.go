@@ -26,14 +26,15 @@ func NewRoutes(p *cli.Program) *cobra.Command {
 
 READY counts the instances that get new requests, and all instances. Notes on standard error say
 why an instance gets none, why a route is not served, and why a certificate is missing or not
-renewed. A deployer sees the routes of its own sets.
+renewed. A deployer sees the routes of its own applications.
 
 REQUESTS, ERRORS, and the latencies P50 and P95 cover the last five minutes, through all ingress
 machines. Errors are server errors, and clients that gave up after 2 s or more. A TCP route counts
 connections. While a proxy does not answer, a count is a lower bound, such as 120+, or unknown.
 
-PORT and GUARDS are shown on a terminal, or with --fields. --full adds the values of the guards.
-Likewise, CONFIRM has the confirm= in force, which may be inherited; +get stands for confirm-get=yes.`,
+PORT and GUARDS are shown on a terminal, or with --fields. --full adds the values of the access
+rules. Likewise, CONFIRM has the confirm= in force, which may be inherited; +get stands for
+confirm-get=yes.`,
 		Example: "  clusterctl routes\n  clusterctl routes --output json",
 		Args:    cli.CheckArgs(cobra.NoArgs),
 	}

@@ -98,7 +98,7 @@ func clusterStatus(ctx context.Context, p *cli.Program, client *api.Client, full
 func countLines(list api.Machines, units []api.Unit) string {
 	control, when := controlText(list.Machines), ""
 	if list.Stale > 0 {
-		control, when = "the registry doesn't answer", "last known: "
+		control, when = "the cluster store doesn't answer", "last known: "
 		if members := machinecmd.MachineNames(list.Machines, machinecmd.IsControlMachine); members != "" {
 			control = "no quorum answers (" + members + ")"
 		}
@@ -237,7 +237,7 @@ func (s *statusPrinter) showMachine(ctx context.Context, m api.Machine) error {
 	fmt.Fprintf(s.Stdout, "    Machine: %s\n    Address: %s\n       Role: %s\n   Software: clusterd %s, systemd %s\n",
 		m.ID, cmp.Or(m.Address, "not known"), role, cmp.Or(m.Software, "?"), cmp.Or(m.Facts["systemd"], "?"))
 	if m.Floor != "" {
-		fmt.Fprintf(s.Stdout, "      Floor: %s\n", m.Floor)
+		fmt.Fprintf(s.Stdout, "      Min version: %s\n", m.Floor)
 	}
 	if m.Memory > 0 {
 		fmt.Fprintf(s.Stdout, "        Has: %s, %s of memory\n", output.Plural(int(m.CPUs), "CPU", "CPUs"), phrase.Size(m.Memory))

@@ -29,7 +29,7 @@ func releasesLine(machines []api.Machine) string {
 		parts = append(parts, release+" on "+phrase.SomeOf(slices.Sorted(slices.Values(byRelease[release]))))
 	}
 	if floor != "" {
-		parts = append(parts, "the floor is "+floor)
+		parts = append(parts, "the minimum version is "+floor)
 	}
 	return fmt.Sprintf("   Releases: %s; finish the upgrade: clusterctl machine upgrade --all\n", strings.Join(parts, "; "))
 }

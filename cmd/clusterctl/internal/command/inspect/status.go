@@ -316,7 +316,7 @@ func ofCluster(u api.Unit, s api.UnitState) string {
 		line("Stop", "waits for its turn; the units after it stop first")
 	}
 	if s.StandIn != nil {
-		line("Stand-in", "%s", standInText(&s))
+		line("Surge", "%s", standInText(&s))
 	}
 	if s.Restarts > 0 {
 		line("Restarts", "%d, automatic", s.Restarts)
@@ -496,9 +496,9 @@ func standInText(s *api.UnitState) string {
 	text := output.WithNotes(s.StandIn.State, s.StandIn.Reason)
 	switch {
 	case s.AwaitsStandIn():
-		return text + "; the unit restarts once this second copy has settled"
+		return text + "; the unit restarts once this surge instance has settled"
 	case s.StandIn.State == api.StandInServing:
-		return text + "; this second copy stops once the unit has settled"
+		return text + "; this surge instance stops once the unit has settled"
 	}
 	return text
 }

@@ -24,7 +24,7 @@ type survives struct {
 // askSurvives never fails: its text says why there is no answer.
 func askSurvives(ctx context.Context, client *api.Client, machines api.Machines, full bool) survives {
 	if machines.Stale > 0 {
-		return survives{Text: "not known without the registry"}
+		return survives{Text: "not known without the cluster store"}
 	}
 	if !full {
 		var cancel context.CancelFunc

@@ -342,7 +342,7 @@ var eventVerbs = map[string]string{
 	registry.EventPlaced: "placed on %s", registry.EventTakenOff: "taken off %s", registry.EventUpdated: "updated on %s",
 	registry.EventStarted: "started on %s", registry.EventStopped: "stopped on %s", registry.EventFailed: "failed on %s",
 	registry.EventRestarted: "restarted by itself on %s", registry.EventHealth: "on %s", registry.EventOOM: "out of memory on %s",
-	registry.EventSettled: "new version is well", registry.EventTakenBack: "new version taken back", registry.EventPending: "pending",
+	registry.EventSettled: "new version is well", registry.EventTakenBack: "new version rolled back", registry.EventPending: "pending",
 	registry.EventDestroyed: "destroyed", registry.EventLeader: "leads the cluster", registry.EventInterrupted: "interrupted on %s",
 	registry.EventFenced: "fenced on %s",
 }

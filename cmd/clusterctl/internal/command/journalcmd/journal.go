@@ -130,7 +130,7 @@ func checkSubject(cmd *cobra.Command, units []string) error {
 		return cli.UnitArgs(cmd, units)
 	}
 	if len(units) > 0 {
-		return cli.UsageError("journal: --set stands for all units of the set; give either it or units")
+		return cli.UsageError("journal: --set stands for all units of the application; give either it or units")
 	}
 	if err := api.CheckSetName(set.Value.String()); err != nil {
 		return cli.UsageError("journal: %v", err)

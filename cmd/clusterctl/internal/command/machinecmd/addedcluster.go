@@ -126,7 +126,7 @@ func (c *addedCluster) record(ctx context.Context, all map[registry.MachineID]ma
 func (c *addedCluster) Machines(ctx context.Context) ([]api.Machine, error) {
 	list, err := c.client.MachinesUncounted(ctx)
 	if err == nil && list.Stale > 0 {
-		err = cli.Failure(api.ExitNoAnswer, "the registry does not answer; see clusterctl status")
+		err = cli.Failure(api.ExitNoAnswer, "the cluster store does not answer; see clusterctl status")
 	}
 	return list.Machines, err
 }

@@ -158,7 +158,7 @@ func currentMachines(ctx context.Context, client *api.Client, verb string, args 
 		return nil, fmt.Errorf("%s: %w", verb, err)
 	}
 	if list.Stale > 0 {
-		return nil, cli.Failure(api.ExitNoAnswer, "%s: the registry does not answer, and nothing was changed; a majority of the control machines must be up", verb)
+		return nil, cli.Failure(api.ExitNoAnswer, "%s: the cluster store does not answer, and nothing was changed; a majority of the control machines must be up", verb)
 	}
 	chosen, err := cli.ChooseMachines(list.Machines, verb, args)
 	if err != nil {

@@ -51,7 +51,7 @@ func newRoleChange(p *cli.Program, cmd *cobra.Command, control bool) *cobra.Comm
 	noBlock := cmd.Flags().Bool("no-block", false, "don't wait until the control machines have changed")
 	keepCopy := false
 	if !control {
-		cmd.Flags().BoolVar(&keepCopy, "keep-copy", false, "with two machines: keep a copy of the registry there, until a third one joins")
+		cmd.Flags().BoolVar(&keepCopy, "keep-copy", false, "with two machines: keep a copy of the cluster store there, until a third one joins")
 	}
 	cmd.RunE = eachMachine(p, func(ctx context.Context, client *api.Client, m api.Machine) error {
 		before, err := client.MachinesUncounted(ctx)

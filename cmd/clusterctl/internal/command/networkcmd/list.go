@@ -25,11 +25,11 @@ func newList(p *cli.Program) *cobra.Command {
 		Aliases: []string{"ls"},
 		Short:   "List the overlay networks with their machines, members and names",
 		Long: `List the overlay networks, or one of them, in four tables: the networks and their address blocks,
-the machines and their slices, the members, and the names. Problems follow.
+the machines and their subnets, the members, and the names. Problems follow.
 
 A member is in service if one of its names leads to it. The address of a name stays the same, and
 leads to the READY instances. With --fields only the first table is printed.
-A deployer sees the networks of its own sets.`,
+A deployer sees the networks of its own applications.`,
 		Example: "  clusterctl network list\n  clusterctl network list shop --output json",
 		Args:    oneNetwork(0),
 	}

@@ -82,7 +82,7 @@ func withFilled(fields []string, secrets []api.Secret) []string {
 func noteStates(p *cli.Program, secrets []api.Secret) {
 	for _, s := range secrets {
 		if b := s.TakenBack; b != nil {
-			p.Note("clusterctl: note: revision %d of %s was taken back: %s", b.Revision, s.Name, strings.Map(phrase.Printable, b.Why))
+			p.Note("clusterctl: note: revision %d of %s was rolled back: %s", b.Revision, s.Name, strings.Map(phrase.Printable, b.Why))
 		}
 		if len(s.OldUnits) > 0 {
 			p.Note("clusterctl: note: %s of %s: %s; to update: clusterctl apply DIRECTORY, or set the current value again",

@@ -43,7 +43,7 @@ A machine tries the secret of a backup repository; a failure is a warning.` + se
 		},
 	}
 	wait, why := await.AddFlags(cmd), cli.AddMessageFlag(cmd)
-	set := cmd.Flags().String("set", "", "the set that owns a new secret, and whose deployers may use and change it")
+	set := cmd.Flags().String("set", "", "the application that owns a new secret, and whose deployers may use and change it")
 	dry := cli.AddDryRun(cmd)
 	cmd.RunE = wait.Checked("secret set", func(cmd *cobra.Command, args []string) error {
 		sources, err := sourcesOf(cmd, args)
@@ -164,7 +164,7 @@ func afterFailure(ctx context.Context, client *api.Client, set []api.SecretResul
 		switch {
 		case i < 0:
 		case s.TakenBack != nil && s.TakenBack.Revision == set[i].Revision:
-			errs = append(errs, cli.Failure(exit, "secret set %s: revision %d was taken back; all its units return to revision %d", s.Name, set[i].Revision, s.Revision))
+			errs = append(errs, cli.Failure(exit, "secret set %s: revision %d was rolled back; all its units return to revision %d", s.Name, set[i].Revision, s.Revision))
 		case s.Revision == set[i].Revision:
 			errs = append(errs, cli.Failure(exit, "secret set %s: revision %d stays the current one; see clusterctl secret list", s.Name, s.Revision))
 		}

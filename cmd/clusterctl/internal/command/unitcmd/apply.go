@@ -39,15 +39,15 @@ func newApply(p *cli.Program, selection *Selection) *cobra.Command {
 ones restarted, and those whose file is gone are destroyed. First the command shows
 what it would do, and asks.
 
-All changes of a set are one release: units change in the order of After=, and if one
+All changes of an application are one release: units change in the order of After=, and if one
 fails, all get back what they had. The cluster finishes a release by itself. A later one
 waits for its turn. See clusterctl help releases.
 
-Units remember the set they belong to. Its name is that of the directory, or the one
-that --set gives. Units of another set are refused. Unless --set names the set, so is a
-directory that shares no unit with it, and any change from another git repository or
-directory than the set came from.
-Single unit files destroy nothing, unless --set is given.
+Units remember the application they belong to. Its name is that of the directory, or the one
+that --set gives. Units of another application are refused. Unless --set names the application, so
+is a directory that shares no unit with it, and any change from another git repository or
+directory than the application came from. Single unit files destroy nothing, unless --set is
+given.
 
 With --as, the directory runs as a separate copy, such as staging: its units, volumes,
 networks and secrets get that name as a prefix. Further directories are overlays, which
@@ -58,12 +58,12 @@ A unit that a timer, socket or path among the files starts is not started direct
 neither is one in OnFailure= or OnSuccess= of a file, unless it has WantedBy=. A template
 is only submitted, unless it has Instances=.
 
-A compose file, or a directory with a compose.yaml and no units, is a set that is named
+A compose file, or a directory with a compose.yaml and no units, is an application that is named
 after its project: services that it lacks are destroyed. A file of another name is refused
-for that set, unless --set names it. See clusterctl help compose.
+for that application, unless --set names it. See clusterctl help compose.
 
 The image of a .build file is built here, with docker, podman or buildah, and pushed into
-the set, unless the cluster has it from the same files. Units get the latest push of
+the application, unless the cluster has it from the same files. Units get the latest push of
 their images, and with --pull the images that their tags stand for now.
 
 With -, files come from standard input, each after a line such as "# web.service", as
@@ -76,16 +76,16 @@ systemctl cat writes them.`,
   clusterctl apply --as pr-42 --lifetime 72h ./shop`,
 	}
 	flags := cmd.Flags()
-	set := flags.String("set", "", "name of the set (default: the directory's name)")
+	set := flags.String("set", "", "name of the application (default: the directory's name)")
 	env := unitfile.AddEnvironment(cmd)
 	yes := flags.BoolP("yes", "y", false, "don't ask")
 	dry := flags.Bool("dry-run", false, "show what would be done, and change nothing")
 	rebuild := flags.Bool("rebuild", false, "build the images of .build files, even if their files are unchanged")
 	pull := flags.Bool("pull", false, "look up the tags of images, and update the units whose tags have moved")
-	noPrecheck := flags.Bool("no-precheck", false, "run a migration even if later units seem to lack their images or room")
+	noPrecheck := flags.Bool("no-precheck", false, "run a migration even if later units seem to lack their images or capacity")
 	jobTimeout := flags.Duration("job-timeout", api.JobTimeout, "how long a job that other units come after may run")
 	noSnapshot := flags.Bool("allow-no-snapshot", false, "begin the release even if a snapshot of its volumes fails")
-	lifetime := flags.String("lifetime", "", "with --as: purge the set this long after its last apply, such as 72h or 7d; none: never")
+	lifetime := flags.String("lifetime", "", "with --as: purge the application this long after its last apply, such as 72h or 7d; none: never")
 	interrupt := await.AddInterruptFlag(cmd)
 	statusChange := await.AddStatusChangeFlag(cmd)
 	allow := unitfile.AddAllowUnknown(cmd)
@@ -211,10 +211,10 @@ func setName(given string, args []string) (string, error) {
 		}
 		base := filepath.Base(dir)
 		if name != "" && name != base {
-			return "", cli.UsageError("apply: %s and %s are two directories; apply them one by one, give both one set with --set NAME, or read the second as an overlay with --as NAME", name, base)
+			return "", cli.UsageError("apply: %s and %s are two directories; apply them one by one, put both into one application with --set NAME, or read the second as an overlay with --as NAME", name, base)
 		}
 		if name = base; api.CheckSetName(name) != nil || name == "/" {
-			return "", cli.UsageError("apply %s: its units are kept as a set, which can't be called %q; give them another name: --set NAME", arg, name)
+			return "", cli.UsageError("apply %s: its units are kept as an application, which can't be called %q; give them another name: --set NAME", arg, name)
 		}
 	}
 	return name, nil

@@ -46,7 +46,7 @@ func (a *application) planBuilds(ctx context.Context, builds []*builder.Build, s
 		return nil
 	}
 	if a.setName = set.Name; set.Name == "" || len(set.Files) == 0 {
-		return cli.UsageError("apply %s: its image is built for the units of a set; apply a directory that has it and these units", builds[0].Path)
+		return cli.UsageError("apply %s: its image is built for the units of an application; apply a directory that has it and these units", builds[0].Path)
 	}
 	has, err := api.ImagesCall.Do(ctx, a.client, api.None{})
 	var usual string

@@ -150,9 +150,9 @@ func NewDestroy(p *cli.Program) *cobra.Command {
 	})
 }
 
-const purgeHelp = `With --set and --purge, the set's data goes too, after a question. What other sets use stays,
-and so do backups. Volumes that have backups get a last one, and no data is deleted if that fails.
-The cluster finishes a purge by itself. See clusterctl help sets.`
+const purgeHelp = `With --set and --purge, the application's data goes too, after a question. What other applications
+use stays, and so do backups. Volumes that have backups get a last one, and no data is deleted if
+that fails. The cluster finishes a purge by itself. See clusterctl help sets.`
 
 // newChange completes the command of a verb for units the cluster knows. The
 // change of a unit is empty when there is nothing to do, which is then said.
@@ -208,11 +208,11 @@ func newChange(p *cli.Program, cmd *cobra.Command, change func(api.Unit) (api.Ch
 		unitArgs := cmd.Args
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			if *purge {
-				return cli.UsageError("destroy: --purge removes a whole set; name it with --set NAME")
+				return cli.UsageError("destroy: --purge removes a whole application; name it with --set NAME")
 			}
 			return unitArgs(cmd, args)
 		}
-		appcmd.AddFlag(p, cmd, "destroy all units of this set, and list the volumes and secrets that stay", 0, func(client *api.Client, set string, _ []uint64) error {
+		appcmd.AddFlag(p, cmd, "destroy all units of this application, and list the volumes and secrets that stay", 0, func(client *api.Client, set string, _ []uint64) error {
 			ask := func(names []string) error { return guard.Check(cmd.Context(), verb, "unit", true, names) }
 			change := appcmd.Change{Program: p, Client: client, Set: set, Why: *why, DryRun: *dry, Wait: wait}
 			change.Interrupt = *interrupt

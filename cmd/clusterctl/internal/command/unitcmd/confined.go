@@ -67,7 +67,7 @@ func verifyConfined(ctx context.Context, client *api.Client, set string, provide
 	case err != nil:
 		return fmt.Errorf("verify: %w", err)
 	case answer.Set != "" && twice != "":
-		return api.BadRequest("verify: two files make %s, and the set %s can have only one; verify them separately", twice, answer.Set)
+		return api.BadRequest("verify: two files make %s, and the application %s can have only one; verify them separately", twice, answer.Set)
 	}
 	wrong := map[unit.Name]bool{}
 	for name, i := range at {

@@ -74,7 +74,7 @@ func (a *application) declareData(ctx context.Context) error {
 	}
 	err := rpc.Send(ctx, a.client, rpc.At(appcalls.DeclareCall, a.set.Name), declaration)
 	if err != nil && !a.toleratesUndeclared(err) {
-		return fmt.Errorf("apply: %w; no unit of the set was changed", err)
+		return fmt.Errorf("apply: %w; no unit of the application was changed", err)
 	}
 	return nil
 }

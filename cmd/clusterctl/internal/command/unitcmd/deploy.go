@@ -84,7 +84,7 @@ type deployFlags struct {
 // newDeploy completes the command of one of the verbs that take files. The
 // target is the one the verb raises units to.
 func newDeploy(p *cli.Program, cmd *cobra.Command, target string) *cobra.Command {
-	replace := cmd.Flags().Bool("replace", false, "replace the registry's file with the local file; a running unit restarts, unless only [X-Cluster] differs")
+	replace := cmd.Flags().Bool("replace", false, "replace the cluster store's file with the local file; a running unit restarts, unless only [X-Cluster] differs")
 	allow := unitfile.AddAllowUnknown(cmd)
 	stdin := unitfile.AddName(cmd)
 	why := cli.AddMessageFlag(cmd)
@@ -261,9 +261,9 @@ func change(ctx context.Context, p *cli.Program, client *api.Client, verb string
 	if d.Text == nil {
 		if !inRegistry && !fromTemplate {
 			if info, err := os.Stat(d.Arg); err == nil && info.IsDir() {
-				return change, api.NoSuchUnit.Errorf("%s %s: no unit of that name is in the registry; if you mean the directory: clusterctl %s ./%s", verb, d.Arg, verb, d.Arg)
+				return change, api.NoSuchUnit.Errorf("%s %s: no unit of that name is in the cluster store; if you mean the directory: clusterctl %s ./%s", verb, d.Arg, verb, d.Arg)
 			}
-			return change, api.NoSuchUnit.Errorf("%s %s: neither in the registry nor a file here; give the path of its file: clusterctl %s PATH/%s", verb, d.Name, verb, d.Name)
+			return change, api.NoSuchUnit.Errorf("%s %s: neither in the cluster store nor a file here; give the path of its file: clusterctl %s PATH/%s", verb, d.Name, verb, d.Name)
 		}
 		change.Restart = flags.replace && inRegistry && current.Behind && current.Target == "launched" // with its template's newest text
 		return change, nil
@@ -293,7 +293,7 @@ func differs(ctx context.Context, p *cli.Program, client *api.Client, verb strin
 	if d.Stdin {
 		again = "-"
 	}
-	text := fmt.Sprintf("%s %s: the file %s differs from the registry's %s; replace it with clusterctl %s --replace %s, or compare with clusterctl cat %s",
+	text := fmt.Sprintf("%s %s: the file %s differs from the cluster store's %s; replace it with clusterctl %s --replace %s, or compare with clusterctl cat %s",
 		verb, d.Name, d.File, source.Name, verb, again, source.Name)
 	if old, err := client.File(ctx, source.Hash); err == nil {
 		text += "\n" + strings.TrimSuffix(output.UnitDiff(ctx, client, old, d.Text, d.Contents), "\n")

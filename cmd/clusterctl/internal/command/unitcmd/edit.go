@@ -45,7 +45,7 @@ you apply, change it there, too.`,
 			return err
 		}
 		if len(units) != 1 || units[0].Hash == "" {
-			return cli.UsageError("edit %s: name one unit that has a file in the registry; see clusterctl list-unit-files", args[0])
+			return cli.UsageError("edit %s: name one unit that has a file in the cluster store; see clusterctl list-unit-files", args[0])
 		}
 		u := units[0]
 		whole, err := client.File(cmd.Context(), u.Hash)

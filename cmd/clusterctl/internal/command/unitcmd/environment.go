@@ -24,11 +24,11 @@ func chooseSet(p *cli.Program, cmd *cobra.Command, env *unitfile.Environment, se
 	}
 	switch {
 	case env.As != "" && given != "" && given != env.As:
-		return deploy.Set{}, cli.UsageError("apply: --as names the set, too; take --set out")
+		return deploy.Set{}, cli.UsageError("apply: --as names the application, too; take --set out")
 	case env.Compose.IsFound(): // the project says
 		return deploy.Set{}, nil
 	case env.As != "" && !slices.ContainsFunc(args, unitdir.IsDirectory):
-		return deploy.Set{}, cli.UsageError("apply: --as replaces a whole set, so single files would remove its other units; give the directory")
+		return deploy.Set{}, cli.UsageError("apply: --as replaces a whole application, so single files would remove its other units; give the directory")
 	case env.As != "":
 		return deploy.Set{Name: env.As, Renamed: true, Named: given != ""}, nil
 	}

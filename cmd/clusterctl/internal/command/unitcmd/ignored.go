@@ -58,7 +58,7 @@ func namesOf(sources []unitfile.Source) []unit.Name {
 // after scale, so apply must not remove them.
 func (a *application) warnOfSurplus() {
 	for _, s := range a.surplus {
-		const format = "%s has Instances=%d, but these were started outside the set, and keep running: %s; raise the number, or remove them: clusterctl scale %s %[2]d"
+		const format = "%s has Instances=%d, but these were started outside the application, and keep running: %s; raise the number, or remove them: clusterctl scale %s %[2]d"
 		template := phrase.ShellWord(string(s.Template.Name))
 		a.p.Warn(fmt.Sprintf(format, s.Template.Path, s.Wanted, phrase.SomeOf(s.Instances), template))
 	}
@@ -89,7 +89,7 @@ func warnOfEditedFiles(ctx context.Context, p *cli.Program, client *api.Client, 
 	}
 	if len(edited) > 0 {
 		edited = cli.Unique(edited, strings.Clone)
-		const format = "restart uses the texts in the registry, and ignores the changes in %s; to deploy them: clusterctl start --replace %s"
+		const format = "restart uses the texts in the cluster store, and ignores the changes in %s; to deploy them: clusterctl start --replace %s"
 		p.Warn(fmt.Sprintf(format, phrase.SomeOf(edited), strings.Join(output.Map(args, phrase.ShellWord), " ")))
 	}
 }

@@ -172,7 +172,7 @@ func planRebalance(ctx context.Context, client *api.Client) ([]api.Move, map[reg
 		return nil, nil, err
 	}
 	if machines.Stale > 0 {
-		return nil, nil, cli.Failure(api.ExitNoAnswer, "the registry does not answer, and nothing was changed; a majority of the control machines must be up")
+		return nil, nil, cli.Failure(api.ExitNoAnswer, "the cluster store does not answer, and nothing was changed; a majority of the control machines must be up")
 	}
 	prospect, err := client.Simulate(ctx, api.Scenario{Rebalance: true})
 	return prospect.Moves, output.NamesByID(machines.Machines), err

@@ -65,7 +65,7 @@ func (o *OneOff) Provide(ctx context.Context, copied compose.OneOff, pull bool) 
 	}
 	// If it waited for room, a replicated volume could be moved for its sake.
 	if s := a.plan[0]; s.Effect == deploy.Unplaceable {
-		return api.Apply{}, cli.Failure(api.ExitUnplaced, "compose run %s: no machine can run the copy: %s", copied.Service, s.Reason)
+		return api.Apply{}, cli.Failure(api.ExitUnplaced, "compose run %s: no machine can run the instance: %s", copied.Service, s.Reason)
 	}
 	a.request.Changes[0].OneOff = true
 	// What is provided would outlast a refusal.

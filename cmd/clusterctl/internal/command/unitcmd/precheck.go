@@ -27,7 +27,7 @@ func (a *application) precheck(ctx context.Context) error {
 		a.provision.AddNetworks(&scenario)
 		prospect, err := a.client.Simulate(ctx, scenario)
 		if err != nil {
-			warnings = append(warnings, "room is not checked before the migration: "+err.Error())
+			warnings = append(warnings, "capacity is not checked before the migration: "+err.Error())
 		}
 		problems = append(problems, precheck.Unplaced(a.plan, prospect)...)
 	}

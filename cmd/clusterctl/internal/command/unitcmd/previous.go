@@ -27,7 +27,7 @@ func (a *application) toleratesUndeclared(err error) bool {
 	}
 	if !a.externalData().IsEmpty() {
 		a.p.Warn("the control machine has clusterd 0.5, whose purges delete external volumes and secrets " +
-			"that are named after the set; upgrade the machines, and apply again")
+			"that are named after the application; upgrade the machines, and apply again")
 	}
 	return true
 }

@@ -16,7 +16,7 @@ func (a *application) planProvision(ctx context.Context, set deploy.Set, cluster
 	case a.env.Needs.IsEmpty():
 		return nil
 	case a.set == nil:
-		return cli.UsageError("apply: these files bring secrets, data or networks, which need a set; name one with --set NAME")
+		return cli.UsageError("apply: these files bring secrets, data or networks, which need an application; name one with --set NAME")
 	}
 	if a.provision, err = provision.NewPlan(ctx, a.client, a.env.Needs, set, cluster); err != nil {
 		return fmt.Errorf("apply: %w", err)
@@ -36,7 +36,7 @@ func (a *application) planSeeds(ctx context.Context, cluster deploy.Cluster) err
 // provide gives the cluster what the release needs.
 func (a *application) provide(ctx context.Context) error {
 	if err := a.provision.Do(ctx, a.request.Why, a.p.Stdout); err != nil {
-		return fmt.Errorf("apply: %w; no unit of the set was changed", err)
+		return fmt.Errorf("apply: %w; no unit of the application was changed", err)
 	}
 	a.p.TryRepositories(ctx, a.client, a.provision.Repositories)
 	return nil

@@ -25,7 +25,7 @@ func (a *application) planPulls(ctx context.Context, set deploy.Set, cluster dep
 	case !a.pull && !a.env.Compose.IsFound():
 		return nil
 	case set.Name == "":
-		return cli.UsageError("apply: --pull makes a release of a set; apply a directory, or name the set with --set NAME")
+		return cli.UsageError("apply: --pull makes a release of an application; apply a directory, or name the application with --set NAME")
 	}
 	all := imagetags.Of(set.Files)
 	if a.pull && !a.env.Compose.IsFound() {

@@ -29,7 +29,7 @@ func (a *application) checkRenamedSet(ctx context.Context, set deploy.Set, here 
 	}
 	_, keep := a.setAdvice(deploy.Set{Name: former})
 	_, begin := a.setAdvice(set)
-	const format = "apply: the new set %s would start without the data of the set %s (%s), which came from the same files; to go on with that set, restore its name or use %s; for a second set, use %s"
+	const format = "apply: the new application %s would start without the data of the application %s (%s), which came from the same files; to go on with that application, restore its name or use %s; for a second application, use %s"
 	return api.Refused(format, set.Name, former, phrase.SomeOf(volumes), keep, begin)
 }
 

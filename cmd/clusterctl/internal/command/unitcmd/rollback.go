@@ -34,10 +34,10 @@ number it is the previous version; clusterctl history shows the numbers.
 If you name several units, each gets its previous version. A second rollback goes further back.
 
 The command shows the differences, and stores the result as a new version. A unit that
-runs is changed as with start --replace. It keeps its present guards, confirm=, Copies= and
+runs is changed as with start --replace. It keeps its present access rules, confirm=, Copies= and
 Backup=, and gets no lower DataMax=, unless --unprotect names them.
 
-With --set, the whole set goes back to a release that proved good: the one whose number
+With --set, the whole application goes back to a release that proved good: the one whose number
 you give, or the previous one. Jobs are neither run nor undone. With --data, volumes that have
 Copies= go back, too, to their snapshots from the end of that release.
 
@@ -52,7 +52,7 @@ Copies= go back, too, to their snapshots from the end of that release.
 	wait := await.AddFlags(cmd)
 	why := cli.AddMessageFlag(cmd)
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask before --data restores volumes")
-	data := cmd.Flags().Bool("data", false, "with --set, also restore the set's volumes, after a question")
+	data := cmd.Flags().Bool("data", false, "with --set, also restore the application's volumes, after a question")
 	dry := cmd.Flags().Bool("dry-run", false, "show the differences, and change nothing; exit 8 if there are any")
 	cmd.RunE = wait.Checked(cmd.Name(), p.WithClient(func(cmd *cobra.Command, client *api.Client, args []string) error {
 		if *data {
@@ -79,7 +79,7 @@ Copies= go back, too, to their snapshots from the end of that release.
 	}))
 	interrupt := await.AddInterruptFlag(cmd)
 	cmd.Flag("interrupt").Usage = "with --set: also end the running jobs of a release under way"
-	appcmd.AddFlag(p, cmd, "roll all units of this set back to an earlier release", 1, func(client *api.Client, set string, numbers []uint64) error {
+	appcmd.AddFlag(p, cmd, "roll all units of this application back to an earlier release", 1, func(client *api.Client, set string, numbers []uint64) error {
 		change := appcmd.Change{Program: p, Client: client, Set: set, Why: *why, DryRun: *dry, Wait: wait, Yes: *yes}
 		change.Interrupt = *interrupt
 		if *data {
@@ -251,7 +251,7 @@ func rollbackGoals(p *cli.Program, applied api.Applied, texts []unit.Name) (goal
 	update.NoteApplied(p, applied, nil)
 	for _, u := range applied.Units {
 		if u.Set != "" && slices.Contains(texts, u.Name) {
-			p.Note("clusterctl: note: %s belongs to the set %s: the next clusterctl apply of that directory undoes this rollback; change the file there, too", u.Name, u.Set)
+			p.Note("clusterctl: note: %s belongs to the application %s: the next clusterctl apply of that directory undoes this rollback; change the file there, too", u.Name, u.Set)
 		}
 		switch u.Target {
 		case "launched":

@@ -115,7 +115,7 @@ func scalingOf(ctx context.Context, client *api.Client, template unit.Name) (*sc
 		}
 	}
 	if !s.template.Known || s.template.Target == "gone" {
-		return nil, api.NoSuchUnit.Errorf("scale %s: not in the registry; submit it first: clusterctl submit PATH/%s", template, template)
+		return nil, api.NoSuchUnit.Errorf("scale %s: not in the cluster store; submit it first: clusterctl submit PATH/%s", template, template)
 	}
 	return s, nil
 }

@@ -48,14 +48,14 @@ func (a *application) checkTakeover(ctx context.Context, set deploy.Set, args []
 		}
 		return nil
 	}
-	difference := fmt.Sprintf("the set %s came from %s, but these files come from %s",
+	difference := fmt.Sprintf("the application %s came from %s, but these files come from %s",
 		set.Name, apporigin.Describe(recorded), apporigin.Describe(here.Origin))
 	if removed := a.unitsWith(deploy.Remove); len(removed) > 0 {
 		difference += ", and would remove " + phrase.SomeOf(removed)
 	} else if replaced := a.unitsWith(deploy.Replace); len(replaced) > 0 {
 		difference += ", and would replace " + phrase.SomeOf(replaced)
 	}
-	const format = "apply: %s; nothing was changed; give them a set of their own: %s; to replace that set: %s"
+	const format = "apply: %s; nothing was changed; give them an application of their own: %s; to replace that application: %s"
 	return cli.Failure(api.ExitRefused, format, difference, other, same)
 }
 
@@ -65,7 +65,7 @@ func (a *application) adviseOnSet(err error) error {
 	if a.otherSetFlag == "" || api.IDOf(err) != api.Unprotects {
 		return err
 	}
-	const format = "%s; but if these files are another application, give them a set of their own: %s"
+	const format = "%s; but if these files are unrelated, give them an application of their own: %s"
 	return api.Unprotects.Errorf(format, err, a.otherSetFlag)
 }
 
@@ -134,6 +134,6 @@ func (a *application) warnOfRemovals() {
 	if len(removed) == 0 || 2*len(staying) > len(families) {
 		return
 	}
-	const format = "this removes %d of the %d units of the set %s: %s; check that these are the files of that set"
+	const format = "this removes %d of the %d units of the application %s: %s; check that these are the files of that application"
 	a.p.Warn(fmt.Sprintf(format, len(removed), len(a.members), a.members[0].Set, phrase.SomeOf(removed)))
 }

@@ -69,7 +69,7 @@ With -, files come from standard input, as with submit.`,
 	offline := cmd.Flags().Bool("offline", false, "check locally, without the cluster")
 	machine := cmd.Flags().String("machine", "", "machine whose systemd checks the files: id or host name (default: one that fits the unit)")
 	format := cmd.Flags().StringP("output", "o", "", "json for scripts")
-	set := cmd.Flags().String("set", "", "also check that a deployer of this set may apply the files")
+	set := cmd.Flags().String("set", "", "also check that a deployer of this application may apply the files")
 	stdin := unitfile.AddName(cmd)
 	allow := unitfile.AddAllowUnknown(cmd)
 	env := unitfile.AddEnvironment(cmd)
@@ -118,7 +118,7 @@ With -, files come from standard input, as with submit.`,
 		verifyConfirm(files, results, env.Compose.IsFound() || areDirectories(args))
 		if *offline && *set != "" {
 			verifyConfinedAlone(files, results)
-			p.Note("clusterctl: note: with --offline, it is not checked whether names, volumes, secrets and ports are those of the set")
+			p.Note("clusterctl: note: with --offline, it is not checked whether names, volumes, secrets and ports are those of the application")
 		}
 		if !*offline && (!env.Compose.IsFound() || len(env.Compose.Project.Errors) == 0) {
 			request := api.VerifyRequest{Machine: registry.MachineID(*machine), AllowUnknown: *allow}

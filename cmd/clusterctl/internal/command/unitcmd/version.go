@@ -106,14 +106,14 @@ func chooseVersion(verb, arg string, known func(unit.Name) bool) (versioned, err
 	case known(v.name):
 		return v, nil
 	}
-	return versioned{}, cli.Failure(api.ExitUnknown, "%s %s: neither the unit %s nor %s is in the registry; see clusterctl list-unit-files", verb, arg, whole, v.name)
+	return versioned{}, cli.Failure(api.ExitUnknown, "%s %s: neither the unit %s nor %s is in the cluster store; see clusterctl list-unit-files", verb, arg, whole, v.name)
 }
 
 // history asks for a unit's versions.
 func history(ctx context.Context, client *api.Client, verb string, name unit.Name) (api.History, error) {
 	h, err := client.History(ctx, name)
 	if err == nil && len(h.Versions) == 0 {
-		return h, cli.Failure(api.ExitUnknown, "%s %s: the registry doesn't have its file; submit it again", verb, name)
+		return h, cli.Failure(api.ExitUnknown, "%s %s: the cluster store doesn't have its file; submit it again", verb, name)
 	}
 	if err != nil {
 		return h, fmt.Errorf("%s: %w", verb, err)
@@ -193,7 +193,7 @@ files that come with it, the digests of its images and the revisions of its secr
 		}
 		return output.PrintList(p.Stdout, table, versionColumns, h.Versions, h)
 	})
-	appcmd.AddFlag(p, cmd, "list the releases of this set instead", 0, func(client *api.Client, set string, _ []uint64) error {
+	appcmd.AddFlag(p, cmd, "list the releases of this application instead", 0, func(client *api.Client, set string, _ []uint64) error {
 		return appcmd.History(cmd, p, client, set, *table)
 	})
 	return cmd
@@ -278,7 +278,7 @@ With --set, the arguments are the numbers of up to two releases, in the same way
 			return err
 		}),
 	}
-	appcmd.AddFlag(p, cmd, "compare releases of this set instead", 2, func(client *api.Client, set string, numbers []uint64) error {
+	appcmd.AddFlag(p, cmd, "compare releases of this application instead", 2, func(client *api.Client, set string, numbers []uint64) error {
 		return appcmd.Diff(cmd.Context(), p, client, set, numbers)
 	})
 	return cmd
@@ -363,7 +363,7 @@ func sortedKeys[V any](a, b map[string]V) []string {
 
 func textOf(ctx context.Context, client *api.Client, v versionOf) ([]byte, []bundle.File, error) {
 	if v.Lost {
-		return nil, nil, cli.Failure(api.ExitFailed, "%s: its text is no longer in the registry", v.label())
+		return nil, nil, cli.Failure(api.ExitFailed, "%s: its text is no longer in the cluster store", v.label())
 	}
 	text, err := client.File(ctx, v.Hash)
 	if err != nil {

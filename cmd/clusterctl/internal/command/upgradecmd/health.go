@@ -49,7 +49,7 @@ func (h health) findings() (serious, warnings []attention.Problem) {
 	}
 	for _, set := range h.sets {
 		if set.Latest().UnderWay() {
-			serious = append(serious, attention.Problem{About: "set " + set.Name, What: "has a release in progress", Next: "wait for it", Subject: "release " + set.Name})
+			serious = append(serious, attention.Problem{About: "application " + set.Name, What: "has a release in progress", Next: "wait for it", Subject: "release " + set.Name})
 		}
 	}
 	for _, m := range h.machines {
@@ -74,7 +74,7 @@ func (m machine) checkMember(ctx context.Context) error {
 		return nil
 	}
 	if err := m.host.readRegistry(ctx); err != nil {
-		return fmt.Errorf("read its registry: %w", err)
+		return fmt.Errorf("read its cluster store: %w", err)
 	}
 	return nil
 }

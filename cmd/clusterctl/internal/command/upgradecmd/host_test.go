@@ -92,7 +92,7 @@ func TestAMemberWithAStaleCopyIsNotBack(t *testing.T) {
 		t.Errorf("an ordinary machine, which may have no right to read: %v", err)
 	}
 	m.Member = true
-	if err := m.checkMember(t.Context()); fmt.Sprint(err) != "read its registry: the answer is stale" {
+	if err := m.checkMember(t.Context()); fmt.Sprint(err) != "read its cluster store: the answer is stale" {
 		t.Errorf("a control machine: %v", err)
 	}
 }

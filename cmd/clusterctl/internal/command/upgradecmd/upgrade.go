@@ -112,7 +112,7 @@ func (u *upgrade) show(p plan, h health) {
 	if len(p.steps) == 0 {
 		return
 	}
-	fmt.Fprintf(u.Stdout, "back up  the registry with the cluster's keys, but no volumes, below %s\n", u.backupDir)
+	fmt.Fprintf(u.Stdout, "back up  the cluster store with the cluster's keys, but no volumes, below %s\n", u.backupDir)
 	for _, s := range p.steps {
 		fmt.Fprintf(u.Stdout, "upgrade  %s (%s) from %s to %s\n", s.name(), s.target, cmp.Or(s.version(), s.Software), s.to.Version)
 	}

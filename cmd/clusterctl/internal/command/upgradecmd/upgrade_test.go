@@ -85,7 +85,7 @@ func TestUpgradeDoesNotBegin(t *testing.T) {
 		given: func(c *model) {
 			c.sets = []api.Set{{Name: "shop", Releases: []api.Release{{State: api.ReleaseInProgress}}}}
 		},
-		exit: 1, says: "set shop has a release in progress",
+		exit: 1, says: "application shop has a release in progress",
 	}, {
 		name:  "during a reboot",
 		given: func(c *model) { c.m(4).m.Reboot = &api.Reboot{Phase: api.RebootLeaving} },
@@ -165,7 +165,7 @@ func TestUpgradeStops(t *testing.T) {
 	for says, given := range map[string]func(*model){
 		"Upgraded: m2. Not begun: m1, m4.": func(c *model) { c.m(3).installErr = errors.New("dpkg fails") },
 		"m3 away":                          afterM3(func(_ *model, h *modelHost) { h.m.State = api.StateAway }),
-		"read its registry":                func(c *model) { c.m(3).catchUp = time.Hour },
+		"read its cluster store":           func(c *model) { c.m(3).catchUp = time.Hour },
 		"its clusterd keeps restarting":    afterM3(func(_ *model, h *modelHost) { h.crashes = true }),
 		"its clusterd is failed":           afterM3(func(_ *model, h *modelHost) { h.m.services.state = "failed" }),
 		"proxy still runs the old program": afterM3(func(_ *model, h *modelHost) { h.m.services.outdated = []string{"proxy"} }),

@@ -41,8 +41,8 @@ func NewRestore(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore {--set SET [--from SET] | UNIT... | --all}",
 		Short: "Restore applications' data from their backups",
-		Long: `Give all volumes of a set, or of some units, the content of their backups. It shows its plan, and asks.
-The units must be loaded, and have Backup=.
+		Long: `Give all volumes of an application, or of some units, the content of their backups. It shows its
+plan, and asks. The units must be loaded, and have Backup=.
 
 The backups are downloaded first, so a failure replaces nothing. Then the units that use the volumes
 stop, the present state is kept as a snapshot, and they start again. If their machine is dead, they
@@ -53,8 +53,8 @@ With --all, each application is restored by itself, and one that fails holds up 
 		Args:    m.checkArgs,
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&m.query.Set, "set", "", "restore the volumes of this set")
-	flags.StringVar(&m.query.From, "from", "", "with --set: take the backups of this other set, which stays as it is")
+	flags.StringVar(&m.query.Set, "set", "", "restore the volumes of this application")
+	flags.StringVar(&m.query.From, "from", "", "with --set: take the backups of this other application, which stays as it is")
 	flags.BoolVar(&m.query.All, "all", false, "restore all volumes that have backups, also those that are in use")
 	flags.StringVar(&m.at, "at", "", "a time such as 03:00 or -1h, for the newest backups until then (default: the latest)")
 	flags.BoolVarP(&m.yes, "yes", "y", false, "don't ask")
@@ -77,9 +77,9 @@ func (m *applicationRestore) checkArgs(cmd *cobra.Command, args []string) (err e
 	}
 	switch given := slices.DeleteFunc([]bool{m.query.Set != "", len(args) > 0, m.query.All}, func(is bool) bool { return !is }); {
 	case len(given) != 1:
-		return cli.UsageError("restore: give one of --set SET, names of units and --all; the registry is restored with clusterd restore")
+		return cli.UsageError("restore: give one of --set SET, names of units and --all; the cluster store is restored with clusterd restore")
 	case m.query.From != "" && m.query.Set == "":
-		return cli.UsageError("restore: --from needs --set, the set that gets the data")
+		return cli.UsageError("restore: --from needs --set, the application that gets the data")
 	}
 	m.query.At, err = backupMoment("restore", m.at)
 	return err
@@ -157,7 +157,7 @@ func (m *applicationRestore) show(plan volumecalls.RestorePlan) (possible []volu
 }
 
 func describeRestore(a volumecalls.Application, now time.Time) string {
-	lines := []string{"Restore " + strings.TrimPrefix(a.Name, "--") + ":"}
+	lines := []string{"Restore " + inWords(a.Name) + ":"}
 	var fates []string
 	for _, b := range a.Backups {
 		line := fmt.Sprintf("Volume %s: %s, %s old", b.Volume, describeBackup(b), phrase.Age(now.Sub(b.Time)))

@@ -26,10 +26,11 @@ func newVolumeBackup(p *cli.Program) *cobra.Command {
 		Use:   "backup {NAME... | --all}",
 		Short: "Back up volumes now, and wait for the result",
 		Long: `Send a snapshot of a volume to its restic repository, with the other volumes of its unit and
-of its set. All snapshots are taken first, and count as one backup. The units must have Backup= in
-[X-Cluster], and keep running. --take-over leaves out the rest of the set.
+of its application. All snapshots are taken first, and count as one backup. The units must have
+Backup= in [X-Cluster], and keep running. --take-over leaves out the rest of the application.
 
-It exits with 1 if a volume that was asked for has failed. Another of its set causes a warning.`,
+It exits with 1 if a volume that was asked for has failed. Another of its application causes a
+warning.`,
 		Example: "  clusterctl volume backup ledger",
 		Args:    cli.CheckArgs(cobra.ArbitraryArgs),
 	}

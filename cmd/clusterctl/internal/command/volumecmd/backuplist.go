@@ -46,8 +46,8 @@ func newVolumeBackups(p *cli.Program) *cobra.Command {
 		Long: `List the backups that the repositories have, each volume's oldest first. The volume need not exist: on
 a new cluster, the secret is enough.
 
-The volume's holder reads the repository, or else a standby or a control machine. The exit code is 1
-if a repository can't be read.`,
+The volume's primary reads the repository, or else a standby or a control machine. The exit code
+is 1 if a repository can't be read.`,
 		Example: "  clusterctl volume backups ledger\n  clusterctl volume backups --secret offsite",
 		Args:    cli.CheckArgs(cobra.MaximumNArgs(1)),
 	}

@@ -121,11 +121,11 @@ func newVolumePromote(p *cli.Program) *cobra.Command {
 		Use:   "promote NAME",
 		Short: "Accept lost writes, and let a standby copy of a volume take over",
 		Long: `Let the newest reachable copy of a replicated volume take over, although it may be further behind
-than MaxLoss= allows. If the former holder returns, the writes that only it has are kept there
+than MaxLoss= allows. If the former primary returns, the writes that only it has are kept there
 as a snapshot.
 
-It also takes a volume from a holder that only its standbys still hear. That holder's units are
-stopped first. The same goes for a holder whose disk was reverted,
+It also takes a volume from a primary that only its standbys still hear. That primary's units are
+stopped first. The same goes for a primary whose disk was reverted,
 if clusterctl status asks you to choose.
 
 If no copy is left, or a new volume holds its units because its name has backups, they start without
@@ -217,7 +217,7 @@ func awaitPromotion(ctx context.Context, p *cli.Program, client *api.Client, was
 		case isHeld(v):
 			return false, cli.Failure(api.ExitFailed, "%s: %s has not released %s yet; see clusterctl volume problems", verb, v.Called(), v.Name)
 		}
-		return false, cli.Failure(api.ExitFailed, "%s: %s still has no holder: %s", verb, v.Name, v.Replication.Waits)
+		return false, cli.Failure(api.ExitFailed, "%s: %s still has no primary: %s", verb, v.Name, v.Replication.Waits)
 	})
 	switch {
 	case api.ExitCode(err) == api.ExitUnknown, errors.Is(err, errNotReplicated): // no copy was left, so its record has gone

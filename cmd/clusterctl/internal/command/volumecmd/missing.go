@@ -25,7 +25,7 @@ func RestoreMissing(ctx context.Context, p *cli.Program, client *api.Client) err
 	var wanted []volumecalls.Application
 	for _, a := range plan.Applications {
 		if a.NeverBackedUp {
-			p.Warn(strings.TrimPrefix(a.Name, "--") + " has never been backed up, so none of its volumes is restored")
+			p.Warn(inWords(a.Name) + " has never been backed up, so none of its volumes is restored")
 			continue
 		}
 		a.Backups = slices.DeleteFunc(a.Backups, func(b volumecalls.Backup) bool { return !isMissing(b) })
@@ -50,7 +50,7 @@ func TakeOverRestored(ctx context.Context, p *cli.Program, client *api.Client) e
 	var unplanned error
 	for _, a := range plan.Applications {
 		if a.Failure != "" && !a.NeverBackedUp {
-			name := strings.TrimPrefix(a.Name, "--")
+			name := inWords(a.Name)
 			unplanned = errors.Join(unplanned, cli.Failure(a.Exit, "continue the backups of %s: %s", name, a.Failure))
 		}
 		for _, b := range a.Backups {
@@ -130,4 +130,12 @@ func heldVolumes(ctx context.Context, client *api.Client, restored []string) ([]
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// inWords turns the arguments that select a restore, such as "--set shop", into a name for a sentence.
+func inWords(arguments string) string {
+	if name, isApplication := strings.CutPrefix(arguments, "--set "); isApplication {
+		return "application " + name
+	}
+	return arguments
 }

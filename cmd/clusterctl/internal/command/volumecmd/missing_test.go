@@ -39,7 +39,7 @@ func TestAnApplicationWithoutAnyBackupDoesNotKeepARestoreOpen(t *testing.T) {
 	})
 	err := RestoreMissing(t.Context(), c.program, c.client)
 	err = errors.Join(err, TakeOverRestored(t.Context(), c.program, c.client))
-	if err != nil || !strings.Contains(c.printed.String(), "set uploads has never been backed up") {
+	if err != nil || !strings.Contains(c.printed.String(), "application uploads has never been backed up") {
 		t.Errorf("got %v, and it prints:\n%s", err, &c.printed)
 	}
 }

@@ -29,11 +29,11 @@ func TestWhichVolumesARollbackRestores(t *testing.T) {
 		{"one dataset goes back in one step", "rows", own, taken("s", "next"), "[rows wal]", false},
 		{"unless it was merged since", "rows", own, taken("t", "next"), "[rows][wal]", false},
 		{"another dataset has its own step", "wal", own, taken("s", "next"), "[rows][wal]", false},
-		{"the volume of another set stays", "rows", others, taken("s", "next"), "[rows]", false},
+		{"the volume of another application stays", "rows", others, taken("s", "next"), "[rows]", false},
 		{"one without a snapshot is not left as it is", "wal", own, taken("s", "later"), "refused", false},
 		{"except on request", "wal", own, taken("s", "left out"), "[rows]", false},
 		{"a silent machine may have the snapshot", "wal", own, silent, "refused", false},
-		{"the holder has changed since its unit was removed", "wal", nil, taken("s", "next"), "[rows][wal]", false},
+		{"the primary has changed since its unit was removed", "wal", nil, taken("s", "next"), "[rows][wal]", false},
 		{"or since it was renamed", "rows", nil, taken("s", "next"), "[rows wal]", false},
 		{"any other volume without units is no concern", "wal", nil, taken("s", "foreign"), "[rows]", false},
 		{"nor does its dead holder keep the set from going back", "wal", nil, silent, "[rows]", true},
@@ -82,7 +82,7 @@ func TestRollbackLeavesAVolumeThatAnotherSetOwns(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := fmt.Sprint(m.restores[0].Volumes)
-	if got != "[pr-cache]" || !strings.Contains(c.printed.String(), "it belongs to the set shop") {
+	if got != "[pr-cache]" || !strings.Contains(c.printed.String(), "it belongs to the application shop") {
 		t.Errorf("it restores %s, and prints:\n%s", got, &c.printed)
 	}
 }

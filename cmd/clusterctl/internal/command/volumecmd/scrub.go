@@ -16,7 +16,7 @@ func newVolumeScrub(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scrub NAME",
 		Short: "Verify the checksums of all copies of a volume",
-		Long: `Read the pools of a volume's holder and standbys now, as the cluster does each week, and wait for
+		Long: `Read the pools of a volume's primary and standbys now, as the cluster does each week, and wait for
 the result. Units keep running. A damaged standby gets a new copy.
 
 It exits with 1 if a copy is damaged, or could not be checked.`,

@@ -84,7 +84,8 @@ func newVolumeSnapshots(p *cli.Program) *cobra.Command {
 		Use:   "snapshots NAME",
 		Short: "List the snapshots of a volume",
 		Long: `List the snapshots of a volume, the oldest first; -o wide names all machines that have each.
-Those of the kind kept precede the others: they have a former holder's writes that the present one never got.`,
+Those of the kind kept precede the others: they have a former primary's writes that the present
+one never got.`,
 		Example: "  clusterctl volume snapshots ledger",
 		Args:    cli.CheckArgs(cobra.ExactArgs(1)),
 	}

@@ -115,7 +115,7 @@ func currentVolumes(ctx context.Context, client *api.Client, verb string, names 
 		return nil, fmt.Errorf("%s: %w", verb, err)
 	}
 	if list.Stale > 0 {
-		return nil, cli.Failure(api.ExitNoAnswer, "%s: the registry does not answer, and nothing was changed; a majority of the control machines must be up", verb)
+		return nil, cli.Failure(api.ExitNoAnswer, "%s: the cluster store does not answer, and nothing was changed; a majority of the control machines must be up", verb)
 	}
 	for _, name := range names {
 		maker, isFile := unit.Quadlet{Section: "Volume", Ending: "-volume"}.Service(filepath.Base(name))
@@ -249,7 +249,7 @@ func newVolumeProblems(p *cli.Program) *cobra.Command {
 
   - a volume or directory was lost when its machine was removed, so that its units wait
   - several machines have a volume whose name should mean one volume
-  - a replicated volume lacks a holder or a current standby, or has writes that were set aside
+  - a replicated volume lacks a primary or a current standby, or has writes that were set aside
 
 A problem stays until it is solved or acknowledged.`,
 		Example: "  clusterctl volume problems",

@@ -28,7 +28,7 @@ func (w *Flags) Guards(ctx context.Context, p *cli.Program, client *api.Client, 
 	case err == nil, ctx.Err() != nil:
 		return
 	default:
-		doubt = fmt.Sprintf("it is not known whether all guards of routes are in force: %v", err)
+		doubt = fmt.Sprintf("it is not known whether all access rules of routes are in force: %v", err)
 	}
 	p.Warn(doubt)
 	p.LateFailure = cli.ExitStatus(api.ExitUnconfirmed)

@@ -28,7 +28,7 @@ func (f *Flags) Begin(
 		case f.Timeout > 0 && time.Since(began) > f.Timeout:
 			return released, cli.Failure(api.ExitTimeout, "not done after %v: %v", f.Timeout, err)
 		}
-		move, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "set "+set+": "), "; ")
+		move, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "application "+set+": "), "; ")
 		notices.Print(time.Now(), Awaited{Subject: "a snapshot before the release", State: move})
 	}
 }

@@ -16,7 +16,7 @@ func dataLines(set string, r api.Release) string {
 	case len(r.Kept) > 0 && r.DataBackTo != 0:
 		return "\n" + phrase.Kept(r.Kept) + "\napply again with a fix, or go back together with the data: " + command
 	case len(r.Kept) > 0:
-		return "\n" + phrase.Kept(r.Kept) + "\napply again with a fix; the release has no snapshot to take the data back to"
+		return "\n" + phrase.Kept(r.Kept) + "\napply again with a fix; the release has no snapshot to roll the data back to"
 	case r.DataBackTo != 0 && len(r.Downgrades) == 0: // the release itself has tried an earlier version
 		return fmt.Sprintf("\nif the version of release %d can't read the present data, restore that too: %s", r.DataBackTo, command)
 	}

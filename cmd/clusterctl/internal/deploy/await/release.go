@@ -169,7 +169,7 @@ func (w *waiter) observeSet(set api.Set) error {
 	r := &w.release.Release
 	i := slices.IndexFunc(set.Releases, func(other api.Release) bool { return other.ID == r.ID })
 	if i < 0 {
-		return cli.Failure(api.ExitFailed, "%s: the set %s no longer has release %d: it was destroyed, or the cluster was restored from a backup", w.verb, set.Name, r.Number)
+		return cli.Failure(api.ExitFailed, "%s: the application %s no longer has release %d: it was destroyed, or the cluster was restored from a backup", w.verb, set.Name, r.Number)
 	}
 	*r = set.Releases[i]
 	if r.State == api.ReleaseSuperseded {
@@ -218,7 +218,7 @@ func (w *waiter) conclude(ctx context.Context, client *api.Client) error {
 		}
 	}
 	if len(r.DeadMachines) > 0 {
-		w.p.Note("clusterctl: note: release %d did not wait for %s: the copies there are updated when they return", r.Number, deadMachines(r.DeadMachines))
+		w.p.Note("clusterctl: note: release %d did not wait for %s: the instances there are updated when they return", r.Number, deadMachines(r.DeadMachines))
 	}
 	if len(unstarted) > 0 && r.Failure != nil {
 		w.p.Note("clusterctl: note: not started, because an earlier step failed: %s; correct that, and apply again", phrase.SomeOf(unstarted))

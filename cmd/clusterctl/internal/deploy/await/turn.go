@@ -134,7 +134,7 @@ func (f *Flags) Releases(ctx context.Context, p *cli.Program, client *api.Client
 
 // AddInterruptFlag adds --interrupt.
 func AddInterruptFlag(cmd *cobra.Command) *bool {
-	return cmd.Flags().Bool("interrupt", false, "don't wait for the set's releases, even if that ends a running job")
+	return cmd.Flags().Bool("interrupt", false, "don't wait for the application's releases, even if that ends a running job")
 }
 
 // noteSparedJobs says once why a failed release has not ended.

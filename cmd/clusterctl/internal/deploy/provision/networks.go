@@ -27,8 +27,8 @@ func (p *Plan) planNetworks(ctx context.Context, networks []compose.Network, own
 		}
 		switch _, err := p.client.DryRunApply(ctx, networkRequest(n, "")); {
 		case api.ExitCode(err) == api.ExitRefused: // a deployer doesn't see a network that exists, either
-			return api.Refused("%s: this network is shared between sets, and a deployer's units may join only the networks of their own set; "+
-				"use a network that is not external, or have an operator apply the set", n.Unit)
+			return api.Refused("%s: this network is shared between applications, and a deployer's units may join only the networks of their own application; "+
+				"use a network that is not external, or have an operator apply the application", n.Unit)
 		case err == nil:
 			p.networks = append(p.networks, n)
 		case api.IDOf(err) != api.OtherText: // otherwise it has been created meanwhile

@@ -85,7 +85,7 @@ func addUnit(s *api.Scenario, name unit.Name, text []byte) {
 // machineOf returns the one machine on which these units would be.
 func machineOf(users []unit.Name, prospect api.Prospect, cluster deploy.Cluster) (registry.MachineID, error) {
 	if len(users) == 0 {
-		return "", cli.UsageError("no unit of the set uses it; mount it in a unit, or remove it")
+		return "", cli.UsageError("no unit of the application uses it; mount it in a unit, or remove it")
 	}
 	for _, u := range prospect.Pending {
 		if slices.Contains(users, u.Unit) {

@@ -54,7 +54,7 @@ func (p *Plan) HasWork() bool { return len(p.networks)+len(p.seeds)+len(p.secret
 // Print writes a line for each thing that Do would change.
 func (p *Plan) Print(w io.Writer) {
 	for _, n := range p.networks {
-		fmt.Fprintf(w, "%-9s %s (new, shared, in no set)\n", "network", n.Unit)
+		fmt.Fprintf(w, "%-9s %s (new, shared, in no application)\n", "network", n.Unit)
 	}
 	for _, s := range p.seeds {
 		fmt.Fprintf(w, "%-9s %s (new, on %s, %s)\n", "volume", s.Volume, s.hostname, s.origin())

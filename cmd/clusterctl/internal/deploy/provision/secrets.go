@@ -23,7 +23,7 @@ func (p *Plan) planSecrets(ctx context.Context, secrets []compose.Secret, cluste
 	for _, batch := range batches(values) {
 		answer, err := api.DryRunStoreSecretsCall.Do(ctx, p.client, api.SecretValues{Secrets: batch, Set: p.set})
 		if err != nil {
-			return fmt.Errorf("compare the secrets of the set %s: %w", p.set, err)
+			return fmt.Errorf("compare the secrets of the application %s: %w", p.set, err)
 		}
 		for i, s := range answer.Secrets {
 			if !s.Changed {
@@ -56,7 +56,7 @@ func (p *Plan) storeSecrets(ctx context.Context, why string) error {
 	for _, batch := range batches(p.secrets) {
 		stored, err := api.StoreSecretsCall.Do(ctx, p.client, api.SecretValues{Secrets: batch, Set: p.set, Why: why})
 		if err != nil {
-			return fmt.Errorf("store the secrets of the set %s: %w", p.set, err)
+			return fmt.Errorf("store the secrets of the application %s: %w", p.set, err)
 		}
 		p.Repositories = append(p.Repositories, stored.Repositories...)
 	}

@@ -49,7 +49,7 @@ func (p *Plan) AddSeeds(ctx context.Context, seeds []compose.Seed, steps deploy.
 	_, err = api.PlanVolumeImportCall.At(due[0].Volume).Do(ctx, p.client, api.VolumeImport{})
 	if api.ExitCode(err) == api.ExitRefused {
 		for _, s := range due {
-			if err := p.leaveOut(s, api.Refused("that needs the role admin; have an admin apply the set once, or empty the directory")); err != nil {
+			if err := p.leaveOut(s, api.Refused("that needs the role admin; have an admin apply the application once, or empty the directory")); err != nil {
 				return err
 			}
 		}

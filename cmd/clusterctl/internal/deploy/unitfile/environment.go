@@ -115,7 +115,7 @@ func (e *Environment) List(p *cli.Program, verb string, args []string, member fu
 		}
 	}
 	if len(all) == 0 {
-		return nil, listing, cli.UsageError("%s: the overlays mask every unit of %s; to remove the set, use clusterctl destroy", verb, args[0])
+		return nil, listing, cli.UsageError("%s: the overlays mask every unit of %s; to remove the application, use clusterctl destroy", verb, args[0])
 	}
 	return all, listing, nil
 }

@@ -23,7 +23,7 @@ func inComposeTerms(message string) string {
 		"with UserNS=", "with userns_mode: ",
 		"UserNS=auto", "userns_mode: auto",
 		"may not use Network=", "may not use the network ",
-		"name a .network file of the set, write none, or leave it out for the default bridge", "use a network of the project, or network_mode: none",
+		"name a .network file of the application, write none, or leave it out for the default bridge", "use a network of the project, or network_mode: none",
 		"may not choose addresses: Network=", "may not choose addresses: ",
 		"keep only the option alias=", "remove ipv4_address, ipv6_address and mac_address, and use the service's name",
 		"use the key for that flag; see clusterctl help nsrun-flags", "leave it out",

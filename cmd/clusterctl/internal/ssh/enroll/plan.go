@@ -279,7 +279,7 @@ func (p *Plan) String() string {
 		joining = append(joining, c.Hostname)
 	}
 	if len(joining) > 0 && !p.Worker {
-		fmt.Fprintf(&b, "%s may get the cluster's keys and a copy of its registry, with all secrets; --worker prevents that\n", strings.Join(joining, ", "))
+		fmt.Fprintf(&b, "%s may get the cluster's keys and a copy of its cluster store, with all secrets; --worker prevents that\n", strings.Join(joining, ", "))
 	}
 	if p.isRestoring() && p.founder == nil {
 		b.WriteString("An interrupted restore is finished: volumes that have no data get their backups\n")

@@ -88,7 +88,7 @@ b: b, Debian, amd64
   install clusterd 0.6.1 in place of 0.3.0
   join the cluster at 192.0.2.2 (NAT to 10.0.0.2)
   start clusterd, also at each boot
-b may get the cluster's keys and a copy of its registry, with all secrets; --worker prevents that
+b may get the cluster's keys and a copy of its cluster store, with all secrets; --worker prevents that
 `
 	if p, err := NewPlan(s.Request); err != nil || p.String() != want {
 		t.Errorf("got %v\n%v", err, p)
