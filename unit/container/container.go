@@ -68,14 +68,14 @@ func (r *renderer) clearedEntrypoint() {
 
 // noteOverrides notes where one value takes the place of another in the same
 // section: in a drop-in, which has a header of its own, that is what it is for.
-func (r *renderer) noteOverrides(keys ...string) {
+func (s *sourceFile) noteOverrides(keys ...string) {
 	first := map[string]int{}
-	for _, l := range r.lines {
+	for _, l := range s.lines {
 		key := l.key()
 		if l.header >= 0 {
 			clear(first)
 		}
-		if l.section != r.Section || !slices.Contains(keys, key) {
+		if l.section != s.Section || !slices.Contains(keys, key) {
 			continue
 		}
 		if l.value() == "" { // resets the values above
@@ -83,7 +83,7 @@ func (r *renderer) noteOverrides(keys ...string) {
 			continue
 		}
 		if before, ok := first[key]; ok {
-			r.note(l.first, fmt.Sprintf("%s= overrides the one in line %d", key, before), "keep one of them")
+			s.note(l.first, fmt.Sprintf("%s= overrides the one in line %d", key, before), "keep one of them")
 		}
 		first[key] = l.first
 	}

@@ -145,9 +145,9 @@ func (c *converter) securityOption(v string) bool {
 	return true
 }
 
-// podmanArgs serves podman's flags: what is systemd's becomes a setting of [Service],
+// doPodmanArgs serves podman's flags: what is systemd's becomes a setting of [Service],
 // the rest nsrun does, whether [Container] has a key for it or not.
-func (r *renderer) podmanArgs(key string, v unit.Value) {
+func doPodmanArgs(r *renderer, key string, v unit.Value) {
 	c := &converter{tool: "podman"}
 	if memory, ok := r.f.Last(r.Section, "Memory"); ok { // --memory-swap includes this amount
 		c.delegateToSystemd().Memory, _ = run.ParseSize(bare(memory.Text))

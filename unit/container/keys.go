@@ -13,6 +13,7 @@ import (
 // key is a setting of [Container]. It either does something or says why it
 // isn't supported, and what there is instead.
 type key struct {
+	// do adds what a value stands for to the service. Most of these functions are named for their key.
 	do    func(r *renderer, name string, v unit.Value)
 	scope scope
 	why   string
@@ -33,67 +34,67 @@ const (
 func keys() map[string]key {
 	all := map[string]key{
 		// Who it is.
-		"ContainerName": {do: (*renderer).containerName},
-		"HostName":      {do: (*renderer).hostName},
-		"Image":         {do: (*renderer).image},
-		"Rootfs":        {do: (*renderer).rootfs},
-		"Pull":          {do: (*renderer).pull},
+		"ContainerName": {do: doContainerName},
+		"HostName":      {do: doHostName},
+		"Image":         {do: doImage},
+		"Rootfs":        {do: doRootfs},
+		"Pull":          {do: doPull},
 		"Retry":         retries(),
 		"RetryDelay":    retries(),
-		"AutoUpdate":    {do: (*renderer).autoUpdate},
-		"Label":         {do: (*renderer).label, scope: eachWord},
-		"Annotation":    {do: (*renderer).annotation, scope: eachValue},
+		"AutoUpdate":    {do: doAutoUpdate},
+		"Label":         {do: doLabel, scope: eachWord},
+		"Annotation":    {do: doAnnotation, scope: eachValue},
 		// What it runs.
 		"Exec":        {do: noOp}, // goes with the image
-		"Entrypoint":  {do: (*renderer).entrypoint},
-		"WorkingDir":  {do: (*renderer).workingDir},
-		"StopSignal":  {do: (*renderer).stopSignal},
-		"StopTimeout": {do: (*renderer).stopTimeout},
+		"Entrypoint":  {do: doEntrypoint},
+		"WorkingDir":  {do: doWorkingDir},
+		"StopSignal":  {do: doStopSignal},
+		"StopTimeout": {do: doStopTimeout},
 		// Its environment.
-		"Environment":     {do: (*renderer).environment, scope: eachWord},
-		"EnvironmentFile": {do: (*renderer).environmentFile, scope: eachValue},
+		"Environment":     {do: doEnvironment, scope: eachWord},
+		"EnvironmentFile": {do: doEnvironmentFile, scope: eachValue},
 		"EnvironmentHost": onOff("env-host"), // what nsrun itself has: Environment= of [Service]
-		"HttpProxy":       {do: (*renderer).httpProxy},
-		"Timezone":        {do: (*renderer).timezone},
+		"HttpProxy":       {do: doHTTPProxy},
+		"Timezone":        {do: doTimezone},
 		// Its file systems.
-		"Volume":        {do: (*renderer).volume, scope: eachValue},
-		"Mount":         {do: (*renderer).mount, scope: eachValue},
-		"Tmpfs":         {do: (*renderer).tmpfs, scope: eachValue},
-		"ShmSize":       {do: (*renderer).shmSize},
-		"AddDevice":     {do: (*renderer).device, scope: eachWord},
-		"VolatileTmp":   {do: (*renderer).volatileTmp},
-		"ReadOnly":      {do: (*renderer).readOnly},
+		"Volume":        {do: doVolume, scope: eachValue},
+		"Mount":         {do: doMount, scope: eachValue},
+		"Tmpfs":         {do: doTmpfs, scope: eachValue},
+		"ShmSize":       {do: doShmSize},
+		"AddDevice":     {do: doDevice, scope: eachWord},
+		"VolatileTmp":   {do: doVolatileTmp},
+		"ReadOnly":      {do: doReadOnly},
 		"ReadOnlyTmpfs": {do: checkBoolean}, // goes with ReadOnly=
 		// Its network.
-		"Network":        {do: (*renderer).network},
+		"Network":        {do: doNetwork},
 		"PublishPort":    {do: noOp}, // goes with Network=
-		"ExposeHostPort": {do: (*renderer).expose, scope: eachValue},
-		"IP":             {do: (*renderer).address},
-		"IP6":            {do: (*renderer).address6},
+		"ExposeHostPort": {do: doExpose, scope: eachValue},
+		"IP":             {do: doAddress},
+		"IP6":            {do: doAddress6},
 		"NetworkAlias":   oneWord("network-alias"),
-		"AddHost":        {do: (*renderer).addHost, scope: eachValue},
-		"DNS":            {do: (*renderer).dns, scope: eachValue},
+		"AddHost":        {do: doAddHost, scope: eachValue},
+		"DNS":            {do: doDNS, scope: eachValue},
 		"DNSSearch":      oneWord("dns-search"),
 		"DNSOption":      oneWord("dns-option"),
 		"Sysctl":         {do: noOp}, // goes with Network=
 		// What it may do.
 		"AddCapability":        capabilities("cap-add"),
 		"DropCapability":       capabilities("cap-drop"),
-		"NoNewPrivileges":      {do: (*renderer).noNewPrivileges},
-		"SeccompProfile":       {do: (*renderer).seccompProfile},
-		"Mask":                 {do: (*renderer).mask, scope: eachValue},
-		"Unmask":               {do: (*renderer).unmask, scope: eachValue},
-		"SecurityLabelDisable": {do: (*renderer).labelDisable, here: "`no` is left out: SELinux labels are not used"},
-		"User":                 {do: (*renderer).user},
-		"Group":                {do: (*renderer).group},
-		"GroupAdd":             {do: (*renderer).groupAdd, scope: eachValue},
-		"AppArmor":             {do: (*renderer).appArmor},
-		"UserNS":               {do: (*renderer).userNS},
-		"Secret":               {do: (*renderer).secret, scope: eachValue},
+		"NoNewPrivileges":      {do: doNoNewPrivileges},
+		"SeccompProfile":       {do: doSeccompProfile},
+		"Mask":                 {do: doMask, scope: eachValue},
+		"Unmask":               {do: doUnmask, scope: eachValue},
+		"SecurityLabelDisable": {do: doLabelDisable, here: "`no` is left out: SELinux labels are not used"},
+		"User":                 {do: doUser},
+		"Group":                {do: doGroup},
+		"GroupAdd":             {do: doGroupAdd, scope: eachValue},
+		"AppArmor":             {do: doAppArmor},
+		"UserNS":               {do: doUserNS},
+		"Secret":               {do: doSecret, scope: eachValue},
 		// What it belongs to.
-		"Pod":          {do: (*renderer).pod},
+		"Pod":          {do: doPod},
 		"StartWithPod": {do: checkBoolean}, // goes with Pod=
-		"GlobalArgs":   {do: (*renderer).globalArgs, scope: eachWord},
+		"GlobalArgs":   {do: doGlobalArgs, scope: eachWord},
 	}
 	maps.Copy(all, serviceKeys())
 	all["ServiceName"] = serviceName()
@@ -115,18 +116,18 @@ func keys() map[string]key {
 func serviceKeys() map[string]key {
 	return map[string]key{
 		// Its limits: its cgroup is the unit's own, so systemd sets them.
-		"Memory":    {do: (*renderer).memory},
-		"PidsLimit": {do: (*renderer).pidsLimit},
-		"Ulimit":    {do: (*renderer).ulimit, scope: eachValue},
+		"Memory":    {do: doMemory},
+		"PidsLimit": {do: doPidsLimit},
+		"Ulimit":    {do: doUlimit, scope: eachValue},
 		// How systemd treats it.
-		"Notify":       {do: (*renderer).notify},
-		"PodmanArgs":   {do: (*renderer).podmanArgs, scope: eachValue},
+		"Notify":       {do: doNotify},
+		"PodmanArgs":   {do: doPodmanArgs, scope: eachValue},
 		"RunInit":      onOff("init"),
-		"LogDriver":    {do: (*renderer).logDriver},
-		"LogOpt":       {do: (*renderer).logOpt},
+		"LogDriver":    {do: doLogDriver},
+		"LogOpt":       {do: doLogOpt},
 		"CgroupsMode":  only("split", "the container is always in the unit's own cgroup; leave it out", "enabled", "no-conmon"),
-		"ReloadSignal": {do: (*renderer).reloadSignal},
-		"ReloadCmd":    {do: (*renderer).reloadCmd},
+		"ReloadSignal": {do: doReloadSignal},
+		"ReloadCmd":    {do: doReloadCmd},
 	}
 }
 

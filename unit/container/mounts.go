@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/unit"
-	"github.com/clusterd/clusterd/unit/lib/suggest"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -18,16 +17,7 @@ var reader = run.Reader{Open: variable}
 // directories are what systemd fills in for some specifiers, on every machine.
 var directories = strings.NewReplacer("%t", "/run", "%S", "/var/lib", "%C", "/var/cache", "%L", "/var/log", "%E", "/etc", "%T", "/tmp", "%V", "/var/tmp", "%h", "/root", "%U", "0", "%%", "%%")
 
-// refuse notes what package run says of a value.
-func (r *renderer) refuse(v unit.Value, key string, err error) {
-	what, fix := suggest.Split(err)
-	if fix == "" {
-		fix = "see " + key + "= in podman-systemd.unit(5)"
-	}
-	r.fail(v.Line, key+"="+clip(bare(v.Text))+": "+what, fix)
-}
-
-func (r *renderer) volume(key string, v unit.Value) {
+func doVolume(r *renderer, key string, v unit.Value) {
 	text := bare(v.Text)
 	if from, rest, _ := strings.Cut(text, ":"); isProvidedByRuntime(from) && (rest == from || strings.HasPrefix(rest, from+":")) {
 		r.note(v.Line, key+"="+clip(text)+" is left out", "a container has a view of "+from+" of its own")
@@ -60,20 +50,20 @@ func (r *renderer) volume(key string, v unit.Value) {
 
 // mustExist says whether a path bound must be there before the start. What the unit
 // itself may make or mount as it starts is left to that.
-func (r *renderer) mustExist(p string) bool {
-	if _, makes := r.f.Last("Service", "ExecStartPre"); makes || variable(p) {
+func (s *sourceFile) mustExist(p string) bool {
+	if _, makes := s.f.Last("Service", "ExecStartPre"); makes || variable(p) {
 		return false
 	}
 	var below []string
 	for key, top := range map[string]string{"RuntimeDirectory": "/run/", "StateDirectory": "/var/lib/", "CacheDirectory": "/var/cache/", "LogsDirectory": "/var/log/", "ConfigurationDirectory": "/etc/"} {
-		for _, v := range r.f.Values("Service", key) {
+		for _, v := range s.f.Values("Service", key) {
 			for _, dir := range strings.Fields(v.Text) {
 				dir, _, _ = strings.Cut(dir, ":")
 				below = append(below, top+dir)
 			}
 		}
 	}
-	for _, v := range r.f.Values("Unit", "RequiresMountsFor") {
+	for _, v := range s.f.Values("Unit", "RequiresMountsFor") {
 		paths, _ := split(v.Text) // Check says what is wrong with them
 		below = append(below, paths...)
 	}
@@ -120,7 +110,7 @@ func isProvidedByRuntime(from string) bool {
 	return strings.HasPrefix(from, "/") && (top == "sys" || top == "proc")
 }
 
-func (r *renderer) tmpfs(key string, v unit.Value) {
+func doTmpfs(r *renderer, key string, v unit.Value) {
 	if _, err := reader.Tmpfs(bare(v.Text)); err != nil {
 		r.refuse(v, key, err)
 		return
@@ -128,9 +118,9 @@ func (r *renderer) tmpfs(key string, v unit.Value) {
 	r.flag(v.Line, "tmpfs", bare(v.Text))
 }
 
-// mount is the long way to write a volume or a tmpfs. What is bound must be
+// doMount reads Mount=, the long way to write a volume or a tmpfs. What is bound must be
 // there, as with podman.
-func (r *renderer) mount(key string, v unit.Value) {
+func doMount(r *renderer, key string, v unit.Value) {
 	for _, word := range r.words(key, v) {
 		word, ok := r.bundledMount(v, key, word)
 		if !ok {
@@ -182,22 +172,22 @@ func (r *renderer) mountedImage(v unit.Value, key, word string) string {
 }
 
 // shared says what becomes of shared propagation.
-func (r *renderer) shared(v unit.Value, key string, volume run.Volume) {
+func (s *sourceFile) shared(v unit.Value, key string, volume run.Volume) {
 	if !volume.Shared {
 		return
 	}
 	var added []string
-	for _, capabilities := range r.f.Values(r.Section, "AddCapability") {
+	for _, capabilities := range s.f.Values(s.Section, "AddCapability") {
 		added = append(added, strings.Fields(bare(capabilities.Text))...)
 	}
 	if err := run.CheckShared(added); err != nil {
-		r.refuse(v, key, err)
+		s.refuse(v, key, err)
 		return
 	}
-	r.note(v.Line, key+"=: shared is treated as rslave: the container sees what the machine mounts, and the machine never sees what a container mounts", "write rslave")
+	s.note(v.Line, key+"=: shared is treated as rslave: the container sees what the machine mounts, and the machine never sees what a container mounts", "write rslave")
 }
 
-func (r *renderer) device(key string, v unit.Value) {
+func doDevice(r *renderer, key string, v unit.Value) {
 	if _, err := reader.Device(v.Text); err != nil {
 		r.refuse(v, key, err)
 		return
@@ -205,7 +195,7 @@ func (r *renderer) device(key string, v unit.Value) {
 	r.flag(v.Line, "device", v.Text)
 }
 
-func (r *renderer) shmSize(key string, v unit.Value) {
+func doShmSize(r *renderer, key string, v unit.Value) {
 	text := bare(v.Text)
 	if _, err := run.ParseSize(text); err != nil && !variable(text) {
 		r.refuse(v, key, err)
@@ -214,15 +204,15 @@ func (r *renderer) shmSize(key string, v unit.Value) {
 	r.flag(v.Line, "shm-size", text)
 }
 
-func (r *renderer) volatileTmp(key string, v unit.Value) {
+func doVolatileTmp(r *renderer, key string, v unit.Value) {
 	if r.boolean(key, v) {
 		r.flag(v.Line, "tmpfs", "/tmp")
 	}
 }
 
-// readOnly makes the root read-only, with room for temporary files as podman
+// doReadOnly makes the root read-only, with room for temporary files as podman
 // gives it, unless ReadOnlyTmpfs= says no or the user put something there.
-func (r *renderer) readOnly(key string, v unit.Value) {
+func doReadOnly(r *renderer, key string, v unit.Value) {
 	if !r.boolean(key, v) {
 		return
 	}

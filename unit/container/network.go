@@ -30,7 +30,7 @@ func networkKind(text string) (kind, other string) {
 	return "bridge", ""
 }
 
-func (r *renderer) network(key string, _ unit.Value) {
+func doNetwork(r *renderer, key string, _ unit.Value) {
 	values := r.f.Values(r.Section, key)
 	for i, v := range values {
 		text := bare(v.Text)
@@ -71,12 +71,12 @@ func (r *renderer) network(key string, _ unit.Value) {
 }
 
 // longNames warns of names that no DNS query can hold. See RFC 1035, 2.3.4.
-func (r *renderer) longNames() {
+func (s *sourceFile) longNames() {
 	long := func(label string) bool { return len(label) > 63 && !variable(label) }
 	for _, key := range []string{"ContainerName", "NetworkAlias"} {
-		for _, v := range r.f.Values(r.Section, key) {
+		for _, v := range s.f.Values(s.Section, key) {
 			if slices.ContainsFunc(strings.Split(bare(v.Text), "."), long) {
-				r.note(v.Line, key+"="+clip(v.Text)+" can't be resolved: DNS allows 63 characters between dots", "shorten it")
+				s.note(v.Line, key+"="+clip(v.Text)+" can't be resolved: DNS allows 63 characters between dots", "shorten it")
 			}
 		}
 	}
@@ -107,16 +107,16 @@ func (r *renderer) publishAll() string {
 }
 
 // countPorts refuses more ports than nsrun publishes.
-func (r *renderer) countPorts() {
+func (s *sourceFile) countPorts() {
 	count, seen := 0, map[publish.Port]bool{}
-	for _, v := range r.f.Values(r.Section, "PublishPort") {
+	for _, v := range s.f.Values(s.Section, "PublishPort") {
 		p, err := publish.Parse(bare(v.Text))
 		if err != nil || seen[p] {
 			continue
 		}
 		seen[p] = true
 		if count += int(p.InsideLast-p.Inside) + 1; count > publish.PortsMax {
-			r.fail(v.Line, "with "+p.String()+", more than "+strconv.Itoa(publish.PortsMax)+" ports are published", "publish fewer, or run it on the host's network")
+			s.fail(v.Line, "with "+p.String()+", more than "+strconv.Itoa(publish.PortsMax)+" ports are published", "publish fewer, or run it on the host's network")
 			return
 		}
 	}
@@ -168,7 +168,7 @@ func (r *renderer) publish(v unit.Value, network string) {
 }
 
 // networkNeeds refuses keys that don't fit the network that Network= chooses.
-func (r *renderer) networkNeeds(network string) {
+func (s *sourceFile) networkNeeds(network string) {
 	kind, other := networkKind(network)
 	if kind == "bridge" || variable(network) {
 		return
@@ -180,19 +180,19 @@ func (r *renderer) networkNeeds(network string) {
 		why, fix = why+": names, addresses and ports belong to "+clip(other), "set it there"
 	}
 	for _, key := range bad {
-		if v, ok := r.f.Last(r.Section, key); ok {
-			r.fail(v.Line, key+"= "+why, fix)
+		if v, ok := s.f.Last(s.Section, key); ok {
+			s.fail(v.Line, key+"= "+why, fix)
 		}
 	}
-	for _, v := range r.f.Values(r.Section, "AddHost") {
+	for _, v := range s.f.Values(s.Section, "AddHost") {
 		if kind != "host" && kind != "container" && strings.HasSuffix(bare(v.Text), ":host-gateway") {
-			r.fail(v.Line, "AddHost="+clip(v.Text)+" "+why+": there is no route to the machine", fix)
+			s.fail(v.Line, "AddHost="+clip(v.Text)+" "+why+": there is no route to the machine", fix)
 		}
 	}
 }
 
-// expose declares a port that the program listens on.
-func (r *renderer) expose(key string, v unit.Value) {
+// doExpose declares a port that the program listens on.
+func doExpose(r *renderer, key string, v unit.Value) {
 	text := bare(v.Text)
 	if _, err := publish.ParseExpose(text); err != nil && !variable(text) {
 		r.fail(v.Line, key+"="+clip(v.Text)+" is not a port", "write for example 80 or 53/udp")
@@ -201,19 +201,19 @@ func (r *renderer) expose(key string, v unit.Value) {
 	r.flag(v.Line, "expose", text)
 }
 
-// address6 is its IPv6 address, on a network that has IPv6.
-func (r *renderer) address6(key string, v unit.Value) {
+// doAddress6 sets the IPv6 address, on a network that has IPv6.
+func doAddress6(r *renderer, key string, v unit.Value) {
 	addr, err := netip.ParseAddr(bare(v.Text))
 	r.flagIf(err == nil && !addr.Is4(), key, v, "ip6", " is not an IPv6 address", "write an address in the network, such as fd00:1::9")
 }
 
-// address is the container's on the bridge.
-func (r *renderer) address(key string, v unit.Value) {
+// doAddress sets the container's address on the bridge.
+func doAddress(r *renderer, key string, v unit.Value) {
 	addr, err := netip.ParseAddr(bare(v.Text))
 	r.flagIf(err == nil && addr.Is4(), key, v, "ip", " is not an IPv4 address", "write an address in the bridge's network, such as 10.86.0.9")
 }
 
-func (r *renderer) addHost(key string, v unit.Value) {
+func doAddHost(r *renderer, key string, v unit.Value) {
 	text := bare(v.Text)
 	if _, err := reader.Host(text); err != nil {
 		r.refuse(v, key, err)
@@ -222,7 +222,7 @@ func (r *renderer) addHost(key string, v unit.Value) {
 	r.flag(v.Line, "add-host", text)
 }
 
-func (r *renderer) dns(key string, v unit.Value) {
+func doDNS(r *renderer, key string, v unit.Value) {
 	_, err := netip.ParseAddr(bare(v.Text))
 	r.flagIf(err == nil, key, v, "dns", " is not an address of a name server", "write for example 9.9.9.9, or leave it out for the machine's own")
 }
@@ -265,7 +265,7 @@ func (r *renderer) sysctl(v unit.Value, network string) {
 	}
 }
 
-func (r *renderer) timezone(key string, v unit.Value) {
+func doTimezone(r *renderer, key string, v unit.Value) {
 	text := bare(v.Text)
 	odd := func(c rune) bool { return !nameRune(c) && c != '/' && c != '+' }
 	if !variable(text) && (text == "" || text[0] == '/' || strings.Contains(text, "..") || strings.ContainsFunc(text, odd)) {

@@ -23,11 +23,11 @@ func (r *renderer) podUnit() {
 func podKeys() map[string]key {
 	container := keys()
 	all := map[string]key{
-		"PodName":     {do: (*renderer).containerName},
-		"ExitPolicy":  {do: (*renderer).exitPolicy},
-		"StopTimeout": {do: (*renderer).stopTimeout},
-		"PodmanArgs":  {do: (*renderer).podmanArgs, scope: eachValue},
-		"GlobalArgs":  {do: (*renderer).globalArgs, scope: eachWord},
+		"PodName":     {do: doContainerName},
+		"ExitPolicy":  {do: doExitPolicy},
+		"StopTimeout": {do: doStopTimeout},
+		"PodmanArgs":  {do: doPodmanArgs, scope: eachValue},
+		"GlobalArgs":  {do: doGlobalArgs, scope: eachWord},
 		"ServiceName": serviceName(),
 	}
 	for _, name := range strings.Fields("AddHost DNS DNSOption DNSSearch HostName IP IP6 Label Network NetworkAlias PublishPort ShmSize Volume UserNS UIDMap GIDMap SubUIDMap SubGIDMap RemapUid RemapGid RemapUidSize RemapUsers ContainersConfModule") {
@@ -36,14 +36,14 @@ func podKeys() map[string]key {
 	return all
 }
 
-// exitPolicy is whether the pod ends with its last container. It stays here, since
+// doExitPolicy reads whether the pod ends with its last container. It stays here, since
 // systemd stops and starts the containers one by one.
-func (r *renderer) exitPolicy(key string, v unit.Value) {
+func doExitPolicy(r *renderer, key string, v unit.Value) {
 	r.allowed(v, key, bare(v.Text), "write continue or stop", []string{"continue", "stop"})
 }
 
-// pod puts a container into a pod: it stops and starts with it.
-func (r *renderer) pod(key string, v unit.Value) {
+// doPod puts a container into a pod: it stops and starts with it.
+func doPod(r *renderer, key string, v unit.Value) {
 	pod := bare(v.Text)
 	r.flag(v.Line, "pod", pod)
 	service, ok := serviceOf(pod)
@@ -75,10 +75,10 @@ func (r *renderer) podNeeds(pod unit.Value) {
 }
 
 // podArgs serves the flags that only podman pod create has, and returns the other words.
-func (r *renderer) podArgs(v unit.Value, key string, args []string) (rest []string) {
+func (s *sourceFile) podArgs(v unit.Value, key string, args []string) (rest []string) {
 	const noProgram = "a pod has no image and no program here"
 	leftOut := map[string]string{
-		"--infra-name":           "the pod's own container has the pod's name; to share its network write Pod=" + r.fileName(r.unit),
+		"--infra-name":           "the pod's own container has the pod's name; to share its network write Pod=" + s.fileName(s.unit),
 		"--infra-image":          noProgram,
 		"--infra-command":        noProgram,
 		"--infra-conmon-pidfile": "systemd knows the pod's process",
@@ -93,16 +93,16 @@ func (r *renderer) podArgs(v unit.Value, key string, args []string) (rest []stri
 		}
 		if !given && flag != "--share-parent" && flag != "--infra" {
 			if i++; i == len(args) {
-				r.fail(v.Line, key+"=: "+flag+": its value is missing", "write it after the flag")
+				s.fail(v.Line, key+"=: "+flag+": its value is missing", "write it after the flag")
 				break
 			}
 			value = args[i]
 		}
 		switch {
 		case flag == "--infra" && isOff(value), flag == "--share" && !sharesDefault(value):
-			r.fail(v.Line, key+"=: "+flag+"="+clip(value)+": the containers of a pod always share ipc, net and uts, and nothing else", "take it out, or write containers without Pod=")
+			s.fail(v.Line, key+"=: "+flag+"="+clip(value)+": the containers of a pod always share ipc, net and uts, and nothing else", "take it out, or write containers without Pod=")
 		case leftOut[flag] != "":
-			r.note(v.Line, key+"=: "+flag+" is left out", leftOut[flag])
+			s.note(v.Line, key+"=: "+flag+" is left out", leftOut[flag])
 		}
 	}
 	return rest

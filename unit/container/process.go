@@ -12,19 +12,19 @@ import (
 // What keys about the process do with their values: who and where it is, what it
 // may do, and which signals it gets. What nsrun would refuse is refused here.
 
-func (r *renderer) hostName(key string, v unit.Value) {
+func doHostName(r *renderer, key string, v unit.Value) {
 	text := bare(v.Text)
 	odd := func(c rune) bool { return c <= ' ' || c == 0x7f || c == '#' }
 	const bytesMax = 64 // the kernel's
 	r.flagIf(len(text) <= bytesMax && !strings.ContainsFunc(text, odd), key, v, "hostname", " is not a host name", "write letters, digits, - and dots, 64 at most")
 }
 
-func (r *renderer) workingDir(key string, v unit.Value) {
+func doWorkingDir(r *renderer, key string, v unit.Value) {
 	dir := bare(v.Text)
 	r.flagIf(dir == "" || strings.HasPrefix(dir, "/"), key, v, "workdir", " is not an absolute path in the container", "write /DIR")
 }
 
-func (r *renderer) stopSignal(key string, v unit.Value) {
+func doStopSignal(r *renderer, key string, v unit.Value) {
 	if r.isSignal(v, key) {
 		r.flag(v.Line, "stop-signal", bare(v.Text))
 	}
@@ -37,14 +37,14 @@ type reload struct {
 	line          int
 }
 
-func (r *renderer) reloadSignal(key string, v unit.Value) {
+func doReloadSignal(r *renderer, key string, v unit.Value) {
 	if r.onlyReload(v, key) && r.isSignal(v, key) {
 		r.reload = reload{before: "kill " + quote("--signal="+bare(v.Text)), line: v.Line}
 	}
 }
 
-// reloadCmd runs a command in the container.
-func (r *renderer) reloadCmd(key string, v unit.Value) {
+// doReloadCmd runs a command in the container.
+func doReloadCmd(r *renderer, key string, v unit.Value) {
 	argv := r.words(key, v)
 	if len(argv) == 0 || !r.onlyReload(v, key) {
 		return
@@ -53,15 +53,15 @@ func (r *renderer) reloadCmd(key string, v unit.Value) {
 }
 
 // onlyReload says that nothing else says how to reload.
-func (r *renderer) onlyReload(v unit.Value, key string) bool {
-	rivals := []struct{ section, key string }{{"Service", "ExecReload"}, {r.Section, "ReloadCmd"}, {r.Section, "ReloadSignal"}}
+func (s *sourceFile) onlyReload(v unit.Value, key string) bool {
+	rivals := []struct{ section, key string }{{"Service", "ExecReload"}, {s.Section, "ReloadCmd"}, {s.Section, "ReloadSignal"}}
 	for _, rival := range rivals {
-		own, ok := r.f.Last(rival.section, rival.key)
+		own, ok := s.f.Last(rival.section, rival.key)
 		if !ok || rival.key == key {
 			continue
 		}
 		if rival.section == "Service" || own.Line < v.Line { // of two keys, the later one reports the conflict
-			r.fail(max(v.Line, own.Line), fmt.Sprintf("%s= (line %d) and %s= (line %d) both say how to reload", key, v.Line, rival.key, own.Line), "keep one of them")
+			s.fail(max(v.Line, own.Line), fmt.Sprintf("%s= (line %d) and %s= (line %d) both say how to reload", key, v.Line, rival.key, own.Line), "keep one of them")
 			return false
 		}
 	}
@@ -70,14 +70,14 @@ func (r *renderer) onlyReload(v unit.Value, key string) bool {
 
 // isSignal says whether a value is a signal, by name in letters of either case or
 // by number.
-func (r *renderer) isSignal(v unit.Value, key string) bool {
+func (s *sourceFile) isSignal(v unit.Value, key string) bool {
 	text := bare(v.Text)
 	known := text != "" && text[0] > '9' && unit.IsSignal(strings.ToUpper(text))
 	if n, err := strconv.Atoi(text); err == nil {
 		known = n > 0 && n <= 64
 	}
 	if !known && text != "" && !variable(text) {
-		r.fail(v.Line, key+"="+clip(text)+" is not a signal", "write a name such as SIGTERM, or a number up to 64; see signal(7)")
+		s.fail(v.Line, key+"="+clip(text)+" is not a signal", "write a name such as SIGTERM, or a number up to 64; see signal(7)")
 		return false
 	}
 	return true
@@ -97,7 +97,7 @@ func capabilities(name string) key {
 	}}
 }
 
-func (r *renderer) user(key string, v unit.Value) {
+func doUser(r *renderer, key string, v unit.Value) {
 	user := bare(v.Text)
 	name, group, given := strings.Cut(user, ":")
 	switch {
@@ -114,8 +114,8 @@ func (r *renderer) user(key string, v unit.Value) {
 	r.flag(v.Line, "user", user)
 }
 
-// group goes with the user.
-func (r *renderer) group(key string, v unit.Value) {
+// doGroup validates Group=, which goes with the user.
+func doGroup(r *renderer, key string, v unit.Value) {
 	group := bare(v.Text)
 	if user, _ := r.f.Last(r.Section, "User"); strings.Contains(user.Text, ":") {
 		r.fail(v.Line, fmt.Sprintf("%s= and User=%s (line %d) both name a group", key, clip(user.Text), user.Line), "keep one of them")
@@ -128,7 +128,7 @@ func (r *renderer) group(key string, v unit.Value) {
 	r.isID(v, key, group)
 }
 
-func (r *renderer) groupAdd(key string, v unit.Value) {
+func doGroupAdd(r *renderer, key string, v unit.Value) {
 	text := bare(v.Text)
 	if text == "keep-groups" {
 		r.note(v.Line, key+"="+text+" is left out", "a unit's container starts as root, which is in no other group; name those it needs by their numbers")
@@ -144,25 +144,25 @@ func (r *renderer) groupAdd(key string, v unit.Value) {
 }
 
 // isID says whether a user or group, if it is a number, is one of the container's.
-func (r *renderer) isID(v unit.Value, key, text string) bool {
+func (s *sourceFile) isID(v unit.Value, key, text string) bool {
 	if variable(text) || text == "" || strings.Trim(text, "0123456789") != "" {
 		return true // a name; only the image knows who that is
 	}
 	const ids = 65536 // of a range that is the container's own
 	fix := "write a number below 65536, or disable the user namespace: UserNS=host"
-	if n, err := strconv.ParseInt(text, 10, 32); err == nil && (n < ids || !r.ownIDs()) {
+	if n, err := strconv.ParseInt(text, 10, 32); err == nil && (n < ids || !s.ownIDs()) {
 		return true
 	} else if err != nil {
 		fix = "write a number below 65536"
 	}
-	r.fail(v.Line, key+"=: "+clip(text)+" is not an id that a container has", fix)
+	s.fail(v.Line, key+"=: "+clip(text)+" is not an id that a container has", fix)
 	return false
 }
 
 // ownIDs says whether the container surely has a range of ids of its own.
-func (r *renderer) ownIDs() bool {
+func (s *sourceFile) ownIDs() bool {
 	for _, key := range []string{"UserNS", "Network"} {
-		if v, ok := r.f.Last(r.Section, key); ok && (bare(v.Text) == "host" || variable(v.Text)) {
+		if v, ok := s.f.Last(s.Section, key); ok && (bare(v.Text) == "host" || variable(v.Text)) {
 			return false
 		}
 	}

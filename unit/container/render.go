@@ -2,7 +2,6 @@ package container
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -90,7 +89,7 @@ func renderPinned(name unit.Name, f *unit.File, digests map[string]string) (*Ren
 
 // newRenderer finds out what kind of unit it is. With errors there is nothing to render.
 func newRenderer(name unit.Name, f *unit.File) *renderer {
-	r := &renderer{file: string(name), unit: name, f: f, lines: lines(f.Bytes())}
+	r := &renderer{sourceFile: sourceFile{file: string(name), unit: name, f: f, lines: lines(f.Bytes())}}
 	r.kind, _ = kindOf(f)
 	if named, ok := kindOfName(string(name)); ok {
 		r.unit, _ = ServiceName(string(name))
@@ -108,13 +107,10 @@ func newRenderer(name unit.Name, f *unit.File) *renderer {
 	return r
 }
 
+// renderer collects the parts of the service that a Quadlet file stands for. The function of each
+// [key] adds to them, and assemble joins them into a text.
 type renderer struct {
-	kind
-	file   string // as errors call it
-	unit   unit.Name
-	f      *unit.File
-	lines  []line
-	header int // line of the section
+	sourceFile
 
 	name     string // of what nsrun makes
 	flags    []part // of nsrun
@@ -131,8 +127,6 @@ type renderer struct {
 	bundled  []BundledFile // what comes along
 	binds    []string      // paths of the machine that must be there before the start
 	pinned   bool          // the image has a digest from the map digests
-	notes    []unit.SyntaxError
-	errs     []*unit.SyntaxError
 }
 
 // command is a setting of [Service] that runs nsrun, with the lines that go on it.
@@ -147,81 +141,19 @@ type part struct {
 	line int
 }
 
-func (r *renderer) fail(line int, what, fix string) {
-	r.errs = append(r.errs, &unit.SyntaxError{File: r.file, Line: line, What: what, Fix: fix})
-}
-
-func (r *renderer) note(line int, what, fix string) {
-	r.notes = append(r.notes, unit.SyntaxError{File: r.file, Line: line, What: what, Fix: fix})
-}
-
-// failed joins the errors in the order of their lines.
-func (r *renderer) failed() error {
-	slices.SortStableFunc(r.errs, func(a, b *unit.SyntaxError) int { return a.Line - b.Line })
-	all := make([]error, len(r.errs))
-	for i, e := range r.errs {
-		all[i] = e
-	}
-	return errors.Join(all...)
-}
-
-// check looks at what must be true before the keys make sense.
-func (r *renderer) check() {
-	for _, l := range r.lines {
-		if l.header >= 0 && l.section == r.Section && r.header == 0 {
-			r.header = l.first
-		}
-	}
-	sections := r.f.Sections()
-	has := func(section string) bool { return slices.Contains(sections, section) }
-	for _, k := range kinds() {
-		if k.Section != r.Section && has(k.Section) {
-			r.fail(r.header, fmt.Sprintf("[%s] and [%s] are in the same file", r.Section, k.Section), "write a file for each: NAME"+r.Suffix()+" and NAME"+k.Suffix())
-		}
-	}
-	switch {
-	case r.header == 0:
-		r.fail(0, "it has no ["+r.Section+"] section", r.missing(sections))
-	case r.Section == "Build":
-		r.fail(r.header, "[Build] makes no unit", r.why)
-	case r.why != "":
-		r.fail(r.header, "["+r.Section+"] is not supported", r.why)
-	case has(hidden + r.Section):
-		r.fail(r.header, fmt.Sprintf("[%s] becomes [%s] for systemd, and there is one already", r.Section, hidden+r.Section), "rename one of them, or drop it")
-	case has(hidden + quadlet):
-		r.fail(r.header, "beside ["+r.Section+"], [X-Quadlet] is what a [Quadlet] section becomes", "rename it, or drop it")
-	case r.unit.Type() != "service":
-		r.fail(r.header, "["+r.Section+"] makes a service, and this is a ."+r.unit.Type(), "name the unit "+r.unit.Prefix()+".service")
-	}
-}
-
-// missing is the fix for a file without its section; the name may only be spelt
-// differently.
-func (r *renderer) missing(sections []string) string {
-	for _, s := range sections {
-		if strings.EqualFold(s, r.Section) {
-			return "write [" + r.Section + "], not [" + s + "]"
-		}
-	}
-	if r.Section == Section {
-		return "put one into it, with Image= and other keys of podman's Quadlet"
-	}
-	return "put one into it; it may be empty"
-}
-
 // quadlet looks at podman's settings for Quadlet itself. The only one says whether
 // the unit waits for the network; images are pulled before it starts anyway.
-func (r *renderer) quadlet() {
-	for _, l := range r.lines {
+func (s *sourceFile) quadlet() {
+	for _, l := range s.lines {
 		name := l.key()
 		if l.section != quadlet || name == "" {
 			continue
 		}
 		value := l.value()
 		if name != "DefaultDependencies" {
-			r.fail(l.first, fmt.Sprintf("[Quadlet] has no key %s=", clip(name)), "it has DefaultDependencies= only")
+			s.fail(l.first, fmt.Sprintf("[Quadlet] has no key %s=", clip(name)), "it has DefaultDependencies= only")
 		} else if _, ok := run.ParseBool(value); !ok && value != "" {
-			r.fail(l.first, name+"="+clip(value)+" is neither yes nor no", "write one of them")
+			s.fail(l.first, name+"="+clip(value)+" is neither yes nor no", "write one of them")
 		}
 	}
 }
@@ -351,11 +283,11 @@ func (r *renderer) assemble() *Rendered {
 // copyHidden copies the user's text with the sections for containers renamed, and
 // the settings that name their files, so that systemd skips them, and makes sure
 // that it ends with a newline.
-func (r *renderer) copyHidden(b *bytes.Buffer) {
-	src := r.f.Bytes()
+func (s *sourceFile) copyHidden(b *bytes.Buffer) {
+	src := s.f.Bytes()
 	at := 0
-	for _, l := range r.lines {
-		if from := l.hide(r.Section); from >= 0 {
+	for _, l := range s.lines {
+		if from := l.hide(s.Section); from >= 0 {
 			b.Write(src[at:from])
 			b.WriteString(hidden)
 			at = from

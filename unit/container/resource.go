@@ -95,56 +95,56 @@ const noModule = "podman's own configuration is not read; leave it out"
 
 func volumeKeys() map[string]key {
 	return map[string]key{
-		"VolumeName":           {do: (*renderer).containerName},
-		"Label":                {do: (*renderer).label, scope: eachWord},
-		"Copy":                 {do: (*renderer).copyUp},
+		"VolumeName":           {do: doContainerName},
+		"Label":                {do: doLabel, scope: eachWord},
+		"Copy":                 {do: doCopyUp},
 		"Driver":               oneOf("driver", "write local, or leave it out; to have an image's files use Mount=type=image in [Container]", "local"),
-		"Device":               {do: (*renderer).volumeOption},
-		"Type":                 {do: (*renderer).volumeOption},
-		"Options":              {do: (*renderer).volumeOption},
+		"Device":               {do: doVolumeOption},
+		"Type":                 {do: doVolumeOption},
+		"Options":              {do: doVolumeOption},
 		"User":                 volumeOwner("uid", "UID"),
 		"Group":                volumeOwner("gid", "GID"),
 		"UID":                  volumeOwner("uid", "UID"),
 		"GID":                  volumeOwner("gid", "GID"),
 		"Image":                {why: "that is for Driver=image; volumes are directories of the machine, and filled from the image of the container that uses them first"},
-		"PodmanArgs":           {do: (*renderer).plainArgs, scope: eachWord},
-		"GlobalArgs":           {do: (*renderer).globalArgs, scope: eachWord},
+		"PodmanArgs":           {do: doPlainArgs, scope: eachWord},
+		"GlobalArgs":           {do: doGlobalArgs, scope: eachWord},
 		"ContainersConfModule": {why: noModule},
 		"ServiceName":          serviceName(),
 	}
 }
 
-// copyUp says whether a new volume gets what the image has in its place,
+// doCopyUp reads whether a new volume gets what the image has in its place,
 // which the container decides.
-func (r *renderer) copyUp(key string, v unit.Value) {
+func doCopyUp(r *renderer, key string, v unit.Value) {
 	if !r.boolean(key, v) {
 		r.note(v.Line, key+"=no is left out", "write it where the volume is used: Volume="+r.fileName(r.unit)+":/DIR:nocopy")
 	}
 }
 
-func (r *renderer) volumeOption(key string, v unit.Value) {
+func doVolumeOption(r *renderer, key string, v unit.Value) {
 	name := map[string]string{"Device": "device", "Type": "type", "Options": "o"}[key]
 	r.flag(v.Line, "opt", name+"="+bare(v.Text))
 }
 
 func networkKeys() map[string]key {
 	return map[string]key{
-		"NetworkName":          {do: (*renderer).containerName},
+		"NetworkName":          {do: doContainerName},
 		"NetworkDeleteOnStop":  {do: checkBoolean}, // see networkUnit
-		"Label":                {do: (*renderer).label, scope: eachWord},
+		"Label":                {do: doLabel, scope: eachWord},
 		"Driver":               oneOf("driver", "write overlay for a network across machines, or leave it out for a bridge of one machine; for a network of its own on a link write Network=host in [Container]", "bridge", "overlay"),
 		"Subnet":               prefixes("subnet", "write for example 10.89.1.0/24"),
 		"Gateway":              addresses("gateway", "write an address of the subnet, such as 10.89.1.1"),
-		"IPRange":              {do: (*renderer).ipRange, scope: eachValue},
+		"IPRange":              {do: doIPRange, scope: eachValue},
 		"IPv6":                 onOff("ipv6"),
 		"Internal":             onOff("internal"),
 		"DisableDNS":           {do: checkBoolean}, // names are in /etc/hosts
 		"DNS":                  leftOut("containers use the machine's name servers; for others write DNS= in [Container]"),
 		"IPAMDriver":           only("host-local", "leave it out: addresses are assigned by the machine"),
 		"InterfaceName":        leftOut("the bridge is named by nsrun"),
-		"Options":              {do: (*renderer).networkOption, scope: eachValue},
-		"PodmanArgs":           {do: (*renderer).plainArgs, scope: eachWord},
-		"GlobalArgs":           {do: (*renderer).globalArgs, scope: eachWord},
+		"Options":              {do: doNetworkOption, scope: eachValue},
+		"PodmanArgs":           {do: doPlainArgs, scope: eachWord},
+		"GlobalArgs":           {do: doGlobalArgs, scope: eachWord},
 		"ContainersConfModule": {why: noModule},
 		"ServiceName":          serviceName(),
 	}
@@ -164,8 +164,8 @@ func addresses(flag, fix string) key {
 	}}
 }
 
-// ipRange takes a network; podman's FIRST-LAST too.
-func (r *renderer) ipRange(key string, v unit.Value) {
+// doIPRange takes a network; podman's FIRST-LAST too.
+func doIPRange(r *renderer, key string, v unit.Value) {
 	text := bare(v.Text)
 	first, last, isRange := strings.Cut(text, "-")
 	_, err := netip.ParsePrefix(text)
@@ -177,8 +177,8 @@ func (r *renderer) ipRange(key string, v unit.Value) {
 	r.flagIf(err == nil, key, v, "ip-range", " is not a range of addresses", "write for example 10.89.1.128/25")
 }
 
-// networkOption takes options of podman's bridges that ask for what happens anyway.
-func (r *renderer) networkOption(key string, v unit.Value) {
+// doNetworkOption takes options of podman's bridges that ask for what happens anyway.
+func doNetworkOption(r *renderer, key string, v unit.Value) {
 	for option := range strings.SplitSeq(bare(v.Text), ",") {
 		if name, _, _ := strings.Cut(option, "="); name != "isolate" { // networks are isolated from each other
 			r.note(v.Line, key+"="+clip(option)+" is left out", "a bridge here has no such option")
@@ -189,34 +189,34 @@ func (r *renderer) networkOption(key string, v unit.Value) {
 func imageKeys() map[string]key {
 	const registries = "write it into /etc/nsrun/registries.conf on the machines"
 	return map[string]key{
-		"Image":                {do: (*renderer).image},
+		"Image":                {do: doImage},
 		"ImageTag":             {do: noOp}, // by which podman finds an image of an archive; ours has the file's name
 		"AllTags":              {do: checkBoolean},
 		"Arch":                 leftOut("the machine's own platform is used"),
 		"OS":                   leftOut("the machine's own platform is used"),
 		"Variant":              leftOut("the machine's own platform is used"),
-		"Policy":               {do: (*renderer).pullPolicy},
+		"Policy":               {do: doPullPolicy},
 		"Retry":                retries(),
 		"RetryDelay":           retries(),
-		"AuthFile":             {do: (*renderer).authFile},
+		"AuthFile":             {do: doAuthFile},
 		"Creds":                {why: "a password would be in the unit's text for all to read; log in on the machines: nsrun login REGISTRY, or write AuthFile="},
 		"TLSVerify":            only("yes", registries),
 		"CertDir":              {why: registries},
 		"DecryptionKey":        {why: "encrypted images are not supported; leave it out"},
-		"PodmanArgs":           {do: (*renderer).plainArgs, scope: eachWord},
-		"GlobalArgs":           {do: (*renderer).globalArgs, scope: eachWord},
+		"PodmanArgs":           {do: doPlainArgs, scope: eachWord},
+		"GlobalArgs":           {do: doGlobalArgs, scope: eachWord},
 		"ContainersConfModule": {why: noModule},
 		"ServiceName":          serviceName(),
 	}
 }
 
-func (r *renderer) pullPolicy(key string, v unit.Value) {
+func doPullPolicy(r *renderer, key string, v unit.Value) {
 	if r.allowed(v, key, bare(v.Text), "write always, missing, newer or never", []string{"always", "missing", "newer", "never"}) && bare(v.Text) == "never" {
 		r.images = nil
 	}
 }
 
-func (r *renderer) authFile(key string, v unit.Value) {
+func doAuthFile(r *renderer, key string, v unit.Value) {
 	if path := bare(v.Text); r.absolute(v, key, path) {
 		r.settings = append(r.settings, part{"Environment=" + quote("REGISTRY_AUTH_FILE="+path), v.Line})
 	}
@@ -231,8 +231,8 @@ func serviceName() key {
 	}}
 }
 
-// plainArgs passes on flags that nsrun has, too; it judges them when the unit starts.
-func (r *renderer) plainArgs(key string, v unit.Value) {
+// doPlainArgs passes on flags that nsrun has, too; it judges them when the unit starts.
+func doPlainArgs(r *renderer, key string, v unit.Value) {
 	if !strings.HasPrefix(v.Text, "--") || !strings.Contains(v.Text, "=") {
 		r.fail(v.Line, key+"="+clip(v.Text)+" is not a flag with its value", "write it as --flag=value")
 		return
@@ -240,8 +240,8 @@ func (r *renderer) plainArgs(key string, v unit.Value) {
 	r.flags = append(r.flags, part{v.Text, v.Line})
 }
 
-// globalArgs are podman's own flags, before its verb.
-func (r *renderer) globalArgs(key string, v unit.Value) {
+// doGlobalArgs reads podman's own flags, before its verb.
+func doGlobalArgs(r *renderer, key string, v unit.Value) {
 	if name, _, _ := strings.Cut(v.Text, "="); name == "--log-level" || name == "--syslog" {
 		r.note(v.Line, key+"="+clip(v.Text)+" is left out", "nsrun has no log of its own")
 		return

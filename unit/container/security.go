@@ -12,9 +12,9 @@ import (
 
 // What keys about security do with their values.
 
-// userNS is whose ids the container has. It has a range of its own, and volumes are
+// doUserNS reads whose ids the container has. It has a range of its own, and volumes are
 // mapped, so that what keep-id is for holds anyway; only the user it names is left.
-func (r *renderer) userNS(key string, v unit.Value) {
+func doUserNS(r *renderer, key string, v unit.Value) {
 	text := bare(v.Text)
 	mode, options, _ := strings.Cut(text, ":")
 	_, user := r.f.Last(r.Section, "User")
@@ -43,8 +43,8 @@ func (r *renderer) userNS(key string, v unit.Value) {
 	}
 }
 
-// secret is a file, or a variable, of the machine's credentials.
-func (r *renderer) secret(key string, v unit.Value) {
+// doSecret adds a file, or a variable, from the machine's credentials.
+func doSecret(r *renderer, key string, v unit.Value) {
 	text := bare(v.Text)
 	name, options := run.CutSecretName(text)
 	if !variable(name) && !unit.IsSecretName(name) {
@@ -58,8 +58,8 @@ func (r *renderer) secret(key string, v unit.Value) {
 	r.flag(v.Line, "secret", text)
 }
 
-// labelDisable takes both values: no is podman's default, which people spell out.
-func (r *renderer) labelDisable(key string, v unit.Value) {
+// doLabelDisable takes both values: no is podman's default, which people spell out.
+func doLabelDisable(r *renderer, key string, v unit.Value) {
 	if !variable(v.Text) && !r.boolean(key, v) {
 		r.note(v.Line, key+"="+clip(v.Text)+" is left out", "SELinux labels are not used")
 	}
@@ -76,8 +76,8 @@ func unknownOption(list, known string) string {
 	return ""
 }
 
-// noNewPrivileges sets the option for both yes and no: the default depends on other keys.
-func (r *renderer) noNewPrivileges(key string, v unit.Value) {
+// doNoNewPrivileges sets the option for both yes and no: the default depends on other keys.
+func doNoNewPrivileges(r *renderer, key string, v unit.Value) {
 	option := "no-new-privileges"
 	if !r.boolean(key, v) {
 		option += "=false"
@@ -85,7 +85,7 @@ func (r *renderer) noNewPrivileges(key string, v unit.Value) {
 	r.flag(v.Line, "security-opt", option)
 }
 
-func (r *renderer) seccompProfile(key string, v unit.Value) {
+func doSeccompProfile(r *renderer, key string, v unit.Value) {
 	text, ok := bare(v.Text), true
 	if text == "builtin" || text == "" {
 		return // that is the default
@@ -98,7 +98,7 @@ func (r *renderer) seccompProfile(key string, v unit.Value) {
 	}
 }
 
-func (r *renderer) appArmor(key string, v unit.Value) {
+func doAppArmor(r *renderer, key string, v unit.Value) {
 	switch text := bare(v.Text); {
 	case text == "" || strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c == 0x7f }):
 		r.fail(v.Line, key+"="+clip(text)+" names no profile", "write the name of a profile that the machine has loaded, or unconfined")
@@ -107,10 +107,10 @@ func (r *renderer) appArmor(key string, v unit.Value) {
 	}
 }
 
-// mask and unmask take paths with colons between, which podman's manual writes
+// doMask and doUnmask take paths with colons between, which podman's manual writes
 // with a backslash before them.
 
-func (r *renderer) mask(key string, v unit.Value) {
+func doMask(r *renderer, key string, v unit.Value) {
 	list := strings.ReplaceAll(bare(v.Text), `\:`, ":")
 	bad := func(part string) bool {
 		clean := path.Clean(part)
@@ -123,7 +123,7 @@ func (r *renderer) mask(key string, v unit.Value) {
 	r.flag(v.Line, "security-opt", "mask="+list)
 }
 
-func (r *renderer) unmask(key string, v unit.Value) {
+func doUnmask(r *renderer, key string, v unit.Value) {
 	list := strings.ReplaceAll(bare(v.Text), `\:`, ":")
 	bad := func(part string) bool {
 		_, err := path.Match(part, "/")

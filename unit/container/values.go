@@ -10,7 +10,6 @@ import (
 
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/container/envfile"
-	"github.com/clusterd/clusterd/unit/lib/suggest"
 	"github.com/clusterd/clusterd/unit/run"
 )
 
@@ -18,16 +17,6 @@ import (
 
 func (r *renderer) flag(line int, name, value string) {
 	r.flags = append(r.flags, part{"--" + name + "=" + value, line})
-}
-
-// words returns the words of a value; none if its quotes are wrong.
-func (r *renderer) words(key string, v unit.Value) []string {
-	words, err := split(v.Text)
-	if err != nil {
-		what, fix := suggest.Split(err)
-		r.fail(v.Line, key+"=: "+what, fix)
-	}
-	return words
 }
 
 // eachWord calls do with each word of a value.
@@ -46,36 +35,10 @@ func (r *renderer) flagIf(valid bool, key string, v unit.Value, flag, what, fix 
 	}
 }
 
-// isOn says whether a key of the section is yes, or returns unset if it is not given.
-func (r *renderer) isOn(key string, unset bool) bool {
-	v, given := r.f.Last(r.Section, key)
-	on, _ := run.ParseBool(bare(v.Text))
-	return on || unset && !given
-}
-
-// allowed says whether a value is supported. What systemd or the
-// machine only fills in is not judged.
-func (r *renderer) allowed(v unit.Value, key, text, fix string, allowed []string) bool {
-	if slices.Contains(allowed, text) || variable(text) {
-		return true
-	}
-	r.fail(v.Line, key+"="+clip(text)+" is not supported", fix)
-	return false
-}
-
 // variable says whether systemd replaces parts of a value.
 func variable(text string) bool { return strings.ContainsAny(text, "%$") }
 
-// boolean is a value as yes or no; false when it is neither.
-func (r *renderer) boolean(key string, v unit.Value) bool {
-	on, ok := run.ParseBool(bare(v.Text))
-	if !ok {
-		r.fail(v.Line, key+"="+clip(v.Text)+" is neither yes nor no", "write one of them")
-	}
-	return on
-}
-
-func (r *renderer) containerName(key string, v unit.Value) {
+func doContainerName(r *renderer, key string, v unit.Value) {
 	r.name = bare(v.Text)
 	if !variable(r.name) && !containerName(r.name) {
 		r.fail(v.Line, key+"="+clip(r.name)+" is not a name for a container", "use letters, digits and _.- only, beginning with a letter or digit, two at least")
@@ -87,7 +50,7 @@ func containerName(s string) bool {
 	return len(s) >= 2 && len(s) <= nameMax && strings.TrimLeft(s, "_.-") == s && !strings.ContainsFunc(s, func(c rune) bool { return !nameRune(c) })
 }
 
-func (r *renderer) image(key string, v unit.Value) {
+func doImage(r *renderer, key string, v unit.Value) {
 	image := bare(v.Text)
 	switch {
 	case strings.HasSuffix(image, ".build"):
@@ -114,30 +77,30 @@ func (r *renderer) image(key string, v unit.Value) {
 }
 
 // expandImage is expand for an image's name. A template knows one without specifiers.
-func (r *renderer) expandImage(image string) (string, bool) {
-	ref, known := expand(image, r.unit)
+func (s *sourceFile) expandImage(image string) (string, bool) {
+	ref, known := expand(image, s.unit)
 	return ref, known || !variable(image)
 }
 
 // exec is what the program in the container is told.
-func (r *renderer) exec() []part {
+func (s *sourceFile) exec() []part {
 	var parts []part
 	add := func(line int, argv []string) {
 		if len(argv) > 0 {
 			parts = append(parts, part{quoteAll(argv), line})
 		}
 	}
-	if v, ok := r.f.Last(r.Section, "Entrypoint"); ok {
+	if v, ok := s.f.Last(s.Section, "Entrypoint"); ok {
 		_, arguments, _ := entryOf(v)
 		add(v.Line, arguments)
 	}
-	if v, ok := r.f.Last(r.Section, "Exec"); ok {
-		add(v.Line, r.words("Exec", v))
+	if v, ok := s.f.Last(s.Section, "Exec"); ok {
+		add(v.Line, s.words("Exec", v))
 	}
 	return parts
 }
 
-func (r *renderer) rootfs(key string, v unit.Value) {
+func doRootfs(r *renderer, key string, v unit.Value) {
 	dir := bare(v.Text)
 	if !r.absolute(v, key, dir) {
 		return
@@ -151,16 +114,7 @@ func (r *renderer) rootfs(key string, v unit.Value) {
 	}
 }
 
-// absolute says whether a path of the machine begins with a slash.
-func (r *renderer) absolute(v unit.Value, key, path string) bool {
-	if strings.HasPrefix(path, "/") || variable(path) && path[0] != '.' {
-		return true
-	}
-	r.fail(v.Line, key+"="+clip(path)+" is not an absolute path, and on a machine the unit is in a directory of its own", "write the absolute path on the machine")
-	return false
-}
-
-func (r *renderer) pull(key string, v unit.Value) {
+func doPull(r *renderer, key string, v unit.Value) {
 	switch bare(v.Text) {
 	case "missing": // that is the default
 	case "always", "newer":
@@ -172,7 +126,7 @@ func (r *renderer) pull(key string, v unit.Value) {
 	}
 }
 
-func (r *renderer) entrypoint(key string, v unit.Value) {
+func doEntrypoint(r *renderer, key string, v unit.Value) {
 	program, _, err := entryOf(v)
 	if err != nil {
 		r.fail(v.Line, key+"="+clip(v.Text)+" is not a list", `write the program alone, or such as ["/bin/sh", "-c"]`)
@@ -195,7 +149,7 @@ func entryOf(v unit.Value) (program string, arguments []string, err error) {
 	return list[0], list[1:], nil
 }
 
-func (r *renderer) stopTimeout(key string, v unit.Value) {
+func doStopTimeout(r *renderer, key string, v unit.Value) {
 	seconds, err := strconv.Atoi(bare(v.Text))
 	if err != nil || seconds < 0 || seconds > math.MaxInt32 {
 		r.fail(v.Line, key+"="+clip(v.Text)+" is not a number of seconds", "write a whole number, such as 30")
@@ -208,7 +162,7 @@ func (r *renderer) stopTimeout(key string, v unit.Value) {
 	}
 }
 
-func (r *renderer) environment(key string, v unit.Value) {
+func doEnvironment(r *renderer, key string, v unit.Value) {
 	name, _, given := strings.Cut(v.Text, "=")
 	if name == "" || strings.ContainsAny(name, " \t\n") || !given && !variable(v.Text) && !envfile.IsName(v.Text) {
 		r.note(v.Line, key+"=: "+clip(v.Text)+" is left out: it is neither NAME=value nor the name of a variable", `put quotes around a value with white space in it: "NAME=a b"`)
@@ -220,7 +174,7 @@ func (r *renderer) environment(key string, v unit.Value) {
 	r.flag(v.Line, "env", v.Text)
 }
 
-func (r *renderer) httpProxy(key string, v unit.Value) {
+func doHTTPProxy(r *renderer, key string, v unit.Value) {
 	if !r.boolean(key, v) {
 		return
 	}
@@ -230,7 +184,7 @@ func (r *renderer) httpProxy(key string, v unit.Value) {
 	}
 }
 
-func (r *renderer) label(key string, v unit.Value) {
+func doLabel(r *renderer, key string, v unit.Value) {
 	if name, _, _ := strings.Cut(v.Text, "="); name == "" {
 		r.fail(v.Line, key+"="+clip(v.Text)+" names no label", "write NAME=value, in quotes if there is white space in it")
 		return
@@ -238,25 +192,25 @@ func (r *renderer) label(key string, v unit.Value) {
 	r.flag(v.Line, strings.ToLower(key), v.Text)
 }
 
-// annotation is a label, unless it is an instruction to the runtime of podman's containers.
-func (r *renderer) annotation(key string, v unit.Value) {
+// doAnnotation adds a label, and notes an instruction to the runtime of podman's containers.
+func doAnnotation(r *renderer, key string, v unit.Value) {
 	for _, prefix := range []string{"run.oci.", "io.podman.annotations."} {
 		if strings.Contains(v.Text, prefix) {
 			r.note(v.Line, key+"="+clip(v.Text)+" changes nothing", prefix+" is an instruction to podman's runtime")
 		}
 	}
-	r.eachWord(key, v, (*renderer).label)
+	r.eachWord(key, v, doLabel)
 }
 
-// autoUpdate is a label to podman, too, for a timer that is not here.
-func (r *renderer) autoUpdate(key string, v unit.Value) {
+// doAutoUpdate adds a label, as podman does, for a timer that is not here.
+func doAutoUpdate(r *renderer, key string, v unit.Value) {
 	const fix = "write registry or local, or leave it out"
 	if text := bare(v.Text); r.allowed(v, key, text, fix, []string{"registry", "local", "disabled"}) {
 		r.flag(v.Line, "label", "io.containers.autoupdate="+text)
 	}
 }
 
-func (r *renderer) environmentFile(key string, v unit.Value) {
+func doEnvironmentFile(r *renderer, key string, v unit.Value) {
 	if path, ok := r.onMachine(v, key, bare(v.Text)); ok {
 		r.flag(v.Line, "env-file", path)
 	}
@@ -286,7 +240,7 @@ func (r *renderer) checkCombinations() {
 	}
 }
 
-func (r *renderer) memory(key string, v unit.Value) {
+func doMemory(r *renderer, key string, v unit.Value) {
 	if size, ok := run.MemorySize(bare(v.Text)); ok {
 		r.set(v, key, "MemoryMax", size)
 		return
@@ -294,7 +248,7 @@ func (r *renderer) memory(key string, v unit.Value) {
 	r.fail(v.Line, key+"="+clip(v.Text)+" is not a size", "write for example 512m or 2g")
 }
 
-func (r *renderer) pidsLimit(key string, v unit.Value) {
+func doPidsLimit(r *renderer, key string, v unit.Value) {
 	n, err := strconv.ParseInt(bare(v.Text), 10, 64)
 	switch {
 	case err != nil || n < -1:
@@ -308,7 +262,7 @@ func (r *renderer) pidsLimit(key string, v unit.Value) {
 	}
 }
 
-func (r *renderer) ulimit(key string, v unit.Value) {
+func doUlimit(r *renderer, key string, v unit.Value) {
 	if bare(v.Text) == "host" {
 		return // the unit's own
 	}
@@ -320,8 +274,8 @@ func (r *renderer) ulimit(key string, v unit.Value) {
 	r.set(v, key, name, limits)
 }
 
-// notify lets the program itself say when it is ready, and whether it is healthy.
-func (r *renderer) notify(key string, v unit.Value) {
+// doNotify lets the program itself say when it is ready, and whether it is healthy.
+func doNotify(r *renderer, key string, v unit.Value) {
 	if bare(v.Text) == "healthy" {
 		r.notifyHealthy(v)
 		return
@@ -334,7 +288,7 @@ func (r *renderer) notify(key string, v unit.Value) {
 	}
 }
 
-func (r *renderer) logDriver(key string, v unit.Value) {
+func doLogDriver(r *renderer, key string, v unit.Value) {
 	switch bare(v.Text) {
 	case "none":
 		r.set(v, key, "StandardOutput", "null")
@@ -346,7 +300,7 @@ func (r *renderer) logDriver(key string, v unit.Value) {
 	}
 }
 
-func (r *renderer) logOpt(key string, _ unit.Value) {
+func doLogOpt(r *renderer, key string, _ unit.Value) {
 	tag, line := "", 0
 	for _, v := range r.f.Values(r.Section, key) {
 		text, ok := strings.CutPrefix(bare(v.Text), "tag=")
@@ -363,10 +317,10 @@ func (r *renderer) logOpt(key string, _ unit.Value) {
 
 // retries is a key about pulls, which the agent tries again at its own pace.
 func retries() key {
-	return key{do: (*renderer).retry, here: "left out: a pull that fails is always retried"}
+	return key{do: doRetry, here: "left out: a pull that fails is always retried"}
 }
 
-func (r *renderer) retry(key string, v unit.Value) {
+func doRetry(r *renderer, key string, v unit.Value) {
 	if text := bare(v.Text); !variable(text) && (text == "" || strings.Trim(text, "0123456789smh.") != "") {
 		r.fail(v.Line, key+"="+clip(v.Text)+" is not a number", "write one, or leave it out")
 		return
