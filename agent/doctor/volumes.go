@@ -12,9 +12,9 @@ import (
 
 // partialCopies finds what interrupted moves of volumes have left.
 func partialCopies(dir *store.Dir) (found []Finding) {
-	names, _ := dir.PartialCopies() // only root may look
+	names, _ := dir.PartialCopies().List() // only root may look
 	for _, name := range names {
-		lock, err := dir.LockPartial(name)
+		lock, err := dir.PartialCopies().Lock(name)
 		if err != nil { // its move is under way
 			continue
 		}

@@ -10,10 +10,10 @@ import (
 
 func TestPartialCopiesAreFoundOnceTheirMoveHasEnded(t *testing.T) {
 	dir := store.New(t.TempDir(), t.TempDir())
-	if err := os.MkdirAll(dir.PartialDir("pgdata"), 0o700); err != nil {
+	if err := os.MkdirAll(dir.PartialCopies().Dir("pgdata"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	lock, err := dir.LockPartial("pgdata")
+	lock, err := dir.PartialCopies().Lock("pgdata")
 	if found := partialCopies(dir); err != nil || len(found) > 0 {
 		t.Fatalf("during the move: %v, %v", found, err)
 	}

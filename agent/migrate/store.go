@@ -29,15 +29,15 @@ func (f Files) leftovers() (paths []string) {
 	if spare := f.store.Path("spare"); exists(spare) {
 		paths = append(paths, spare)
 	}
-	entries, _ := os.ReadDir(f.store.VolumeEntry("")) // it does not exist before the first volume
+	entries, _ := os.ReadDir(f.store.Volumes().Entry("")) // it does not exist before the first volume
 	for _, e := range entries {
 		volume, isDescription := strings.CutPrefix(e.Name(), ".about.")
 		if !isDescription || !strings.HasSuffix(volume, ".new") {
 			continue
 		}
 		// The name of a volume may end like that, too.
-		if _, err := os.Lstat(f.store.VolumeEntry(volume)); errors.Is(err, fs.ErrNotExist) {
-			paths = append(paths, f.store.VolumeEntry(e.Name()))
+		if _, err := os.Lstat(f.store.Volumes().Entry(volume)); errors.Is(err, fs.ErrNotExist) {
+			paths = append(paths, f.store.Volumes().Entry(e.Name()))
 		}
 	}
 	return paths

@@ -126,7 +126,7 @@ func (l *launch) end() int {
 // closing a mount that nobody sees takes the kernel longer than making it.
 func (l *launch) tidy() {
 	if s := l.plan.Spec; s.Health.Exists() {
-		if err := l.dir.SetHealth(s.Name, &store.Health{ID: s.ID, Unit: s.Unit, State: s.Health.First()}); err != nil {
+		if err := l.dir.Health().Write(s.Name, &store.Health{ID: s.ID, Unit: s.Unit, State: s.Health.First()}); err != nil {
 			fmt.Fprintf(os.Stderr, "nsrun: run %s: warning: its health isn't checked: %v\n", s.Name, err)
 		}
 	}
@@ -170,7 +170,7 @@ func (l *launch) claim() error {
 		return err
 	}
 	l.ids, l.taken, l.replaced = ids, true, replaced
-	if err := l.dir.MakeVolumes(s.Volumes); err != nil {
+	if err := l.dir.Volumes().MakeOwn(s.Volumes); err != nil {
 		return errors.Join(err, l.undo())
 	}
 	if overlay && s.Image != "" || len(s.Images) > 0 {

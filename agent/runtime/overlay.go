@@ -47,7 +47,7 @@ func (l *launch) makeRoot(step makeOverlay) error {
 	own := l.dir.Container(l.plan.Spec.Name)
 	if step.Kept {
 		own = l.plan.Spec.KeptLayer
-		replaced, err := l.dir.MakeKeptLayer(own)
+		replaced, err := l.dir.KeptLayers().Make(own)
 		if err != nil {
 			return err
 		}

@@ -189,7 +189,7 @@ func (d *Dir) Stop(name, signal string, limit time.Duration) error {
 	if c.Live == nil {
 		return nil
 	}
-	d.LeaveHealth(c)
+	d.Health().Leave(c)
 	for ; c != nil; c = d.afterExit(c) {
 		fd, err := c.Live.Open()
 		if errors.Is(err, unix.ESRCH) {
@@ -226,7 +226,7 @@ func (d *Dir) StopDeaf(name string, isStopping func() bool) error {
 	if awaitExec(c.Live.PID); !ignoresSignal(c.Live.PID, unix.SIGTERM) || !isStopping() {
 		return nil
 	}
-	d.LeaveHealth(c)
+	d.Health().Leave(c)
 	return stop(c, fd, unix.SIGTERM, 0)
 }
 

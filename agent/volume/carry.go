@@ -139,7 +139,7 @@ func (s *Store) checkDisk(in calls.CarryRequest) error {
 			return errors.New("its file system does not answer")
 		}
 	} else {
-		_, err := os.Stat(s.dir.VolumeDir(in.Directory))
+		_, err := os.Stat(s.dir.Volumes().Dir(in.Directory))
 		found = volumehook.Directory{IsEmpty: err != nil, Disk: s.Disk()}
 	}
 	if found.IsEmpty && found.Disk != in.Disk {

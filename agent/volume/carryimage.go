@@ -19,12 +19,12 @@ import (
 // giveImageVolume is giveDirectory for the volume of an image's VOLUME. One that has only the image's
 // files is dropped: the new machine fills its own, which later images may then renew.
 func (s *Store) giveImageVolume(ctx context.Context, name string, step calls.CarryStep, w io.Writer) error {
-	dir := s.dir.VolumeDir(name)
+	dir := s.dir.Volumes().Dir(name)
 	switch step {
 	case calls.CarryMeasure:
 		var survey calls.CarrySurvey
 		_, err := os.Stat(dir)
-		if err == nil && s.dir.IsAsShipped(name) {
+		if err == nil && s.dir.Volumes().IsAsShipped(name) {
 			err = s.Remove(name) // or it would go on counting as the unit's data
 		} else if err == nil {
 			survey = calls.CarrySurvey{Exists: true, Bytes: store.DiskBytes(dir)}
@@ -50,13 +50,13 @@ func (s *Store) receiveImageVolume(ctx context.Context, name string, archive io.
 // setAside makes way for a volume. Data from an earlier stay of its unit becomes another volume, whose
 // name is returned.
 func (s *Store) setAside(name string) (kept []string, err error) {
-	entries, err := os.ReadDir(s.dir.VolumeDir(name))
+	entries, err := os.ReadDir(s.dir.Volumes().Dir(name))
 	if err != nil {
 		return nil, ignore(err, fs.ErrNotExist)
 	}
-	if len(entries) > 0 && !s.dir.IsAsShipped(name) {
+	if len(entries) > 0 && !s.dir.Volumes().IsAsShipped(name) {
 		other := fmt.Sprintf("old-%d.%s", time.Now().Unix(), name)
-		if err := os.Rename(s.dir.VolumeDir(name), s.dir.VolumeDir(other)); err != nil {
+		if err := os.Rename(s.dir.Volumes().Dir(name), s.dir.Volumes().Dir(other)); err != nil {
 			return nil, err
 		}
 		kept = []string{other}

@@ -33,11 +33,11 @@ func (s *Store) Survey(ctx context.Context, name string) (api.VolumeSurvey, erro
 			return api.VolumeSurvey{}, errInUse(name, c.Name)
 		}
 	}
-	found, err := survey(ctx, s.dir.VolumeDir(name))
+	found, err := survey(ctx, s.dir.Volumes().Dir(name))
 	if err != nil {
 		return found, fmt.Errorf("read volume %s: %w", name, err)
 	}
-	info, err := s.dir.VolumeInfo(name)
+	info, err := s.dir.Volumes().Info(name)
 	found.Origin = info.Origin
 	return found, err
 }
@@ -106,10 +106,10 @@ const reserveMax = 256 << 20
 // FreeSpace says what this machine has for a copy of a volume, and which of the kinds of attributes
 // it can't keep. It is an error if the name is taken. Nothing is changed.
 func (s *Store) FreeSpace(ctx context.Context, name string, attributes []string) (api.VolumeRoom, error) {
-	if err := s.dir.MayAdoptVolume(name); err != nil {
+	if err := s.dir.Volumes().MayAdopt(name); err != nil {
 		return api.VolumeRoom{}, err
 	}
-	dir := s.dir.PartialDir(name)
+	dir := s.dir.PartialCopies().Dir(name)
 	arrived, err := survey(ctx, dir)
 	if err != nil {
 		return api.VolumeRoom{}, fmt.Errorf("read the partial copy of %s: %w", name, err)

@@ -7,5 +7,5 @@ func (s *Store) Compare(name string, q edits.Query) (edits.Answer, error) {
 	if err := s.hasData(name); err != nil {
 		return edits.Answer{}, err
 	}
-	return edits.Compare(s.dir.VolumeDir(name), q)
+	return edits.Compare(s.dir.Volumes().Dir(name), q)
 }

@@ -28,7 +28,7 @@ func (s *Store) Export(ctx context.Context, name string, w io.Writer) error {
 	if err := s.hasData(name); err != nil {
 		return err
 	}
-	dir, isPooled := s.dir.Pooled(name)
+	dir, isPooled := s.dir.Volumes().Pooled(name)
 	if !isPooled || hasSubvolumes(dir) {
 		return s.exportIdle(ctx, name, w)
 	}
@@ -56,7 +56,7 @@ func (s *Store) exportIdle(ctx context.Context, name string, w io.Writer) error 
 	if err := s.checkNoWriter(name); err != nil {
 		return err
 	}
-	dir := s.dir.VolumeDir(name)
+	dir := s.dir.Volumes().Dir(name)
 	before, err := survey(ctx, dir)
 	if err != nil {
 		return err

@@ -42,8 +42,8 @@ func (s *Store) CheckImport(_ context.Context, name string, in api.VolumeImport)
 	if !store.ValidName(name) || store.Anonymous(name) {
 		return fmt.Errorf("%q can't be the name of a volume", name)
 	}
-	dir, err := os.Open(s.dir.VolumeDir(name))
-	if _, pooled := s.dir.Pooled(name); pooled && err != nil {
+	dir, err := os.Open(s.dir.Volumes().Dir(name))
+	if _, pooled := s.dir.Volumes().Pooled(name); pooled && err != nil {
 		return errors.New("it is replicated, and this machine has no writable copy; see clusterctl volume problems")
 	} else if err != nil {
 		return ignore(err, fs.ErrNotExist)
@@ -65,7 +65,7 @@ func (s *Store) Import(ctx context.Context, name string, in api.VolumeImport, ar
 		return err
 	}
 	defer s.tell()
-	dir := s.dir.VolumeDir(name)
+	dir := s.dir.Volumes().Dir(name)
 	s.Disks.TakeLast(ctx, dir)
 	staging, err := s.newStaging(filepath.Dir(dir))
 	if err != nil {
@@ -94,7 +94,7 @@ func (s *Store) Import(ctx context.Context, name string, in api.VolumeImport, ar
 
 // RemoveLeftovers deletes what interrupted imports have left outside the pool.
 func (o Outside) RemoveLeftovers(ctx context.Context) error {
-	found, err := filepath.Glob(o.dir.VolumeEntry(stagingPrefix + "*"))
+	found, err := filepath.Glob(o.dir.Volumes().Entry(stagingPrefix + "*"))
 	if len(found) == 0 {
 		return err
 	}
@@ -154,7 +154,7 @@ func (s *Store) newStaging(parent string) (*os.File, error) {
 		return nil, err
 	}
 	defer unlock()
-	if err := errors.Join(s.dir.MakeVolumesDir(), os.MkdirAll(parent, 0o755)); err != nil {
+	if err := errors.Join(s.dir.Volumes().MakeRoot(), os.MkdirAll(parent, 0o755)); err != nil {
 		return nil, err
 	}
 	dir, err := os.MkdirTemp(parent, stagingPrefix)
@@ -221,9 +221,9 @@ func (s *Store) swap(name, staged string, replace bool) error {
 			return errInUse(name, c.Name)
 		}
 	}
-	dir := s.dir.VolumeDir(name)
+	dir := s.dir.Volumes().Dir(name)
 	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
-		if err := s.dir.MarkSeed(name); err != nil {
+		if err := s.dir.Volumes().MarkSeed(name); err != nil {
 			return explainImport(err)
 		}
 	}

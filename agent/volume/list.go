@@ -78,7 +78,7 @@ func (s *Store) receive(name string) (done func()) {
 // abandoned lists the partial copies that no move is writing to, under their directories'
 // names. No unit can name such a volume, so no release places a unit by it.
 func (s *Store) abandoned() ([]volumehook.Volume, error) {
-	names, err := s.dir.PartialCopies()
+	names, err := s.dir.PartialCopies().List()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var list []volumehook.Volume
@@ -96,7 +96,7 @@ func (s *Store) List() ([]volumehook.Volume, error) {
 	if _, err := os.Stat(s.dir.Path("volumes")); err != nil {
 		return nil, fmt.Errorf("list volumes: %w", err)
 	}
-	volumes, err := s.dir.Volumes()
+	volumes, err := s.dir.Volumes().List()
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func (s *Store) List() ([]volumehook.Volume, error) {
 			continue
 		}
 		one := volumehook.Volume{Name: v.Name}
-		_, one.MayVanish = s.dir.Pooled(v.Name)
+		_, one.MayVanish = s.dir.Volumes().Pooled(v.Name)
 		users, err := s.users(v.Name)
 		if err != nil {
 			return nil, err
@@ -141,7 +141,7 @@ func (s *Store) List() ([]volumehook.Volume, error) {
 }
 
 // Implicit returns the volumes that this machine has made for the VOLUME paths of a unit's image.
-func (s *Store) Implicit(u unit.Name) []string { return s.dir.ImplicitVolumes(string(u)) }
+func (s *Store) Implicit(u unit.Name) []string { return s.dir.Volumes().Implicit(string(u)) }
 
 func (s *Store) runsContainer(unitName string) bool {
 	all, _ := s.dir.List() // users has just read them
@@ -164,7 +164,7 @@ func (s *Store) users(name string) ([]*store.Container, error) {
 func (s *Store) Remove(name string) error {
 	defer s.tell()
 	if volume, partial := strings.CutPrefix(name, store.PartialPrefix); partial {
-		return ignore(s.dir.RemovePartial(volume), store.ErrNoVolume)
+		return ignore(s.dir.PartialCopies().Remove(volume), store.ErrNoVolume)
 	}
 	users, err := s.users(name)
 	if err != nil {
@@ -180,7 +180,7 @@ func (s *Store) Remove(name string) error {
 			}
 		}
 	}
-	return ignore(s.dir.RemoveVolume(name), store.ErrNoVolume)
+	return ignore(s.dir.Volumes().Remove(name), store.ErrNoVolume)
 }
 
 // Size is how much is in a volume. It looks at each file, when nothing else wants the disk.
@@ -191,7 +191,7 @@ func (s *Store) Size(ctx context.Context, name string) (uint64, error) {
 		_ = unix.Setpriority(unix.PRIO_PROCESS, 0, 19) // the size is right at any priority
 		const self, idle = 1, 3 << 13
 		_, _, _ = unix.Syscall(unix.SYS_IOPRIO_SET, self, 0, idle)
-		done <- uint64(store.DiskBytes(s.dir.VolumeDir(name)))
+		done <- uint64(store.DiskBytes(s.dir.Volumes().Dir(name)))
 	}()
 	select {
 	case size := <-done:

@@ -30,7 +30,8 @@ func TestLockLastsWhileTheRegistryListsIt(t *testing.T) {
 		h := locks.New(hook.Env{Store: records, Machine: "m1", Log: slog.New(slog.DiscardHandler)}, s)
 		locked := func(when string, want bool) {
 			t.Helper()
-			if err := s.dir.CheckUnlocked("rows"); (err != nil) != want || s.dir.CheckUnlocked("row") != nil {
+			locks := s.dir.VolumeLocks()
+			if err := locks.CheckUnlocked("rows"); (err != nil) != want || locks.CheckUnlocked("row") != nil {
 				t.Fatalf("%s: %v", when, err)
 			}
 		}
@@ -53,7 +54,7 @@ func TestLockLastsWhileTheRegistryListsIt(t *testing.T) {
 		for _, u := range []hook.Unit{db, load("app.service", "[Container]\nImage=busybox\nVolume=rows.volume:/rows\n")} {
 			must(t, h.Notify(ctx, hook.Starting, u))
 			locked("when it starts "+string(u.Name), false)
-			must(t, s.dir.LockVolumes("op-1", []string{"rows"}))
+			must(t, s.dir.VolumeLocks().Lock("op-1", []string{"rows"}))
 		}
 
 		_, err = records.Commit(ctx, nil, []registry.Op{{Delete: registry.Single(key)}})
@@ -78,7 +79,7 @@ func TestLockLastsWhileTheRegistryListsIt(t *testing.T) {
 
 func TestDiscardNeedsItsOwnLock(t *testing.T) {
 	s := New(store.New(t.TempDir(), t.TempDir()))
-	dirs := []string{s.dir.VolumeDir("rows"), s.dir.PartialDir("rows")}
+	dirs := []string{s.dir.Volumes().Dir("rows"), s.dir.PartialCopies().Dir("rows")}
 	for _, dir := range dirs {
 		must(t, os.MkdirAll(dir+"/sub", 0o755))
 	}
@@ -98,9 +99,9 @@ func TestLocksFollowTheDaemonsDirectory(t *testing.T) {
 	s := New(store.New(t.TempDir()+"/new", t.TempDir()))
 	for _, dir := range []string{t.TempDir() + "/first", t.TempDir() + "/second"} {
 		must(t, s.linkLocks(dir))
-		must(t, s.dir.CheckUnlocked("rows")) // the link leads nowhere
+		must(t, s.dir.VolumeLocks().CheckUnlocked("rows")) // the link leads nowhere
 		must(t, Outside{Store: s, LockDir: dir}.Lock(t.Context(), volumecalls.Lock{Operation: "op-1", Volumes: []string{"rows"}}))
-		if s.dir.CheckUnlocked("rows") == nil {
+		if s.dir.VolumeLocks().CheckUnlocked("rows") == nil {
 			t.Errorf("%s: it is not locked", dir)
 		}
 	}

@@ -94,9 +94,9 @@ func machines(t *testing.T) (from, to *Store, fromDir, toDir string) {
 	t.Helper()
 	needs.Root(t)
 	one, other := store.New(t.TempDir(), t.TempDir()), store.New(t.TempDir(), t.TempDir())
-	must(t, one.CreateVolume("pgdata", store.VolumeInfo{}, 0, 0))
-	fill(t, one.VolumeDir("pgdata"))
-	return New(one), New(other), one.VolumeDir("pgdata"), other.VolumeDir("pgdata")
+	must(t, one.Volumes().Create("pgdata", store.VolumeInfo{}, 0, 0))
+	fill(t, one.Volumes().Dir("pgdata"))
+	return New(one), New(other), one.Volumes().Dir("pgdata"), other.Volumes().Dir("pgdata")
 }
 
 var nothing = func(int64) {}
@@ -369,7 +369,7 @@ func TestChangesBetweenAttemptsArrive(t *testing.T) {
 	cutOff(t, from, to, 1<<20)
 	rows, err := os.ReadFile(at("linked"))
 	must(t, err, os.Remove(at("linked")), os.WriteFile(at("linked"), rows, 0o600), unix.Setxattr(at("holes"), "trusted.new", nil, 0),
-		unix.Setxattr(filepath.Join(to.dir.PartialDir("pgdata"), "holes"), "trusted.gone", nil, 0))
+		unix.Setxattr(filepath.Join(to.dir.PartialCopies().Dir("pgdata"), "holes"), "trusted.gone", nil, 0))
 	mustMove(t, from, to)
 	sameFiles(t, toDir, fromDir)
 }

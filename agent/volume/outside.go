@@ -207,7 +207,7 @@ func (s *Store) Serve(ctx context.Context, args []string, in io.Reader, out io.W
 		answer, err := s.Discard(ctx, r.Lock)
 		return errors.Join(err, json.NewEncoder(out).Encode(answer))
 	case "tidy":
-		return RemoveAbandoned(s.dir, s.dir.VolumeEntry(""))
+		return RemoveAbandoned(s.dir, s.dir.Volumes().Entry(""))
 	case "migrate":
 		return migrate.Of(s.dir).Convert()
 	case "rm":

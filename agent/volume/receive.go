@@ -29,22 +29,22 @@ type Fetch = func(ctx context.Context, have []api.VolumeFile, w io.Writer) error
 func (s *Store) Take(ctx context.Context, name string, take api.VolumeTake, fetch Fetch,
 	progress func(bytes int64)) error {
 	began := time.Now()
-	if err := s.dir.MayAdoptVolume(name); err != nil {
+	if err := s.dir.Volumes().MayAdopt(name); err != nil {
 		return err
 	}
 	defer s.receive(name)()
-	s.Disks.TakeLast(ctx, s.dir.PartialDir(name))
+	s.Disks.TakeLast(ctx, s.dir.PartialCopies().Dir(name))
 	lock, err := s.lockPartial(ctx, name)
 	if err != nil {
 		return fmt.Errorf("receive volume %s: %w", name, err)
 	}
 	defer lock.Close()
-	dir := s.dir.PartialDir(name)
+	dir := s.dir.PartialCopies().Dir(name)
 	u := &unpacker{copier: newCopier(), dropAttributes: take.DropAttributes, progress: progress,
 		seen: map[string]bool{}, sums: map[string][]byte{}}
 	u.room = s.Disks.Meter(ctx, dir)
 	if err = u.receive(ctx, dir, fetch); err == nil {
-		err = s.dir.AdoptVolume(name, dir, take.Units, take.Origin, began)
+		err = s.dir.Volumes().Adopt(name, dir, take.Units, take.Origin, began)
 	}
 	switch {
 	case err == nil:
@@ -61,12 +61,12 @@ const lockWait = 10 * time.Second
 
 // lockPartial makes a volume's partial copy if there is none, and locks it.
 func (s *Store) lockPartial(ctx context.Context, name string) (*os.File, error) {
-	dir := s.dir.PartialDir(name)
+	dir := s.dir.PartialCopies().Dir(name)
 	for began := time.Now(); ; {
-		if err := errors.Join(s.dir.MakeVolumesDir(), os.MkdirAll(dir, 0o700)); err != nil {
+		if err := errors.Join(s.dir.Volumes().MakeRoot(), os.MkdirAll(dir, 0o700)); err != nil {
 			return nil, err
 		}
-		lock, err := s.dir.LockPartial(name)
+		lock, err := s.dir.PartialCopies().Lock(name)
 		if ignore(err, store.ErrReceiving, store.ErrNoVolume) != nil || err == nil || time.Since(began) > lockWait {
 			return lock, err
 		}

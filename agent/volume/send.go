@@ -46,7 +46,7 @@ func (s *Store) Send(ctx context.Context, name string, read api.VolumeRead, w io
 	for _, f := range read.Have {
 		p.have[f.Path] = f
 	}
-	err := filetree.WalkLive(ctx, s.dir.VolumeDir(name), func(e filetree.Entry) error { return p.add(ctx, e) })
+	err := filetree.WalkLive(ctx, s.dir.Volumes().Dir(name), func(e filetree.Entry) error { return p.add(ctx, e) })
 	if err == nil {
 		err = s.idle(name, began)
 	}
@@ -61,10 +61,10 @@ func (s *Store) Send(ctx context.Context, name string, read api.VolumeRead, w io
 
 // hasData is nil if a volume is on this machine, with its data.
 func (s *Store) hasData(name string) error {
-	if _, err := os.Stat(s.dir.VolumeDir(name)); err != nil {
+	if _, err := os.Stat(s.dir.Volumes().Dir(name)); err != nil {
 		return fmt.Errorf("volume %s: it is not on this machine", name)
 	}
-	if about, err := s.dir.VolumeInfo(name); err != nil || len(about.Options) > 0 {
+	if about, err := s.dir.Volumes().Info(name); err != nil || len(about.Options) > 0 {
 		return errors.Join(err, fmt.Errorf("volume %s: it is a mount (%s), and has no data on this machine", name, strings.Join(about.Options, ", ")))
 	}
 	return nil

@@ -312,7 +312,7 @@ func (c *simCluster) corrupt(key string) {
 
 // suffer changes a machine.
 func (m *simMachine) suffer(verb string, args []string) {
-	file := func() string { return filepath.Join(m.disk.Store.VolumeDir(args[0]), "rows") }
+	file := func() string { return filepath.Join(m.disk.Store.Volumes().Dir(args[0]), "rows") }
 	var err error
 	switch verb {
 	case "boots":
@@ -332,7 +332,7 @@ func (m *simMachine) suffer(verb string, args []string) {
 	case "corrupts-settings":
 		m.cluster.corrupt(registry.SettingsKey(m.id))
 	case "writes":
-		must(m.disk.Store.Volume(args[0]))
+		must(m.disk.Store.Volumes().Ensure(args[0]))
 		err = m.disk.Write(file(), strings.Join(args[1:], " "), true)
 		m.disk.Sync()
 	case "has":

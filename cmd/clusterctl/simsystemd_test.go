@@ -127,9 +127,10 @@ func (s *simSystemd) start(step agent.Request, u *agent.State) {
 	fails := bytes.Contains(u.File, []byte("/bin/false"))
 	delete(s.mounts, step.Unit)
 	for _, found := range regexp.MustCompile(`:/mnt/(\w+)`).FindAllStringSubmatch(string(u.File), -1) {
-		_, err := s.disk.Store.Volume(found[1])
+		_, err := s.disk.Store.Volumes().Ensure(found[1])
 		fails = fails || err != nil
-		s.mounts[step.Unit] = append(s.mounts[step.Unit], store.Volume{Name: found[1], Source: s.disk.Store.VolumeDir(found[1])})
+		volume := store.Volume{Name: found[1], Source: s.disk.Store.Volumes().Dir(found[1])}
+		s.mounts[step.Unit] = append(s.mounts[step.Unit], volume)
 	}
 	u.Status = agent.Status{Load: "loaded", Active: "active", Sub: "running", Result: "success", MainPID: 7, Since: time.Now()}
 	if fails {

@@ -19,7 +19,7 @@ func (c *cluster) volumes() *store.Dir {
 // makeVolume makes an empty volume, and lets the one server answer for both machines. That is
 // enough for the checks before a move.
 func (c *cluster) makeVolume(ts *testscript.TestScript, name string) {
-	ts.Check(os.MkdirAll(c.volumes().VolumeDir(name), 0o755))
+	ts.Check(os.MkdirAll(c.volumes().Volumes().Dir(name), 0o755))
 	for host, m := range map[string]registry.MachineID{"m1": m1, "m2": m2} {
 		c.putMachine(m, &registry.Machine{Version: 1, Hostname: host, Api: c.socket})
 	}

@@ -45,7 +45,7 @@ func (a *app) inherit(s *runtime.Spec, from continuity.Settings) {
 		hash.Write([]byte(s.Name + "/" + name))
 		name = fmt.Sprintf("%016x", hash.Sum64())[:len(name)]
 	} else if from.Version != "" && isMain && canKeep {
-		s.KeptLayer = a.dir.KeptLayer(s.Unit, from.Version, s.Layers)
+		s.KeptLayer = a.dir.KeptLayers().Dir(s.Unit, from.Version, s.Layers)
 	}
 	if s.Hostname == "" { // it has neither a name of its own, nor its pod's or the machine's
 		s.Hostname = name
@@ -148,7 +148,7 @@ func countCrash(unit string, own []*runtime.Container, code int) error {
 // removeKept deletes the writable layer of a unit that has left the machine. clusterd calls it.
 func (a *app) removeKept(units []string) error {
 	for _, unit := range units {
-		if err := a.dir.RemoveKeptLayer(unit); err != nil {
+		if err := a.dir.KeptLayers().Remove(unit); err != nil {
 			return err
 		}
 	}

@@ -75,7 +75,7 @@ func (o *runOptions) renew(dir *runtime.Dir, v runtime.Volume) {
 	if o.explain || !v.Fill {
 		return
 	}
-	if err := dir.RenewImplicit(v.Name, o.spec.Layers); err != nil {
+	if err := dir.Volumes().RenewImplicit(v.Name, o.spec.Layers); err != nil {
 		fmt.Fprintf(os.Stderr, "nsrun: warning: the VOLUME %q keeps the files of an earlier image: %v; "+
 			"to discard them, stop the unit, and run: clusterctl volume rm %s\n", v.Target, err, v.Name)
 	}

@@ -40,19 +40,20 @@ func (o *runOptions) mounts(dir *runtime.Dir) error {
 			v.Name, v.Made = store.NewID(), true
 		}
 		var err error
-		if v.Name, err = dir.FindVolume(v.Name); err != nil {
+		v.Name, err = dir.Volumes().Find(v.Name)
+		if err != nil {
 			return err
 		}
-		v.Source = dir.VolumeDir(v.Name)
+		v.Source = dir.Volumes().Dir(v.Name)
 		if !o.explain && !v.Made {
 			awaitHold(dir, v.Name)
-			if err := dir.CheckUnlocked(v.Name); err != nil {
+			if err := dir.VolumeLocks().CheckUnlocked(v.Name); err != nil {
 				return err
 			}
-			if _, err := dir.Volume(v.Name); err != nil {
+			if _, err := dir.Volumes().Ensure(v.Name); err != nil {
 				return err
 			}
-			dir.ForgetSeed(v.Name)
+			dir.Volumes().ForgetSeed(v.Name)
 		}
 		s.Volumes[i] = v
 	}
@@ -68,11 +69,11 @@ func (o *runOptions) mounts(dir *runtime.Dir) error {
 // awaitHold returns once a volume is not held. clusterd holds back the starts that it makes; this is for
 // those of a timer, a pod or a dependency, which nothing would repeat after a failure.
 func awaitHold(dir *runtime.Dir, volume string) {
-	if !dir.IsHeld(volume) {
+	if !dir.Volumes().IsHeld(volume) {
 		return
 	}
 	fmt.Fprintf(os.Stderr, "nsrun: waiting for volume %s: it is new, and its name may have backups; see clusterctl status\n", volume)
-	for timeout := starttimeout.New(); dir.IsHeld(volume); time.Sleep(100 * time.Millisecond) {
+	for timeout := starttimeout.New(); dir.Volumes().IsHeld(volume); time.Sleep(100 * time.Millisecond) {
 		timeout.Extend()
 	}
 }

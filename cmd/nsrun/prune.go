@@ -155,10 +155,10 @@ func (a *app) removePartialCopies(o *pruneOptions) (bytes int64, err error) {
 	if len(o.filters) > 0 {
 		return 0, nil
 	}
-	names, err := a.dir.PartialCopies()
+	names, err := a.dir.PartialCopies().List()
 	for _, name := range names {
-		own := store.DiskBytes(a.dir.PartialDir(name))
-		switch failed := a.dir.RemovePartial(name); {
+		own := store.DiskBytes(a.dir.PartialCopies().Dir(name))
+		switch failed := a.dir.PartialCopies().Remove(name); {
 		case failed == nil:
 			fmt.Fprintf(a.stdout, "Deleted partial copy: %s%s\n", store.PartialPrefix, name)
 			bytes += own
@@ -170,7 +170,7 @@ func (a *app) removePartialCopies(o *pruneOptions) (bytes int64, err error) {
 }
 
 func (a *app) removeVolumes(all bool, filters []string) (bytes int64, err error) {
-	volumes, err := a.dir.Volumes()
+	volumes, err := a.dir.Volumes().List()
 	if err != nil {
 		return 0, err
 	}
@@ -189,7 +189,7 @@ func (a *app) removeVolumes(all bool, filters []string) (bytes int64, err error)
 			continue
 		}
 		own := store.DiskBytes(v.Dir)
-		if err := a.dir.RemoveVolume(v.Name); err != nil {
+		if err := a.dir.Volumes().Remove(v.Name); err != nil {
 			errs = append(errs, err)
 			continue
 		}

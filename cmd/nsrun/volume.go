@@ -34,9 +34,9 @@ func (a *app) volume(args []string) error {
 		}
 		a.reap("volume rm")
 		return a.each(names, func(name string) error {
-			real, err := a.dir.FindVolume(name)
+			real, err := a.dir.Volumes().Find(name)
 			if err == nil {
-				err = a.dir.RemoveVolume(real)
+				err = a.dir.Volumes().Remove(real)
 			}
 			if force && errors.Is(err, store.ErrNoVolume) {
 				return errNothing
@@ -124,7 +124,7 @@ func (a *app) createVolume(args []string) error {
 		return usageError{fmt.Errorf("%q: letters, digits, _ . and - only, two at least, a letter or digit first", o.name)}
 	}
 	o.about.Created = time.Now().UTC().Truncate(time.Second)
-	if err := a.dir.CreateVolume(o.name, o.about, o.uid, o.gid); err != nil {
+	if err := a.dir.Volumes().Create(o.name, o.about, o.uid, o.gid); err != nil {
 		return err
 	}
 	fmt.Fprintln(a.stdout, o.name)
@@ -173,7 +173,7 @@ func (a *app) listVolumes(args []string) error {
 	if _, err := parse(volumeLsFlags(&quiet, &filters), args, false); err != nil {
 		return err
 	}
-	all, err := a.dir.Volumes()
+	all, err := a.dir.Volumes().List()
 	if err != nil {
 		return err
 	}
@@ -210,7 +210,7 @@ func (a *app) inspectVolumes(args []string) error {
 	if len(names) == 0 {
 		return errors.New("which volume? write its name")
 	}
-	all, err := a.dir.Volumes()
+	all, err := a.dir.Volumes().List()
 	if err != nil {
 		return err
 	}

@@ -64,7 +64,7 @@ func (w *world) liveWithMigration() {
 
 	record, _, _ := apps.Read(records(w.latest), setName)
 	job, release := w.unitNow(migrationJob), apps.Latest(record)
-	has, _ := stateIn(w.machineOf(registry.MachineID(w.datasetNow(l.kind).Primary)).pool.Store.VolumeDir(l.kind))
+	has, _ := stateIn(w.machineOf(registry.MachineID(w.datasetNow(l.kind).Primary)).pool.Store.Volumes().Dir(l.kind))
 	switch succeeded := registry.IsFinished(job) && job.Failure == ""; {
 	case apps.UnderWay(release), succeeded != (release.Phase == good):
 		w.broken("%s, and the job is %v", apps.Describe(setName, release), job)

@@ -45,7 +45,7 @@ func (s *systemd) checkWriter(u unit.Name, v mount) {
 		}
 	}
 	switch found, there := stateIn(v.dir); {
-	case !there || v.dir != m.pool.Store.VolumeDir(v.volume):
+	case !there || v.dir != m.pool.Store.Volumes().Dir(v.volume):
 		s.broken("%s runs %s, and its volume %s was taken from under it", m.name, u, v.volume)
 	case found == l.current[v.volume]:
 	case m.excuseRevert(v.volume, found):
@@ -75,7 +75,7 @@ func (m *machine) excuseRevert(volume string, found state) bool {
 func (m *machine) excuseRevertBeside(written string) {
 	_, d := m.datasetOf(written)
 	for _, volume := range d.GetVolumes() {
-		found, there := stateIn(m.pool.Store.VolumeDir(volume))
+		found, there := stateIn(m.pool.Store.Volumes().Dir(volume))
 		if there && found != m.ledgerOf(volume).current[volume] {
 			m.excuseRevert(volume, found)
 		}
@@ -150,7 +150,7 @@ func (w *world) checkDataset(name string, before registry.Record, e registry.Eve
 func (w *world) unlistedVolumes(name string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.ledgerOf(name).current)), func(volume string) bool {
 		has := func(m *machine) bool {
-			target, _ := m.pool.Store.Pooled(volume)
+			target, _ := m.pool.Store.Volumes().Pooled(volume)
 			_, there := m.copyOf(name, volume)
 			return there && target == m.pool.Store.Path("pool", name, "live", volume)
 		}

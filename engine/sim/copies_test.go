@@ -325,8 +325,8 @@ func (w *world) moveToPlainVolumes() {
 		}
 		for _, m := range w.machines {
 			volume := u.Prefix()
-			_, there := stateIn(m.pool.Store.VolumeDir(volume))
-			if _, pooled := m.pool.Store.Pooled(volume); there && !pooled {
+			_, there := stateIn(m.pool.Store.Volumes().Dir(volume))
+			if _, pooled := m.pool.Store.Volumes().Pooled(volume); there && !pooled {
 				w.moveVolume(kindOf(u), m)
 				w.run(time.Minute)
 			}

@@ -83,11 +83,11 @@ func stateIn(dir string) (state, bool) {
 func (m *machine) copyOf(dataset, volume string) (state, bool) {
 	dir := m.pool.Store.Path("pool", dataset)
 	if _, err := os.Stat(dir + "/live"); err == nil {
-		if s, there := stateIn(m.pool.Store.VolumeDir(volume)); there { // it may not be in the dataset yet
+		if s, there := stateIn(m.pool.Store.Volumes().Dir(volume)); there { // it may not be in the dataset yet
 			return s, true
 		}
 		// staged, but not renamed yet
-		if target, _ := m.pool.Store.Pooled(volume); target == filepath.Join(dir, "live", volume) {
+		if target, _ := m.pool.Store.Volumes().Pooled(volume); target == filepath.Join(dir, "live", volume) {
 			return stateIn(filepath.Join(dir, "live", ".adopting."+volume))
 		}
 		return stateIn(filepath.Join(dir, "live", volume))
@@ -143,16 +143,16 @@ func (s *systemd) mountVolumes(u unit.Name, r *running) bool {
 		return true
 	}
 	for _, volume := range volumesIn(r.file) {
-		if err := p.Store.CheckUnlocked(volume); err != nil {
+		if err := p.Store.VolumeLocks().CheckUnlocked(volume); err != nil {
 			s.say("%s: %v", s.machine.name, err)
 			r.mounts = nil
 			return false
 		}
-		if _, err := p.Store.Volume(volume); err != nil {
+		if _, err := p.Store.Volumes().Ensure(volume); err != nil {
 			s.broken("%s starts %s without a writable copy: %v", s.machine.name, u, err)
 			return false
 		}
-		r.mounts = append(r.mounts, mount{volume, p.Store.VolumeDir(volume)})
+		r.mounts = append(r.mounts, mount{volume, p.Store.Volumes().Dir(volume)})
 	}
 	s.checkOneInstant(u, l)
 	return true
@@ -212,7 +212,7 @@ func (m *machine) loseCache() {
 	held := map[string]bool{}
 	for _, l := range m.ledgers {
 		for volume, current := range l.current {
-			s, _ := stateIn(m.pool.Store.VolumeDir(volume))
+			s, _ := stateIn(m.pool.Store.Volumes().Dir(volume))
 			held[volume] = s == current && s > 0
 		}
 	}

@@ -335,7 +335,7 @@ func (w *world) operationsSettled(l *ledger) {
 		}
 	}
 	for _, m := range w.machines {
-		if locks, _ := m.pool.Store.VolumeLocks(); m.on && len(locks) > 0 {
+		if locks, _ := m.pool.Store.VolumeLocks().List(); m.on && len(locks) > 0 {
 			w.broken("%s still has locks: %v", m.name, locks)
 		}
 	}

@@ -63,7 +63,8 @@ func (s *sourceFile) check() {
 	has := func(section string) bool { return slices.Contains(sections, section) }
 	for _, k := range kinds() {
 		if k.Section != s.Section && has(k.Section) {
-			s.fail(s.header, fmt.Sprintf("[%s] and [%s] are in the same file", s.Section, k.Section), "write a file for each: NAME"+s.Suffix()+" and NAME"+k.Suffix())
+			s.fail(s.header, fmt.Sprintf("[%s] and [%s] are in the same file", s.Section, k.Section),
+				"write a file for each: NAME"+s.Suffix()+" and NAME"+k.Suffix())
 		}
 	}
 	switch {

@@ -25,9 +25,9 @@ type Config struct {
 	// NamesDir is a durable directory for the kept host names. They are never removed, since a unit
 	// may return to its volume, and the registry has none for global units.
 	NamesDir string
-	// Containers is nsrun's store, which clusterd can only read.
-	Containers interface {
-		UnitsWithKeptLayers() ([]string, error)
+	// Layers are the kept layers in nsrun's store, which clusterd can only read.
+	Layers interface {
+		Units() ([]string, error)
 	}
 	// RemoveLayer deletes a unit's writable layer.
 	RemoveLayer func(context.Context, unit.Name) error

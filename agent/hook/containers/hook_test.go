@@ -40,7 +40,7 @@ type machine struct {
 	removed []unit.Name
 }
 
-func (m *machine) UnitsWithKeptLayers() ([]string, error) { return m.layers, nil }
+func (m *machine) Units() ([]string, error) { return m.layers, nil }
 
 func (m *machine) remove(_ context.Context, u unit.Name) error {
 	m.removed = append(m.removed, u)
@@ -49,7 +49,7 @@ func (m *machine) remove(_ context.Context, u unit.Name) error {
 
 func (m *machine) boot(t *testing.T) *Hook {
 	env := hook.Env{RunDir: t.TempDir(), Machine: "m1", Log: slog.New(slog.DiscardHandler)}
-	return New(env, Config{NamesDir: m.names, Containers: m, RemoveLayer: m.remove})
+	return New(env, Config{NamesDir: m.names, Layers: m, RemoveLayer: m.remove})
 }
 
 func TestRandomHostNameIsKept(t *testing.T) {

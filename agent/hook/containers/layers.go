@@ -43,7 +43,7 @@ func (h *Hook) isAbsent(ctx context.Context, u unit.Name) bool {
 
 // removeLayers only logs a failure, which must not hold up a move. Run tries again.
 func (h *Hook) removeLayers(ctx context.Context, hasLeft func(unit.Name) bool) {
-	owners, err := h.Containers.UnitsWithKeptLayers()
+	owners, err := h.Layers.Units()
 	if err != nil {
 		h.env.Log.Warn("files of former containers not listed", "error", err)
 	}

@@ -64,7 +64,8 @@ func Await(dir *runtime.Dir, c *runtime.Container, socket, nsrun string) error {
 		}
 		if h.Status == health.Healthy {
 			h.Checker = store.Live{}
-			return errors.Join(dir.SetHealth(c.Name, h), runtime.NotifySystemd(socket, c.Live.PID, "READY=1\nSTATUS="+statusText(h)))
+			return errors.Join(dir.Health().Write(c.Name, h),
+				runtime.NotifySystemd(socket, c.Live.PID, "READY=1\nSTATUS="+statusText(h)))
 		}
 		if time.Since(c.Created) > askAfter && unitStopping(c.Unit) {
 			_ = LogChange(c, h, "")
@@ -76,7 +77,7 @@ func Await(dir *runtime.Dir, c *runtime.Container, socket, nsrun string) error {
 
 // next claims the container, waits until its next check is due and runs that.
 func next(dir *runtime.Dir, c *runtime.Container, h *store.Health) (act string, err error) {
-	if err := dir.SetHealth(c.Name, h); err != nil {
+	if err := dir.Health().Write(c.Name, h); err != nil {
 		return "", err
 	}
 	end, err := c.Live.Open()

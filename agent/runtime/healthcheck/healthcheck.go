@@ -22,7 +22,7 @@ import (
 
 // Of returns what is known of a running container's health, which may be nothing yet.
 func Of(dir *runtime.Dir, c *runtime.Container) *store.Health {
-	if h, err := dir.Health(c); err == nil {
+	if h, err := dir.Health().Read(c); err == nil {
 		return h
 	}
 	return &store.Health{ID: c.ID, Unit: c.Unit, State: c.Health.First()}
@@ -44,14 +44,14 @@ func Once(ctx context.Context, dir *runtime.Dir, c *runtime.Container, h *store.
 	if err != nil {
 		return "", err
 	}
-	if now, err := dir.Health(c); err == nil && now.Checker != h.Checker && now.Claimed() {
+	if now, err := dir.Health().Read(c); err == nil && now.Checker != h.Checker && now.Claimed() {
 		return "", ErrTaken
 	}
 	before := h.Status
 	if h.State, act = c.Health.Next(h.State, result, c.Created); before != h.Status {
 		h.Because = h.Why()
 	}
-	if err := dir.SetHealth(c.Name, h); err != nil {
+	if err := dir.Health().Write(c.Name, h); err != nil {
 		return act, fmt.Errorf("save the health of %s: %w", c.Name, err)
 	}
 	return act, nil
@@ -145,8 +145,8 @@ func SetUp(dir *runtime.Dir) error {
 func Lock(dir *runtime.Dir) (unlock func(), err error) { return lock(dir, unix.LOCK_EX) }
 
 func lock(dir *runtime.Dir, how int) (unlock func(), err error) {
-	if err := os.MkdirAll(dir.HealthDir(), 0o700); err != nil {
+	if err := os.MkdirAll(dir.Health().Dir(), 0o700); err != nil {
 		return nil, err
 	}
-	return kvfile.Lock(dir.HealthDir(), unix.O_RDONLY|unix.O_DIRECTORY, how)
+	return kvfile.Lock(dir.Health().Dir(), unix.O_RDONLY|unix.O_DIRECTORY, how)
 }

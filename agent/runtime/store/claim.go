@@ -147,7 +147,7 @@ func (d *Dir) Claim(rec Record, overlay, mapped bool) (ids uint32, replaced bool
 // container with --rm. The lock is held.
 func (d *Dir) discard(name string, c *Container, volumes bool) (moved bool, err error) {
 	if c != nil { // while there is a record that names them
-		if err := d.dropUnnamed(c, volumes || c.Remove); err != nil {
+		if err := d.Volumes().dropUnnamed(c, volumes || c.Remove); err != nil {
 			return false, fmt.Errorf("remove container %s: %w", name, err)
 		}
 	}
@@ -162,7 +162,7 @@ func (d *Dir) discard(name string, c *Container, volumes bool) (moved bool, err 
 		}
 		unix.Unlink(d.liveFile(name)) // one that stays names a process that has ended
 	}
-	d.dropHealth(name)
+	d.Health().drop(name)
 	to := filepath.Join(d.data, "trash", name+"."+strconv.FormatInt(time.Now().UnixNano(), 36))
 	err = unix.Rename(d.Container(name), to)
 	if errors.Is(err, unix.ENOENT) {

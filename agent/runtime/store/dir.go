@@ -46,47 +46,6 @@ func New(data, run string) *Dir { return &Dir{data: data, run: run} }
 // UseSecrets sets the function that replaces the placeholders of secrets in a volume's mount options.
 func (d *Dir) UseSecrets(fill func(string) string) { d.fill = fill }
 
-// Volume returns the directory of a named volume, made when it isn't there, and mounts
-// on it what its options say.
-func (d *Dir) Volume(name string) (string, error) {
-	dir := d.volume(name)
-	isNew := !Anonymous(name) && unix.Access(dir, unix.F_OK) != nil
-	err := d.MakeVolumesDir()
-	if err == nil && isNew {
-		err = d.forgetOrigin(name)
-	}
-	if err == nil {
-		err = os.MkdirAll(dir, 0o755)
-	}
-	if err == nil && isNew { // the cluster will look for it on this machine
-		err = d.syncVolumeNames()
-	}
-	if err != nil {
-		if why := d.standsBy(name); why != nil {
-			return "", why
-		}
-		return "", fmt.Errorf("make volume %s: %w", name, err)
-	}
-	return dir, d.mountVolume(name)
-}
-
-// MakeVolumesDir makes the directory of all volumes, and closes it to other users: root in a
-// container can leave a setuid program of the machine's root in a volume.
-func (d *Dir) MakeVolumesDir() error {
-	info, err := os.Stat(d.volume(""))
-	switch {
-	case err != nil:
-		return os.MkdirAll(d.volume(""), 0o700)
-	case info.Mode()&0o077 == 0:
-		return nil
-	}
-	err = os.Chmod(d.volume(""), 0o700)
-	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EROFS) {
-		return nil // as on NFS with root_squash, where no container can make a file of root
-	}
-	return err
-}
-
 // Images returns the directory of the image store.
 func (d *Dir) Images() string { return filepath.Join(d.data, "images") }
 

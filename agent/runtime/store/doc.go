@@ -8,6 +8,9 @@
 // process is killed in between, or the power fails, the next call
 // finds what is left, takes it for dead and deletes it.
 //
+// [Dir] itself keeps the containers. Each other subject has a type that Dir returns:
+// [Volumes], [VolumeLocks], [PartialCopies], [KeptLayers] and [HealthFiles].
+//
 // Any number of processes may do all this at once. What changes who has which name,
 // ids or volume is done under one lock, in milliseconds; whatever takes longer is
 // first put aside, in trash/, and then deleted without the lock.

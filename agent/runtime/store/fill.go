@@ -48,7 +48,7 @@ type Content struct {
 // or another start is faster, nothing happens.
 func (d *Dir) Fill(volume string, c Content) error {
 	scratch := d.Container(c.Name) + "/" + fillName
-	if strings.HasPrefix(volume, d.PoolDir()+"/") { // that is another file system
+	if strings.HasPrefix(volume, d.Volumes().PoolDir()+"/") { // that is another file system
 		scratch = filepath.Join(filepath.Dir(volume), ".fill."+c.Name)
 	}
 	return d.filler(c).fillVolume(c.Root, c.Path, volume, scratch)
@@ -100,7 +100,7 @@ func (f filler) fillVolume(root int, target, volume, scratch string) error {
 	noFiles, err := isEmpty(scratch)
 	durable := !noFiles && !Anonymous(filepath.Base(volume))
 	if name := filepath.Base(volume); err == nil && durable && implicit.Is(name) {
-		err = f.volumes.dir.noteShipped(name, scratch, f.layers)
+		err = f.volumes.dir.Volumes().noteShipped(name, scratch, f.layers)
 	}
 	if err == nil && durable {
 		err = atomicfile.SyncFS(scratch)

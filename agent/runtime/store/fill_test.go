@@ -18,7 +18,7 @@ import (
 // with a directory that is gone.
 func TestFillLeavesAVolumeThatIsMounted(t *testing.T) {
 	d := testDir(t)
-	volume, err := d.Volume("data")
+	volume, err := d.Volumes().Ensure("data")
 	must(t, err)
 	if _, err := claim(t, d, Record{Name: "web", Volumes: []Volume{{Name: "data", Source: volume}}}); err != nil {
 		t.Fatal(err)
@@ -118,7 +118,7 @@ func TestFillFollowsNothing(t *testing.T) {
 func TestFillInPlaceIsSeenWhole(t *testing.T) {
 	const files = 40
 	d := testDir(t)
-	volume, err := d.Volume("data")
+	volume, err := d.Volumes().Ensure("data")
 	must(t, err)
 	if _, err := claim(t, d, Record{Name: "web", Volumes: []Volume{{Name: "data", Source: volume}}}); err != nil {
 		t.Fatal(err)
@@ -171,7 +171,7 @@ func TestFillInPlaceIsSeenWhole(t *testing.T) {
 func TestFillAtOnce(t *testing.T) {
 	const files, starts = 20, 8
 	d := testDir(t)
-	volume, err := d.Volume("data")
+	volume, err := d.Volumes().Ensure("data")
 	must(t, err)
 	root := t.TempDir()
 	err = os.Mkdir(root+"/data", 0o750)

@@ -31,27 +31,33 @@ type Health struct {
 // Claimed says whether other processes must leave the container's check alone now.
 func (h *Health) Claimed() bool { return h.Checker.PID != 0 && h.Checker.Alive() }
 
-// HealthDir holds a file for each running container with a check, named after it. The
+// HealthFiles store the [Health] of running containers. They are gone after a reboot.
+type HealthFiles struct{ run string }
+
+// Health returns the health files of the machine's containers.
+func (d *Dir) Health() HealthFiles { return HealthFiles{run: d.run} }
+
+// Dir holds a file for each running container with a check, named after it. The
 // file changes when there is news.
-func (d *Dir) HealthDir() string { return filepath.Join(d.run, "health") }
+func (f HealthFiles) Dir() string { return filepath.Join(f.run, "health") }
 
-// HealthSocket is where the process that runs the checks takes requests for extra ones.
-func (d *Dir) HealthSocket() string { return filepath.Join(d.run, "health.sock") }
+// Socket is where the process that runs the checks takes requests for extra ones.
+func (f HealthFiles) Socket() string { return filepath.Join(f.run, "health.sock") }
 
-func (d *Dir) newsFile(name string) string    { return filepath.Join(d.HealthDir(), name) }
-func (d *Dir) resultsFile(name string) string { return filepath.Join(d.run, "results", name) }
+func (f HealthFiles) newsFile(name string) string    { return filepath.Join(f.Dir(), name) }
+func (f HealthFiles) resultsFile(name string) string { return filepath.Join(f.run, "results", name) }
 
-// Health returns what is known of a container's health; the error is
+// Read returns what is known of a container's health; the error is
 // fs.ErrNotExist when nothing is known.
-func (d *Dir) Health(c *Container) (*Health, error) {
-	h, err := d.HealthNews(c.Name)
+func (f HealthFiles) Read(c *Container) (*Health, error) {
+	h, err := f.ReadNews(c.Name)
 	if err != nil {
 		return nil, err
 	}
 	if h.ID != c.ID {
 		return nil, fs.ErrNotExist
 	}
-	if data, err := kvfile.ReadFile(d.resultsFile(c.Name)); err == nil {
+	if data, err := kvfile.ReadFile(f.resultsFile(c.Name)); err == nil {
 		results := Health{State: health.State{Status: h.Status}}
 		if kvfile.Decode(data, results.results) == nil && results.ID == c.ID {
 			h.State = results.State
@@ -60,10 +66,10 @@ func (d *Dir) Health(c *Container) (*Health, error) {
 	return h, nil
 }
 
-// HealthNews returns the health, without results, of whichever container has, or had, a
+// ReadNews returns the health, without results, of whichever container has, or had, a
 // name.
-func (d *Dir) HealthNews(name string) (*Health, error) {
-	data, err := kvfile.ReadFile(d.newsFile(name))
+func (f HealthFiles) ReadNews(name string) (*Health, error) {
+	data, err := kvfile.ReadFile(f.newsFile(name))
 	if err != nil {
 		return nil, err
 	}
@@ -71,24 +77,24 @@ func (d *Dir) HealthNews(name string) (*Health, error) {
 	return h, kvfile.Decode(data, h.news)
 }
 
-// SetHealth keeps it.
-func (d *Dir) SetHealth(name string, h *Health) error {
+// Write stores a container's health.
+func (f HealthFiles) Write(name string, h *Health) error {
 	if len(h.Log) > 0 {
-		if err := writeIn(d.resultsFile(name), kvfile.Encode(h.results)); err != nil {
+		if err := writeIn(f.resultsFile(name), kvfile.Encode(h.results)); err != nil {
 			return err
 		}
 	}
 	news := kvfile.Encode(h.news)
-	if has, err := kvfile.ReadFile(d.newsFile(name)); err == nil && bytes.Equal(has, news) {
+	if has, err := kvfile.ReadFile(f.newsFile(name)); err == nil && bytes.Equal(has, news) {
 		return nil
 	}
-	return writeIn(d.newsFile(name), news)
+	return writeIn(f.newsFile(name), news)
 }
 
-// dropHealth forgets it. A file that stays has this container's ID, and counts for no other.
-func (d *Dir) dropHealth(name string) {
-	os.Remove(d.newsFile(name))
-	os.Remove(d.resultsFile(name))
+// drop forgets a container's health. A file that stays has this container's ID, and counts for no other.
+func (f HealthFiles) drop(name string) {
+	os.Remove(f.newsFile(name))
+	os.Remove(f.resultsFile(name))
 }
 
 // writeIn writes a file in a directory that may have to be made.
@@ -142,14 +148,14 @@ func decodeResult(l kvfile.Line) (health.Result, error) {
 	return health.Result{Start: start, End: end, Exit: exit, Output: l.Value(3)}, errors.Join(err1, err2, err3)
 }
 
-// LeaveHealth stops all checks of a container that this process is stopping: they may fail
+// Leave stops all checks of a container that this process is stopping: they may fail
 // then, and that must have no effect on it.
-func (d *Dir) LeaveHealth(c *Container) {
-	h, err := d.Health(c)
+func (f HealthFiles) Leave(c *Container) {
+	h, err := f.Read(c)
 	if err != nil {
 		return
 	}
 	if h.Checker, err = Self(); err == nil {
-		_ = d.SetHealth(c.Name, h) // it stops anyway
+		_ = f.Write(c.Name, h) // it stops anyway
 	}
 }

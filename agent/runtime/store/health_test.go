@@ -14,7 +14,7 @@ import (
 func TestHealthIsKept(t *testing.T) {
 	d := New(t.TempDir(), t.TempDir())
 	c := &Container{Record: Record{Name: "web", ID: "a"}}
-	if _, err := d.Health(c); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := d.Health().Read(c); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("none is there: %v", err)
 	}
 	at := time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC)
@@ -27,20 +27,20 @@ func TestHealthIsKept(t *testing.T) {
 	}
 	set := func() {
 		t.Helper()
-		must(t, d.SetHealth("web", want))
-		if got, err := d.Health(c); err != nil || !reflect.DeepEqual(got, want) {
+		must(t, d.Health().Write("web", want))
+		if got, err := d.Health().Read(c); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%v\ngot  %+v\nwant %+v", err, got, want)
 		}
 	}
 	set()
-	before, err := os.Stat(d.newsFile("web"))
+	before, err := os.Stat(d.Health().newsFile("web"))
 	must(t, err)
 	want.Streak++
 	set()
-	if after, err := os.Stat(d.newsFile("web")); err != nil || !os.SameFile(before, after) {
+	if after, err := os.Stat(d.Health().newsFile("web")); err != nil || !os.SameFile(before, after) {
 		t.Errorf("one more failure is nothing new, and those who follow it are woken: %v", err)
 	}
-	if _, err := d.Health(&Container{Record: Record{Name: "web", ID: "b"}}); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := d.Health().Read(&Container{Record: Record{Name: "web", ID: "b"}}); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the next container of that name has none: %v", err)
 	}
 	// The next one's first word comes before it has results.

@@ -10,8 +10,8 @@ import (
 const HoldPrefix = ".hold."
 
 // IsHeld says that no container may start with a volume yet.
-func (d *Dir) IsHeld(name string) bool {
-	dir, pooled := d.Pooled(name)
+func (vs Volumes) IsHeld(name string) bool {
+	dir, pooled := vs.Pooled(name)
 	if !pooled {
 		return false
 	}
@@ -19,17 +19,17 @@ func (d *Dir) IsHeld(name string) bool {
 	return err == nil
 }
 
-func (d *Dir) seedFile(name string) string { return d.volume(".seed." + name) }
+func (vs Volumes) seedFile(name string) string { return vs.Entry(".seed." + name) }
 
 // MarkSeed notes that an import creates a volume, as for a directory of a compose project. It then
 // counts as new although it has files.
-func (d *Dir) MarkSeed(name string) error { return os.WriteFile(d.seedFile(name), nil, 0o600) }
+func (vs Volumes) MarkSeed(name string) error { return os.WriteFile(vs.seedFile(name), nil, 0o600) }
 
 // IsSeed says that an import has created a volume, and that no container has had it since.
-func (d *Dir) IsSeed(name string) bool {
-	_, err := os.Lstat(d.seedFile(name))
+func (vs Volumes) IsSeed(name string) bool {
+	_, err := os.Lstat(vs.seedFile(name))
 	return err == nil
 }
 
 // ForgetSeed undoes MarkSeed. If that fails, the cost is one more look for backups.
-func (d *Dir) ForgetSeed(name string) { _ = os.Remove(d.seedFile(name)) }
+func (vs Volumes) ForgetSeed(name string) { _ = os.Remove(vs.seedFile(name)) }

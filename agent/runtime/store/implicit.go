@@ -30,10 +30,10 @@ func KeepsImageVolumes(unitDir, unit string, labels []string) bool {
 	return bytes.Contains(dropIn, []byte(" cleanup --unit "))
 }
 
-// ImplicitVolumes returns the names of those that a unit has here.
-func (d *Dir) ImplicitVolumes(unit string) []string {
+// Implicit returns the names of the implicit volumes that a unit has here.
+func (vs Volumes) Implicit(unit string) []string {
 	var names []string
-	entries, _ := os.ReadDir(d.volume("")) // it does not exist before the first volume
+	entries, _ := os.ReadDir(vs.Entry("")) // it does not exist before the first volume
 	for _, e := range entries {
 		if implicit.IsOf(e.Name(), unit) {
 			names = append(names, e.Name())

@@ -17,18 +17,24 @@ import (
 // cut can pair a layer with another image, or leave a half-deleted one in use.
 const keptName = "kept"
 
-// KeptLayer returns the directory for the writable layer of one version of a unit, on an image's layers.
-func (d *Dir) KeptLayer(unit, version string, layers []string) string {
+// KeptLayers are the writable layers that outlive their containers. A unit has at most one.
+type KeptLayers struct{ dir *Dir }
+
+// KeptLayers returns the kept layers of the machine's units.
+func (d *Dir) KeptLayers() KeptLayers { return KeptLayers{dir: d} }
+
+// Dir returns the directory for the writable layer of one version of a unit, on an image's layers.
+func (k KeptLayers) Dir(unit, version string, layers []string) string {
 	key := fnv.New128a()
 	key.Write([]byte(version + "\n" + strings.Join(layers, "\n")))
-	return d.Path(keptName, unit, fmt.Sprintf("%x", key.Sum(nil)))
+	return k.dir.Path(keptName, unit, fmt.Sprintf("%x", key.Sum(nil)))
 }
 
-// MakeKeptLayer makes a [Dir.KeptLayer] unless it exists. A new one moves the unit's earlier layer
+// Make makes a layer at [KeptLayers.Dir] unless it exists. A new one moves the unit's earlier layer
 // to the trash; replaced reports that.
-func (d *Dir) MakeKeptLayer(dir string) (replaced bool, err error) {
+func (k KeptLayers) Make(dir string) (replaced bool, err error) {
 	if _, err = os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
-		replaced, err = d.trashKept(filepath.Dir(dir))
+		replaced, err = k.trash(filepath.Dir(dir))
 	}
 	if err == nil {
 		err = os.MkdirAll(filepath.Dir(dir), 0o700) // a container can leave a setuid program in its layer
@@ -45,20 +51,20 @@ func (d *Dir) MakeKeptLayer(dir string) (replaced bool, err error) {
 	return replaced, nil
 }
 
-func (d *Dir) trashKept(unitDir string) (moved bool, err error) {
-	err = os.Rename(unitDir, d.Path("trash", keptName+"."+NewID()))
+func (k KeptLayers) trash(unitDir string) (moved bool, err error) {
+	err = os.Rename(unitDir, k.dir.Path("trash", keptName+"."+NewID()))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	return true, atomicfile.SyncDir(d.Path(keptName))
+	return true, atomicfile.SyncDir(k.dir.Path(keptName))
 }
 
-// UnitsWithKeptLayers lists the units that have a [Dir.KeptLayer].
-func (d *Dir) UnitsWithKeptLayers() (units []string, err error) {
-	entries, err := os.ReadDir(d.Path(keptName))
+// Units lists the units that have a kept layer.
+func (k KeptLayers) Units() (units []string, err error) {
+	entries, err := os.ReadDir(k.dir.Path(keptName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -68,24 +74,24 @@ func (d *Dir) UnitsWithKeptLayers() (units []string, err error) {
 	return units, err
 }
 
-// RemoveKeptLayer deletes a unit's [Dir.KeptLayer]. One that is in use is an error.
-func (d *Dir) RemoveKeptLayer(unit string) error {
+// Remove deletes a unit's kept layer. One that is in use is an error.
+func (k KeptLayers) Remove(unit string) error {
 	if strings.Contains(unit, "/") || !strings.HasSuffix(unit, ".service") {
 		return fmt.Errorf("%q is not the name of a service", unit)
 	}
-	if err := d.trashUnusedKept(unit); err != nil {
+	if err := k.trashUnused(unit); err != nil {
 		return fmt.Errorf("remove the files of %s: %w", unit, err)
 	}
-	return d.EmptyTrash()
+	return k.dir.EmptyTrash()
 }
 
-func (d *Dir) trashUnusedKept(unit string) error {
-	unlock, err := d.Lock()
+func (k KeptLayers) trashUnused(unit string) error {
+	unlock, err := k.dir.Lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	own, err := d.OfUnit(unit)
+	own, err := k.dir.OfUnit(unit)
 	if err != nil {
 		return err
 	}
@@ -94,6 +100,6 @@ func (d *Dir) trashUnusedKept(unit string) error {
 			return fmt.Errorf("its container %s is running; stop the unit first", c.Name)
 		}
 	}
-	_, err = d.trashKept(d.Path(keptName, unit))
+	_, err = k.trash(k.dir.Path(keptName, unit))
 	return err
 }

@@ -21,8 +21,8 @@ func TestKeptLayerLastsForOneVersionAndImage(t *testing.T) {
 		{"a new version", "a.service", "2", "y", false},
 		{"a rollback", "a.service", "1", "y", false},
 	} {
-		dir := d.KeptLayer(c.unit, c.version, []string{c.image})
-		if _, err := d.MakeKeptLayer(dir); err != nil {
+		dir := d.KeptLayers().Dir(c.unit, c.version, []string{c.image})
+		if _, err := d.KeptLayers().Make(dir); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.Mkdir(dir+"/upper/own", 0o755); os.IsExist(err) != c.kept {
@@ -32,13 +32,13 @@ func TestKeptLayerLastsForOneVersionAndImage(t *testing.T) {
 			t.Errorf("%s: %v", c.why, err)
 		}
 	}
-	if err := d.RemoveKeptLayer("../kept/b.service"); err == nil {
+	if err := d.KeptLayers().Remove("../kept/b.service"); err == nil {
 		t.Error("a path was taken for a unit")
 	}
-	if err := d.RemoveKeptLayer("a.service"); err != nil {
+	if err := d.KeptLayers().Remove("a.service"); err != nil {
 		t.Fatal(err)
 	}
-	units, _ := d.UnitsWithKeptLayers()
+	units, _ := d.KeptLayers().Units()
 	trash, _ := os.ReadDir(d.Path("trash"))
 	if len(units) != 1 || units[0] != "b.service" || len(trash) > 0 {
 		t.Errorf("%v have layers, and the trash has %v", units, trash)

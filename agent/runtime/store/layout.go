@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -94,4 +95,28 @@ func dropWork(dir string) error {
 		unix.Rmdir(dir + "/work/work")
 	}
 	return unix.Rmdir(dir + "/work")
+}
+
+// OwnBytes is how much a container's own files take, besides its image.
+func (d *Dir) OwnBytes(name string) int64 {
+	if c, err := d.Read(name); err == nil && c.KeptLayer != "" {
+		return DiskBytes(c.KeptLayer)
+	}
+	return DiskBytes(filepath.Join(d.Container(name), "upper"))
+}
+
+// DiskBytes is how much is in a directory, as far as it can be read.
+func DiskBytes(dir string) (total int64) {
+	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error { // it returns no error
+		if err != nil {
+			return nil
+		}
+		if info, err := e.Info(); err == nil && !e.IsDir() {
+			if st, ok := info.Sys().(*syscall.Stat_t); ok {
+				total += st.Blocks * 512
+			}
+		}
+		return nil
+	})
+	return total
 }

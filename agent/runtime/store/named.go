@@ -29,11 +29,11 @@ type VolumeInfo struct {
 }
 
 // infoFile is next to the volume. No volume has such a name.
-func (d *Dir) infoFile(name string) string { return d.volume(".about." + name) }
+func (vs Volumes) infoFile(name string) string { return vs.Entry(".about." + name) }
 
-// VolumeInfo returns what is known of a volume besides its name.
-func (d *Dir) VolumeInfo(name string) (a VolumeInfo, err error) {
-	data, err := kvfile.ReadFile(d.infoFile(name))
+// Info returns what is known of a volume besides its name.
+func (vs Volumes) Info(name string) (a VolumeInfo, err error) {
+	data, err := kvfile.ReadFile(vs.infoFile(name))
 	if errors.Is(err, os.ErrNotExist) {
 		return a, nil
 	}
@@ -41,7 +41,7 @@ func (d *Dir) VolumeInfo(name string) (a VolumeInfo, err error) {
 		err = kvfile.Decode(data, a.fields)
 	}
 	if errors.Is(err, kvfile.ErrDamaged) {
-		return VolumeInfo{}, fmt.Errorf("read about volume %s: %s: %w; the data is not affected; restart the volume's unit, or repeat its nsrun volume create", name, d.infoFile(name), err)
+		return VolumeInfo{}, fmt.Errorf("read about volume %s: %s: %w; the data is not affected; restart the volume's unit, or repeat its nsrun volume create", name, vs.infoFile(name), err)
 	}
 	if err != nil {
 		return a, fmt.Errorf("read about volume %s: %w", name, err)
@@ -49,21 +49,21 @@ func (d *Dir) VolumeInfo(name string) (a VolumeInfo, err error) {
 	return a, nil
 }
 
-func (d *Dir) writeInfo(name string, a VolumeInfo) error {
-	if err := atomicfile.Update(d.infoFile(name), kvfile.Encode(a.fields)); err != nil {
+func (vs Volumes) writeInfo(name string, a VolumeInfo) error {
+	if err := atomicfile.Update(vs.infoFile(name), kvfile.Encode(a.fields)); err != nil {
 		return fmt.Errorf("write about volume %s: %w", name, err)
 	}
 	return nil
 }
 
-// CreateVolume makes a volume whose directory belongs to uid and gid. One that is
+// Create makes a volume whose directory belongs to uid and gid. One that is
 // there stays as it is, and gets a's aliases. Other volumes lose those aliases.
 // A damaged record is replaced with a.
-func (d *Dir) CreateVolume(name string, a VolumeInfo, uid, gid int) error {
-	if err := d.noteVolume(name, a, uid, gid); err != nil {
+func (vs Volumes) Create(name string, a VolumeInfo, uid, gid int) error {
+	if err := vs.record(name, a, uid, gid); err != nil {
 		return err
 	}
-	_, err := d.Volume(name) // without the lock: a server that doesn't answer holds up a mount for minutes
+	_, err := vs.Ensure(name) // without the lock: a server that doesn't answer holds up a mount for minutes
 	if errors.Is(err, errNeedsSecret) {
 		return nil // the container that has the secret mounts it
 	}
@@ -72,16 +72,16 @@ func (d *Dir) CreateVolume(name string, a VolumeInfo, uid, gid int) error {
 
 var errNeedsSecret = errors.New("its options need a secret that this container lacks; start the application that declares the volume")
 
-// noteVolume is CreateVolume without the mounting.
-func (d *Dir) noteVolume(name string, a VolumeInfo, uid, gid int) error {
-	unlock, err := d.Lock()
+// record is Create without the mounting.
+func (vs Volumes) record(name string, a VolumeInfo, uid, gid int) error {
+	unlock, err := vs.dir.Lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	_, err = os.Lstat(d.volume(name))
+	_, err = os.Lstat(vs.Entry(name))
 	isNew := err != nil
-	had, err := d.VolumeInfo(name)
+	had, err := vs.Info(name)
 	damaged := errors.Is(err, kvfile.ErrDamaged)
 	if err != nil && !damaged {
 		return err
@@ -91,12 +91,12 @@ func (d *Dir) noteVolume(name string, a VolumeInfo, uid, gid int) error {
 	}
 	// The record comes first: a directory without it would stay a volume without its options.
 	if damaged || a.needsRecord() || had.needsRecord() || had.Origin != "" {
-		if err := errors.Join(os.MkdirAll(d.volume(""), 0o755), d.dropAliases(name, a.Aliases), d.writeInfo(name, a)); err != nil {
+		if err := errors.Join(os.MkdirAll(vs.Entry(""), 0o755), vs.dropAliases(name, a.Aliases), vs.writeInfo(name, a)); err != nil {
 			return err
 		}
 	}
-	if isNew || d.isNewInPool(name) {
-		if err := makeOwned(d.VolumeDir(name), uid, gid, isNew); err != nil {
+	if isNew || vs.isNewInPool(name) {
+		if err := makeOwned(vs.Dir(name), uid, gid, isNew); err != nil {
 			return fmt.Errorf("make volume %s: %w", name, err)
 		}
 	}
@@ -127,22 +127,22 @@ func makeOwned(dir string, uid, gid int, isNew bool) error {
 }
 
 // dropAliases takes them from all volumes but one.
-func (d *Dir) dropAliases(but string, aliases []string) error {
-	return d.eachInfo(func(name string, a VolumeInfo) error {
+func (vs Volumes) dropAliases(but string, aliases []string) error {
+	return vs.eachInfo(func(name string, a VolumeInfo) error {
 		left := slices.DeleteFunc(slices.Clone(a.Aliases), func(s string) bool { return slices.Contains(aliases, s) })
 		if name == but || len(left) == len(a.Aliases) {
 			return nil
 		}
 		a.Aliases = left
-		return d.writeInfo(name, a)
+		return vs.writeInfo(name, a)
 	})
 }
 
-func (d *Dir) eachInfo(do func(name string, a VolumeInfo) error) error {
-	files, err := filepath.Glob(d.infoFile("*"))
+func (vs Volumes) eachInfo(do func(name string, a VolumeInfo) error) error {
+	files, err := filepath.Glob(vs.infoFile("*"))
 	for _, file := range files {
 		name := strings.TrimPrefix(filepath.Base(file), ".about.")
-		a, readErr := d.VolumeInfo(name)
+		a, readErr := vs.Info(name)
 		if errors.Is(readErr, kvfile.ErrDamaged) {
 			continue // the users of that volume are told; the others must not fail
 		}
@@ -154,16 +154,16 @@ func (d *Dir) eachInfo(do func(name string, a VolumeInfo) error) error {
 	return err
 }
 
-// FindVolume returns the name of the volume that name stands for, which may be an
+// Find returns the name of the volume that name stands for, which may be an
 // alias. What ends in .volume is the file of a unit, which is to make it: if it isn't
 // there the error is ErrNoVolume. Other names stand for themselves.
-func (d *Dir) FindVolume(name string) (string, error) {
+func (vs Volumes) Find(name string) (string, error) {
 	file, isFile := strings.CutSuffix(name, ".volume")
 	if !isFile {
 		return name, nil
 	}
 	found := ""
-	err := d.eachInfo(func(volume string, a VolumeInfo) error {
+	err := vs.eachInfo(func(volume string, a VolumeInfo) error {
 		if slices.Contains(a.Aliases, name) {
 			found = volume
 		}
@@ -172,17 +172,17 @@ func (d *Dir) FindVolume(name string) (string, error) {
 	if found != "" {
 		return found, nil
 	}
-	if _, e := os.Lstat(d.volume(name)); e == nil {
+	if _, e := os.Lstat(vs.Entry(name)); e == nil {
 		return name, nil
 	}
 	return "", errors.Join(err, fmt.Errorf("volume %s: %w; %s-volume.service makes it", name, ErrNoVolume, file))
 }
 
-// mountVolume mounts what a volume's options say, unless it is mounted already. The
+// mount mounts what a volume's options say, unless it is mounted already. The
 // mount is gone after a boot, so each start looks.
-func (d *Dir) mountVolume(name string) error {
-	a, err := d.VolumeInfo(name)
-	if err != nil || len(a.Options) == 0 || isMount(d.volume(name)) {
+func (vs Volumes) mount(name string) error {
+	a, err := vs.Info(name)
+	if err != nil || len(a.Options) == 0 || isMount(vs.Entry(name)) {
 		return err
 	}
 	var args []string
@@ -192,8 +192,8 @@ func (d *Dir) mountVolume(name string) error {
 		case "type":
 			args = append(args, "-t", value)
 		case "o":
-			if d.fill != nil {
-				value = d.fill(value)
+			if vs.dir.fill != nil {
+				value = vs.dir.fill(value)
 			}
 			if run.HasPlaceholder(value) {
 				return fmt.Errorf("mount volume %s: %w", name, errNeedsSecret)
@@ -203,7 +203,7 @@ func (d *Dir) mountVolume(name string) error {
 			device = value
 		}
 	}
-	said, err := exec.Command("mount", append(args, "--", device, d.volume(name))...).CombinedOutput()
+	said, err := exec.Command("mount", append(args, "--", device, vs.Entry(name))...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("mount volume %s: %w: %s", name, err, strings.TrimSpace(string(said)))
 	}
@@ -218,14 +218,14 @@ func isMount(dir string) bool {
 	return err == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
 }
 
-// MayAdoptVolume is nil when a volume of that name can come from another machine: there is
+// MayAdopt is nil when a volume of that name can come from another machine: there is
 // none, or an empty one that no container has.
-func (d *Dir) MayAdoptVolume(name string) error {
+func (vs Volumes) MayAdopt(name string) error {
 	if !ValidName(name) {
 		return fmt.Errorf("%q can't be the name of a volume", name)
 	}
-	entries, err := os.ReadDir(d.volume(name))
-	switch holder, holdErr := d.holder(name, ""); {
+	entries, err := os.ReadDir(vs.Entry(name))
+	switch holder, holdErr := vs.user(name, ""); {
 	case errors.Is(err, os.ErrNotExist):
 		return nil
 	case err != nil || holdErr != nil:
@@ -238,41 +238,41 @@ func (d *Dir) MayAdoptVolume(name string) error {
 	return nil
 }
 
-// AdoptVolume makes a volume of a directory that is next to it, which came from another
+// Adopt makes a volume of a directory that is next to it, which came from another
 // machine, where these units had it. Its age counts from the start of the copy: what a
 // unit wrote there since is newer.
-func (d *Dir) AdoptVolume(name, dir string, units []string, origin string, began time.Time) error {
-	unlock, err := d.Lock()
+func (vs Volumes) Adopt(name, dir string, units []string, origin string, began time.Time) error {
+	unlock, err := vs.dir.Lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if err := d.MayAdoptVolume(name); err != nil {
+	if err := vs.MayAdopt(name); err != nil {
 		return err
 	}
-	a, err := d.VolumeInfo(name)
+	a, err := vs.Info(name)
 	if err != nil {
 		return err
 	}
 	a.Created, a.Units, a.Origin = began, units, ""
-	if err := d.writeInfo(name, a); err != nil {
+	if err := vs.writeInfo(name, a); err != nil {
 		return err
 	}
-	if err := unix.Rename(dir, d.volume(name)); err != nil { // over the empty one
+	if err := unix.Rename(dir, vs.Entry(name)); err != nil { // over the empty one
 		return fmt.Errorf("make volume %s: %w", name, err)
 	}
 	a.Origin = origin // only now: it allows the removal of the source
-	return d.writeInfo(name, a)
+	return vs.writeInfo(name, a)
 }
 
 // forgetOrigin is for a new volume whose predecessor was deleted without its record.
-func (d *Dir) forgetOrigin(name string) error {
-	a, err := d.VolumeInfo(name)
+func (vs Volumes) forgetOrigin(name string) error {
+	a, err := vs.Info(name)
 	if err != nil || a.Origin == "" {
 		return err
 	}
 	a.Origin = ""
-	return d.writeInfo(name, a)
+	return vs.writeInfo(name, a)
 }
 
 func (a *VolumeInfo) fields(c *kvfile.Codec) {

@@ -14,7 +14,8 @@ func TestMountHoldsUpNobody(t *testing.T) {
 	mount := "#!/bin/sh\nexec flock --nonblock " + filepath.Join(data, "lock") + " touch " + filepath.Join(bin, "mounted") + "\n"
 	must(t, os.WriteFile(filepath.Join(bin, "mount"), []byte(mount), 0o755))
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
-	if err := d.CreateVolume("shared", VolumeInfo{Options: []string{"type=nfs", "device=server:/x"}}, os.Getuid(), os.Getgid()); err != nil {
+	info := VolumeInfo{Options: []string{"type=nfs", "device=server:/x"}}
+	if err := d.Volumes().Create("shared", info, os.Getuid(), os.Getgid()); err != nil {
 		t.Errorf("the lock is held while it is mounted: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(bin, "mounted")); err != nil {

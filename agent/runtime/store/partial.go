@@ -16,9 +16,15 @@ const PartialPrefix = ".coming."
 // ErrReceiving says that a process is writing to a partial copy.
 var ErrReceiving = errors.New("a move is writing to it")
 
-// PartialCopies returns the names of the volumes that have a partial copy here, sorted.
-func (d *Dir) PartialCopies() ([]string, error) {
-	entries, err := os.ReadDir(d.volume(""))
+// PartialCopies are the directories into which volumes are being copied from other machines.
+type PartialCopies struct{ volumes Volumes }
+
+// PartialCopies returns the machine's partial copies of volumes.
+func (d *Dir) PartialCopies() PartialCopies { return PartialCopies{volumes: d.Volumes()} }
+
+// List returns the names of the volumes that have a partial copy here, sorted.
+func (p PartialCopies) List() ([]string, error) {
+	entries, err := os.ReadDir(p.volumes.Entry(""))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("list volumes: %w", err)
 	}
@@ -31,16 +37,16 @@ func (d *Dir) PartialCopies() ([]string, error) {
 	return names, nil
 }
 
-// PartialDir is where the partial copy of a volume is, or would be.
-func (d *Dir) PartialDir(name string) string { return d.volume(PartialPrefix + name) }
+// Dir is where the partial copy of a volume is, or would be.
+func (p PartialCopies) Dir(name string) string { return p.volumes.Entry(PartialPrefix + name) }
 
-// LockPartial locks a volume's partial copy until the file is closed. The error is
+// Lock locks a volume's partial copy until the file is closed. The error is
 // ErrReceiving if another process has the lock, and ErrNoVolume if there is no copy.
-func (d *Dir) LockPartial(name string) (*os.File, error) {
+func (p PartialCopies) Lock(name string) (*os.File, error) {
 	if !ValidName(name) {
 		return nil, ErrNoVolume
 	}
-	f, err := os.Open(d.PartialDir(name))
+	f, err := os.Open(p.Dir(name))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, ErrNoVolume
 	}
@@ -50,7 +56,7 @@ func (d *Dir) LockPartial(name string) (*os.File, error) {
 	switch err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); {
 	case errors.Is(err, unix.EWOULDBLOCK):
 		err = ErrReceiving
-	case err == nil && !isAt(f, d.PartialDir(name)): // the last holder renamed or removed it
+	case err == nil && !isAt(f, p.Dir(name)): // the last holder renamed or removed it
 		err = ErrNoVolume
 	case err == nil:
 		return f, nil
@@ -66,12 +72,12 @@ func isAt(f *os.File, path string) bool {
 	return err == nil && namedErr == nil && os.SameFile(open, named)
 }
 
-// RemovePartial deletes a volume's partial copy. It fails as LockPartial does.
-func (d *Dir) RemovePartial(name string) error {
-	lock, err := d.LockPartial(name)
+// Remove deletes a volume's partial copy. It fails as Lock does.
+func (p PartialCopies) Remove(name string) error {
+	lock, err := p.Lock(name)
 	if err == nil {
 		defer lock.Close()
-		err = errors.Join(RemoveTree(d.PartialDir(name)), d.syncVolumeNames())
+		err = errors.Join(RemoveTree(p.Dir(name)), p.volumes.syncNames())
 	}
 	if err != nil {
 		return fmt.Errorf("remove %s%s: %w", PartialPrefix, name, err)

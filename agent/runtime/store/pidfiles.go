@@ -15,7 +15,7 @@ const (
 	pidSearchEntriesMax = 1000 // of each directory
 )
 
-// RemovePIDFiles deletes the files *.pid with only a number from a [Dir.KeptLayer] that is not mounted,
+// RemovePIDFiles deletes the files *.pid with only a number from a kept layer that is not mounted,
 // and returns their paths in the container. A new run gets the same process IDs as the last one, so a
 // program that finds such a file after a crash believes that it is running already, and exits.
 func RemovePIDFiles(layer string) (removed []string, err error) {

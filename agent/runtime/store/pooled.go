@@ -11,20 +11,17 @@ import (
 // PoolDir is where the machine's pool is mounted. A replicated volume is a symbolic link to a
 // directory in it. On a standby, or before the pool is mounted, the link leads nowhere, so that no
 // container starts with an empty volume instead.
-func (d *Dir) PoolDir() string { return d.Path("pool") }
-
-// VolumeEntry is a volume's own name in the file system: its directory, or its link into the pool.
-func (d *Dir) VolumeEntry(name string) string { return d.volume(name) }
+func (vs Volumes) PoolDir() string { return vs.dir.Path("pool") }
 
 // Pooled returns where the link of a replicated volume leads; false for other volumes.
-func (d *Dir) Pooled(name string) (string, bool) {
-	target, err := os.Readlink(d.volume(name))
-	return target, err == nil && strings.HasPrefix(target, d.PoolDir()+"/")
+func (vs Volumes) Pooled(name string) (string, bool) {
+	target, err := os.Readlink(vs.Entry(name))
+	return target, err == nil && strings.HasPrefix(target, vs.PoolDir()+"/")
 }
 
 // standsBy returns an error if a volume is replicated, and this machine has no writable copy.
-func (d *Dir) standsBy(name string) error {
-	if dir, pooled := d.Pooled(name); pooled {
+func (vs Volumes) standsBy(name string) error {
+	if dir, pooled := vs.Pooled(name); pooled {
 		if _, err := os.Stat(dir); err != nil {
 			return fmt.Errorf("use volume %s: it is replicated, and this machine does not hold it; see clusterctl volume list", name)
 		}
@@ -33,8 +30,8 @@ func (d *Dir) standsBy(name string) error {
 }
 
 // isNewInPool says that a replicated volume is as the pool has made it: empty, and root's.
-func (d *Dir) isNewInPool(name string) bool {
-	dir, pooled := d.Pooled(name)
+func (vs Volumes) isNewInPool(name string) bool {
+	dir, pooled := vs.Pooled(name)
 	var st unix.Stat_t
 	if !pooled || unix.Stat(dir, &st) != nil || st.Uid != 0 || st.Gid != 0 {
 		return false

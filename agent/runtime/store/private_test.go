@@ -10,9 +10,12 @@ import (
 // Other users could run the setuid programs that a container has left in a volume.
 func TestVolumesAreClosedToOtherUsers(t *testing.T) {
 	for name, use := range map[string]func(*Dir) error{
-		"mount": func(d *Dir) error { _, err := d.Volume("data"); return err },
+		"mount": func(d *Dir) error {
+			_, err := d.Volumes().Ensure("data")
+			return err
+		},
 		"create": func(d *Dir) error {
-			return d.CreateVolume("data", VolumeInfo{Aliases: []string{"data.volume"}}, os.Getuid(), os.Getgid())
+			return d.Volumes().Create("data", VolumeInfo{Aliases: []string{"data.volume"}}, os.Getuid(), os.Getgid())
 		},
 	} {
 		for _, existed := range []bool{false, true} {

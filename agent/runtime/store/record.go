@@ -20,7 +20,7 @@ type Record struct {
 	Digest      string
 	Layers      []string
 	RootFS      string
-	KeptLayer   string // see [Dir.KeptLayer]; empty: the writable layer is in its own directory
+	KeptLayer   string // see [KeptLayers]; empty: the writable layer is in its own directory
 	Command     []string
 	Created     time.Time
 	Unit        string

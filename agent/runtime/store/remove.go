@@ -238,3 +238,11 @@ func openUp(dir string) {
 		}
 	}
 }
+
+// RemoveAll is Remove, and deletes all volumes that were made for the container.
+func (d *Dir) RemoveAll(name string) error {
+	if c, err := d.Get(name); err == nil {
+		name = c.Name
+	}
+	return d.removeWith(name, true)
+}

@@ -35,44 +35,44 @@ func (s *shipped) fields(c *kvfile.Codec) {
 }
 
 // shippedFile is next to the volume. No volume has such a name.
-func (d *Dir) shippedFile(name string) string { return d.volume(".shipped." + name) }
+func (vs Volumes) shippedFile(name string) string { return vs.Entry(".shipped." + name) }
 
 // noteShipped records that the content of dir is what an image has for a volume.
-func (d *Dir) noteShipped(name, dir string, layers []string) error {
+func (vs Volumes) noteShipped(name, dir string, layers []string) error {
 	s, err := summarize(dir, math.MaxInt)
 	if err != nil {
 		return err
 	}
 	s.layers = layers
-	return atomicfile.Write(d.shippedFile(name), kvfile.Encode(s.fields), 0o600)
+	return atomicfile.Write(vs.shippedFile(name), kvfile.Encode(s.fields), 0o600)
 }
 
 var errWritten = errors.New("a program has written to it")
 
 // RenewImplicit removes an implicit volume that has only the files of another image, so that the
 // start fills it again. The error says why the files of that image stay.
-func (d *Dir) RenewImplicit(name string, layers []string) error {
-	before, err := d.readShipped(name)
+func (vs Volumes) RenewImplicit(name string, layers []string) error {
+	before, err := vs.readShipped(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil || slices.Equal(before.layers, layers) {
 		return err
 	}
-	if err := before.check(d.VolumeDir(name)); err != nil {
+	if err := before.check(vs.Dir(name)); err != nil {
 		return err
 	}
-	return d.RemoveVolume(name)
+	return vs.Remove(name)
 }
 
 // IsAsShipped says that an implicit volume is known to have nothing but the files of an image.
-func (d *Dir) IsAsShipped(name string) bool {
-	before, err := d.readShipped(name)
-	return err == nil && before.check(d.VolumeDir(name)) == nil
+func (vs Volumes) IsAsShipped(name string) bool {
+	before, err := vs.readShipped(name)
+	return err == nil && before.check(vs.Dir(name)) == nil
 }
 
-func (d *Dir) readShipped(name string) (s shipped, err error) {
-	data, err := kvfile.ReadFile(d.shippedFile(name))
+func (vs Volumes) readShipped(name string) (s shipped, err error) {
+	data, err := kvfile.ReadFile(vs.shippedFile(name))
 	if err == nil {
 		err = kvfile.Decode(data, s.fields)
 	}

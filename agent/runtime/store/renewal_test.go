@@ -23,15 +23,15 @@ func TestANewImageReplacesOnlyTheFilesOfTheOldOne(t *testing.T) {
 	} {
 		d := testDir(t)
 		run := func(script string) error {
-			return exec.Command("sh", "-ec", `mkdir -p "$0"; cd "$0"; `+script, d.volume(name)).Run()
+			return exec.Command("sh", "-ec", `mkdir -p "$0"; cd "$0"; `+script, d.Volumes().Entry(name)).Run()
 		}
 		old := []string{"old"}
-		err := errors.Join(run(ship), d.noteShipped(name, d.volume(name), old), run(program))
-		if err := errors.Join(err, d.RenewImplicit(name, old), run("test -d lib")); err != nil {
+		err := errors.Join(run(ship), d.Volumes().noteShipped(name, d.Volumes().Entry(name), old), run(program))
+		if err := errors.Join(err, d.Volumes().RenewImplicit(name, old), run("test -d lib")); err != nil {
 			t.Fatalf("%s, with the same image: %v", program, err)
 		}
-		got := d.RenewImplicit(name, []string{"new"})
-		_, gone := os.Stat(d.volume(name))
+		got := d.Volumes().RenewImplicit(name, []string{"new"})
+		_, gone := os.Stat(d.Volumes().Entry(name))
 		if (gone != nil) != (want == nil) || !errors.Is(got, want) {
 			t.Errorf("%s: got %v, and the volume: %v", program, got, gone)
 		}

@@ -73,7 +73,7 @@ func (k *Checker) Run(ctx context.Context) {
 
 // watch follows the directory. What was there before comes first.
 func (k *Checker) watch(ctx context.Context) error {
-	dir := k.Dir.HealthDir()
+	dir := k.Dir.Health().Dir()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (k *Checker) refresh(ctx context.Context, name string) {
 		return
 	}
 	if w != nil {
-		if h, err := k.Dir.Health(w.container); err == nil {
+		if h, err := k.Dir.Health().Read(w.container); err == nil {
 			if h.Status != w.health.Status || h.Checker != w.health.Checker { // otherwise we wrote it
 				released := w.health.Checker.PID != 0 && h.Checker.PID == 0
 				w.health = h
@@ -102,12 +102,12 @@ func (k *Checker) refresh(ctx context.Context, name string) {
 	}
 	c, err := k.Dir.Read(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		_ = os.Remove(filepath.Join(k.Dir.HealthDir(), name)) // written while the container was removed
+		_ = os.Remove(filepath.Join(k.Dir.Health().Dir(), name)) // written while the container was removed
 	}
 	if err != nil || !c.Running() || !c.Health.Exists() {
 		return
 	}
-	h, err := k.Dir.Health(c)
+	h, err := k.Dir.Health().Read(c)
 	if err != nil {
 		return // an earlier container's, or gone
 	}

@@ -14,7 +14,7 @@ import (
 func (k *Checker) serveExtra(ctx context.Context) {
 	pauses := backoff.Backoff{First: time.Second, Max: time.Minute, NoJitter: true}
 	for {
-		err := extra.Serve(ctx, k.Dir.HealthSocket(), k.checkExtra)
+		err := extra.Serve(ctx, k.Dir.Health().Socket(), k.checkExtra)
 		if ctx.Err() != nil {
 			return
 		}

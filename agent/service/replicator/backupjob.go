@@ -205,7 +205,8 @@ func (d *dataset) beginDueBackup(ctx context.Context) {
 // isLockedByOperation holds backups back: between the steps of a restore, the present data would become
 // the next volume's latest backup. The lock is held.
 func (d *dataset) isLockedByOperation() bool {
-	return slices.ContainsFunc(d.order.Volumes, func(v string) bool { return d.replicator.store.CheckUnlocked(v) != nil })
+	locks := d.replicator.store.VolumeLocks()
+	return slices.ContainsFunc(d.order.Volumes, func(v string) bool { return locks.CheckUnlocked(v) != nil })
 }
 
 // mayBeDeposed says that the machine has fenced itself, and that no standby still takes it for the

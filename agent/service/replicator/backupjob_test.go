@@ -70,13 +70,13 @@ func TestABackupSecretThatNeverArrivesIsReported(t *testing.T) {
 func TestADueBackupWaitsForAnOperation(t *testing.T) {
 	withRig(t, func(r *rig) {
 		deliver := failOverBeforeSecrets(r)
-		must(r.T, r.b.Store.LockVolumes("op-1", []string{"data"}))
+		must(r.T, r.b.Store.VolumeLocks().Lock("op-1", []string{"data"}))
 		deliver()
 		r.pass(2 * backupOrderWait)
 		if failure := r.b.report("data").Backup.GetFailure(); failure != "" {
 			r.Fatalf("a backup was tried between the steps of a restore: %s", failure)
 		}
-		must(r.T, r.b.Store.UnlockVolumes("op-1"))
+		must(r.T, r.b.Store.VolumeLocks().Unlock("op-1"))
 		awaitBackupFailure(r)
 	})
 }

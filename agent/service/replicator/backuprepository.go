@@ -55,7 +55,7 @@ func (k *replicator) reportSighting(ctx context.Context, s repository.Sighting) 
 func (k *replicator) settleSighting(s repository.Sighting, answer repository.Answer, unanswered error) (repository.Answer, error) {
 	k.sighting.Lock()
 	defer k.sighting.Unlock()
-	file := filepath.Join(k.store.PoolDir(), ".repository."+s.Location)
+	file := filepath.Join(k.store.Volumes().PoolDir(), ".repository."+s.Location)
 	text, _ := os.ReadFile(file) // one that can't be read counts as none
 	accepted := registry.Encode(repository.Accept(nil, s))
 	switch {
@@ -64,7 +64,8 @@ func (k *replicator) settleSighting(s repository.Sighting, answer repository.Ans
 	case unanswered != nil:
 		return answer, fmt.Errorf("ask the cluster which repository to use: %w", unanswered)
 	case answer.Verdict == repository.Use && !bytes.Equal(text, accepted):
-		if err := k.host.WriteSync(k.store.PoolDir(), file, accepted); err != nil { // a full pool must not end the backups
+		pool := k.store.Volumes().PoolDir()
+		if err := k.host.WriteSync(pool, file, accepted); err != nil { // a full pool must not end the backups
 			k.log.Warn("identity of a backup repository not saved", "error", err)
 		}
 	}

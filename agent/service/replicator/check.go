@@ -196,7 +196,7 @@ func (k *replicator) readCheck(ctx context.Context, c *check, volume string) (mo
 		return false, fmt.Errorf("its backup can't be tested: %w", err)
 	}
 	for _, written := range c.container.Volumes() {
-		c.volumes[written], _ = k.store.FindVolume(written) // one that is missing has no backup
+		c.volumes[written], _ = k.store.Volumes().Find(written) // one that is missing has no backup
 		mounts = mounts || c.volumes[written] == volume
 	}
 	if !mounts || strings.Contains(c.container.Image(), "$") {
@@ -219,7 +219,7 @@ func (k *replicator) readCheck(ctx context.Context, c *check, volume string) (mo
 
 func (k *replicator) lastHealth(container string) string {
 	if c, err := k.store.Read(container); err == nil {
-		if h, err := k.store.Health(c); err == nil {
+		if h, err := k.store.Health().Read(c); err == nil {
 			return cmp.Or(h.Why(), "its health check has not passed")
 		}
 	}

@@ -36,7 +36,7 @@ func (w *diskWatch) hungFor() time.Duration {
 
 // watchDisk runs once the pool is open.
 func (k *replicator) watchDisk(ctx context.Context) {
-	probe := k.host.NewProbe(k.store.PoolDir())
+	probe := k.host.NewProbe(k.store.Volumes().PoolDir())
 	var completed uint64
 	hasProgressed := func() bool {
 		before := completed

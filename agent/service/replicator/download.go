@@ -148,7 +148,8 @@ func (d *dataset) beginDownload(ctx context.Context, in volumecalls.Download) *d
 // expireDownload cancels a download once its operation has no lock here, however that has ended.
 func (d *dataset) expireDownload(l *download) {
 	defer l.cancel()
-	operation, locks := operationOf(l.Attempt), d.replicator.store
+	operation := operationOf(l.Attempt)
+	locks := d.replicator.store.VolumeLocks()
 	for operation == "" || locks.LockedBy(operation, operation) || locks.LockedBy(operation, l.volumes[0]) {
 		select {
 		case <-l.canceled:

@@ -34,7 +34,7 @@ func (m *rigMachine) hasDownloaded(in volumecalls.Download) {
 		must(m.rig.T, os.Mkdir(filepath.Join(dir, volume), 0o755))
 		must(m.rig.T, m.Write(filepath.Join(dir, volume, "file"), "saved", true))
 	}
-	must(m.rig.T, m.Store.LockVolumes("op-1", l.volumes))
+	must(m.rig.T, m.Store.VolumeLocks().Lock("op-1", l.volumes))
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.download = l
@@ -114,7 +114,7 @@ func TestDownloadIsRefused(t *testing.T) {
 			r.replicate("one")
 			in, d := downloadOf("data"), r.a.replicator.find("data")
 			spoil(&in)
-			must(r.T, r.a.Store.LockVolumes("op-1", []string{"op-1"}))
+			must(r.T, r.a.Store.VolumeLocks().Lock("op-1", []string{"op-1"}))
 			if _, err := d.downloadForCaller(r.a.ctx, in); err == nil || !strings.Contains(err.Error(), words) {
 				r.Errorf("got %v, want %q", err, words)
 			}
@@ -131,12 +131,12 @@ func TestDownloadEndsWithItsOperation(t *testing.T) {
 		for range downloadsMax { // so it waits for its turn
 			r.a.replicator.downloading <- struct{}{}
 		}
-		must(r.T, r.a.Store.LockVolumes("op-1", []string{"op-1"}))
+		must(r.T, r.a.Store.VolumeLocks().Lock("op-1", []string{"op-1"}))
 		l := r.a.replicator.find("data").beginDownload(r.a.ctx, downloadOf("data"))
-		if r.pass(time.Minute); isClosed(l.canceled) || r.a.Store.CheckUnlocked("data") != nil {
+		if r.pass(time.Minute); isClosed(l.canceled) || r.a.Store.VolumeLocks().CheckUnlocked("data") != nil {
 			r.Fatal("it has ended early, or keeps the unit from restarting")
 		}
-		must(r.T, r.a.Store.UnlockVolumes("op-1"))
+		must(r.T, r.a.Store.VolumeLocks().Unlock("op-1"))
 		if r.until("it is removed", func() bool { return isClosed(l.removed) }); api.ExitCode(l.err) != api.ExitNoAnswer {
 			r.Error(l.err)
 		}

@@ -24,7 +24,7 @@ const blobBytes = 4 << 20
 func (s *site) putBlob(m *machine, name string) []byte {
 	blob := make([]byte, blobBytes)
 	rand.Read(blob)
-	must(s.T, os.WriteFile(filepath.Join(m.store.VolumeDir("data"), name), blob, 0o644))
+	must(s.T, os.WriteFile(filepath.Join(m.store.Volumes().Dir("data"), name), blob, 0o644))
 	return blob
 }
 
@@ -68,7 +68,7 @@ func (s *site) storesBlobs(m *machine, want int) {
 // changeBytes changes four bytes of a blob in a pool's file, behind the file system's back.
 func (s *site) changeBytes(m *machine, blob []byte) {
 	s.Helper()
-	f, err := os.OpenFile(m.store.PoolDir()+".img", os.O_RDWR, 0)
+	f, err := os.OpenFile(m.store.Volumes().PoolDir()+".img", os.O_RDWR, 0)
 	if os.IsNotExist(err) {
 		s.Skip("the temporary directory is on btrfs, so the pool has no file")
 	}
@@ -113,7 +113,7 @@ func TestReplicatedSnapshotsShareTheirExtents(t *testing.T) {
 	s.putBlob(primary, "added")
 	s.awaitSnapshots(standby, s.takeManual(primary))
 	last := s.takeManual(primary)
-	must(t, os.Remove(primary.store.VolumeDir("data")+"/constant"))
+	must(t, os.Remove(primary.store.Volumes().Dir("data")+"/constant"))
 	s.awaitSnapshots(standby, last)
 	s.storesBlobs(standby, 4)
 
@@ -130,7 +130,7 @@ func TestChangedBytesInAPoolAreFoundAndRepaired(t *testing.T) {
 	s, primary, standby := newSite(t)
 	s.write(primary, "one")
 	blob := s.putBlob(primary, "blob")
-	must(t, os.Truncate(primary.store.VolumeDir("data")+"/file", 1<<20+1)) // a hole, and an end within a block
+	must(t, os.Truncate(primary.store.Volumes().Dir("data")+"/file", 1<<20+1)) // a hole, and an end within a block
 	s.tell(func(*registry.Dataset) {})
 	s.await(primary, "it is replicated", inSync)
 	name := s.takeManual(primary)
@@ -176,7 +176,7 @@ func TestChangedBytesInAPoolAreFoundAndRepaired(t *testing.T) {
 func TestSnapshotsOfMergedDatasetsShareTheirExtents(t *testing.T) {
 	s, primary, standby := newSite(t)
 	s.write(primary, "one")
-	must(t, os.MkdirAll(primary.store.VolumeDir("wal"), 0o755))
+	must(t, os.MkdirAll(primary.store.Volumes().Dir("wal"), 0o755))
 	blobs := map[string][]byte{"data": s.putBlob(primary, "blob"), "wal": s.putBlob(primary, "../wal/blob")}
 	s.tell(func(o *registry.Dataset) { o.Volumes, o.Standbys = []string{"data", "wal"}, nil })
 	s.await(primary, "it serves", (*registry.DatasetReplica).HasData)

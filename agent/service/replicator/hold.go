@@ -119,7 +119,7 @@ func (k *disk) writeHold(volume string, n holdNote) error {
 }
 
 func (d *dataset) isSeed(volume string) bool {
-	return d.replicator.store.IsSeed(volume) || d.readHold(volume).Seed
+	return d.replicator.store.Volumes().IsSeed(volume) || d.readHold(volume).Seed
 }
 
 // isNew says that a volume has nothing that a unit has written, and was neither restored nor backed up.

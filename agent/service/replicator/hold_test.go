@@ -72,7 +72,7 @@ func (r *rig) orderBackups(known ...string) (secretFile string) {
 func (r *rig) awaitHeld(m *rigMachine, volume string, want bool) {
 	r.Helper()
 	r.await(m, "the hold of "+volume+" is as wanted", func(c *registry.DatasetReplica) bool {
-		return c.Holds != nil && c.Holds.Held[volume] != 0 == want && m.Store.IsHeld(volume) == want
+		return c.Holds != nil && c.Holds.Held[volume] != 0 == want && m.Store.Volumes().IsHeld(volume) == want
 	})
 }
 
@@ -99,7 +99,7 @@ func TestAnAddedSeedIsHeldAlsoAfterAFailover(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("orders")
 		r.a.write("media", "from the project's directory")
-		must(r.T, r.a.Store.MarkSeed("media"))
+		must(r.T, r.a.Store.Volumes().MarkSeed("media"))
 		r.orders["data"].Volumes = []string{"data", "media"}
 		r.withBackups("data", "media")
 		r.awaitHeld(r.a, "media", true)
@@ -118,13 +118,13 @@ func TestAVolumeWaitsWhileItsRepositoryIsUnreadable(t *testing.T) {
 		r.a.inUse = true
 		r.tell(func(*registry.Dataset) {})
 		r.pass(lookupSecretWait / 2)
-		if !slices.Contains(r.a.report("data").Holds.GetChecking(), "data") || !r.a.Store.IsHeld("data") {
+		if !slices.Contains(r.a.report("data").Holds.GetChecking(), "data") || !r.a.Store.Volumes().IsHeld("data") {
 			r.Fatal("a container can start before the secret could arrive")
 		}
 		waits := func(words string) {
 			r.await(r.a, "it waits: "+words, func(c *registry.DatasetReplica) bool {
 				_, isHeld := c.Holds.GetHeld()["data"]
-				return strings.Contains(c.Holds.GetUnchecked()["data"], words) && isHeld && r.a.Store.IsHeld("data")
+				return strings.Contains(c.Holds.GetUnchecked()["data"], words) && isHeld && r.a.Store.Volumes().IsHeld("data")
 			})
 		}
 		waits("clusterctl secret set backup")
@@ -156,7 +156,7 @@ func TestOnlyAUnitThatWasRunningStartsDuringASlowLookup(t *testing.T) {
 			defer close(answer)
 			hangs := func(http.ResponseWriter, *http.Request) { <-answer }
 			r.a.replicator.control = api.Within("control", http.HandlerFunc(hangs))
-			must(r.T, os.MkdirAll(r.a.Store.VolumeEntry("data"), 0o700))
+			must(r.T, os.MkdirAll(r.a.Store.Volumes().Entry("data"), 0o700))
 			if c.hasContainer {
 				r.a.runContainer("data")
 			}
@@ -164,9 +164,9 @@ func TestOnlyAUnitThatWasRunningStartsDuringASlowLookup(t *testing.T) {
 			secret := r.orderBackups()
 			must(r.T, os.WriteFile(secret, []byte("RESTIC_PASSWORD=horse\nRESTIC_REPOSITORY="+dir+"/none"), 0o600))
 			r.a.runContainer()
-			r.until("the lookup holds the volume", func() bool { return r.a.Store.IsHeld("data") })
+			r.until("the lookup holds the volume", func() bool { return r.a.Store.Volumes().IsHeld("data") })
 			r.pass(lookupRestartWait + 2*roundEvery)
-			if held := r.a.Store.IsHeld("data"); held == c.hasUnit {
+			if held := r.a.Store.Volumes().IsHeld("data"); held == c.hasUnit {
 				r.Errorf("%+v: held: %v", c, held)
 			}
 		})

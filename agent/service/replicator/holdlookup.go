@@ -88,7 +88,7 @@ func (d *dataset) noteRunningVolumes(o order) {
 // its container before the order arrives. A new unit becomes a user only after the order is followed.
 func (d *dataset) isRunningWith(o order, volume string) bool {
 	writes := func(u unit.Name) bool { return !unit.MakesVolume(u) }
-	if o.inUse && slices.ContainsFunc(o.users, writes) && exists(d.replicator.store.VolumeEntry(volume)) {
+	if o.inUse && slices.ContainsFunc(o.users, writes) && exists(d.replicator.store.Volumes().Entry(volume)) {
 		return true
 	}
 	var inUse *inUseError

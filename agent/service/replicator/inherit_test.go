@@ -21,7 +21,7 @@ func TestMergeKeepsAFormerPrimarysWrites(t *testing.T) {
 		r.until("a stands by", func() bool { return r.a.report("wal").Live == nil })
 		r.tell(orderJoin)
 		r.await(r.b, "the volumes are staged", func(c *registry.DatasetReplica) bool { return len(c.Staged) == 2 })
-		must(r.T, r.a.Store.RemoveVolume("notes"))
+		must(r.T, r.a.Store.Volumes().Remove("notes"))
 		r.tell(r.commitJoin)
 		r.a.cut.Store(false)
 		r.finishJoin()

@@ -44,7 +44,7 @@ func (k *disk) coming(volume string) string { return filepath.Join(k.live(), com
 
 // former is a volume's plain directory after the link has taken its place.
 func (d *dataset) former(volume string) string {
-	return d.replicator.store.VolumeEntry(".adopted." + volume)
+	return d.replicator.store.Volumes().Entry(".adopted." + volume)
 }
 
 // regroup follows carryOut. Its failures leave the dataset's own volumes in service. The lock is held.
@@ -114,7 +114,8 @@ func (d *dataset) stage(volume string) error {
 	if err := d.bringInState(volume, p); err != nil || d.linked(volume) {
 		return err
 	}
-	entry, dir := d.replicator.store.VolumeEntry(volume), filepath.Join(d.live(), volume)
+	entry := d.replicator.store.Volumes().Entry(volume)
+	dir := filepath.Join(d.live(), volume)
 	_, err = os.Stat(entry)
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case missing && exists(dir): // it has joined before, and the registry was restored
@@ -174,7 +175,7 @@ func (d *dataset) releaseLinks(o order, joining []string) error {
 }
 
 func (d *dataset) returnPlain(volume string) error {
-	entry := d.replicator.store.VolumeEntry(volume)
+	entry := d.replicator.store.Volumes().Entry(volume)
 	if err := unix.Renameat2(unix.AT_FDCWD, d.former(volume), unix.AT_FDCWD, entry, unix.RENAME_EXCHANGE); err != nil {
 		return fmt.Errorf("give volume %s its directory back: %w", volume, err)
 	}
@@ -236,7 +237,7 @@ func (d *dataset) reportJoins(r *registry.DatasetReplica) {
 
 // hasLeft says that a volume's name leads to a writable copy in another dataset.
 func (d *dataset) hasLeft(volume string) bool {
-	target, pooled := d.replicator.store.Pooled(volume)
+	target, pooled := d.replicator.store.Volumes().Pooled(volume)
 	return pooled && !d.linked(volume) && exists(target)
 }
 

@@ -67,7 +67,7 @@ func TestVolumeJoinsOnlyWithoutItsContainer(t *testing.T) {
 		r.a.runContainer("data", "wal")
 		r.tell(orderJoin)
 		r.stages("notes")
-		if _, err := r.a.Store.Volume("notes"); err == nil {
+		if _, err := r.a.Store.Volumes().Ensure("notes"); err == nil {
 			r.Error("a container can start on a staged volume")
 		}
 		r.a.write("wal", "later")
@@ -227,7 +227,7 @@ func TestVolumeSplitsOff(t *testing.T) {
 		r.tell(func(o *registry.Dataset) { o.Erased, side.Sources = []string{"side"}, nil })
 		r.await(r.b, "the old standby has lost it", func(c *registry.DatasetReplica) bool { return len(c.Missing) == 1 })
 		r.a.offers("data", "side")
-		if exists(r.b.Store.VolumeEntry("side")) {
+		if exists(r.b.Store.Volumes().Entry("side")) {
 			r.Error("the old standby still has its name")
 		}
 	})

@@ -23,7 +23,7 @@ func (k *replicator) ownerOf(volume string) *dataset {
 
 // linkedDisk returns the directory of the dataset into which a volume's name leads; nil: none.
 func (k *replicator) linkedDisk(volume string) *disk {
-	if target, pooled := k.store.Pooled(volume); pooled {
+	if target, pooled := k.store.Volumes().Pooled(volume); pooled {
 		return &disk{host: k.host, dir: filepath.Dir(filepath.Dir(target))}
 	}
 	return nil
@@ -48,7 +48,8 @@ func (d *dataset) yields(volume string) bool {
 
 // relink makes a volume's link lead into a dataset, in one step.
 func (k *replicator) relink(volume string, to *dataset) error {
-	entry, next := k.store.VolumeEntry(volume), k.store.VolumeEntry(".link")
+	entry := k.store.Volumes().Entry(volume)
+	next := k.store.Volumes().Entry(".link")
 	k.linking.Lock()
 	err := os.RemoveAll(next)
 	if err == nil {

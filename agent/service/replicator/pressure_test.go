@@ -153,7 +153,7 @@ func TestALostStandbyDoesNotKeepThePoolFull(t *testing.T) {
 func TestReplicationGoesOnWithoutALongPath(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
-		long := r.a.Store.VolumeDir("data") + "/" + hostsim.LongName
+		long := r.a.Store.Volumes().Dir("data") + "/" + hostsim.LongName
 		must(t, r.a.Write(long, "deep", true))
 		r.replicate("two")
 		r.await(r.a, "it is named", func(c *registry.DatasetReplica) bool {
@@ -181,7 +181,7 @@ func TestReplicationGoesOnWithoutALongPath(t *testing.T) {
 func TestAFormerPrimaryKeepsItsLongPaths(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("one")
-		must(t, r.a.Write(r.a.Store.VolumeDir("data")+"/"+hostsim.LongName, "deep", true))
+		must(t, r.a.Write(r.a.Store.Volumes().Dir("data")+"/"+hostsim.LongName, "deep", true))
 		r.replicate("two")
 		r.pass(5 * time.Second)
 		r.elect(r.b)

@@ -73,7 +73,7 @@ func TestReleasedPoolIsMerged(t *testing.T) {
 		r.until("the source is gone", func() bool { return !exists(r.a.Store.Path("pool/wal")) })
 
 		for volume, want := range map[string]string{"notes": "plain\n", "rows": "old\n", "wal": "old\n"} {
-			if got, err := os.ReadFile(r.a.Store.VolumeDir(volume) + "/log"); string(got) != want {
+			if got, err := os.ReadFile(r.a.Store.Volumes().Dir(volume) + "/log"); string(got) != want {
 				r.Errorf("%s has %q, %v", volume, got, err)
 			}
 		}

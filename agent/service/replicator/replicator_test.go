@@ -73,7 +73,7 @@ func (s *site) add(letter, address string) *machine {
 	must(s.T, errors.Join(err, m.pki.Write(pki.CACertificate, s.authority.CertificatePEM()), m.pki.Write(pki.MachineCertificate, cert), m.pki.Write(pki.MachineKey, key)))
 	s.Cleanup(func() {
 		m.workers.Wait()
-		_ = unix.Unmount(m.store.PoolDir(), unix.MNT_DETACH) // not every test mounts it
+		_ = unix.Unmount(m.store.Volumes().PoolDir(), unix.MNT_DETACH) // not every test mounts it
 	})
 	s.machines = append(s.machines, m)
 	return m
@@ -104,8 +104,8 @@ func inSync(r *registry.DatasetReplica) bool { return len(r.InSync) == 1 }
 
 func (s *site) write(m *machine, text string) {
 	s.Helper()
-	must(s.T, os.MkdirAll(m.store.VolumeDir("data"), 0o755))
-	must(s.T, os.WriteFile(m.store.VolumeDir("data")+"/file", []byte(text), 0o644))
+	must(s.T, os.MkdirAll(m.store.Volumes().Dir("data"), 0o755))
+	must(s.T, os.WriteFile(m.store.Volumes().Dir("data")+"/file", []byte(text), 0o644))
 }
 
 // elect begins an election, and promotes a machine's newest snapshot.
@@ -118,7 +118,7 @@ func (s *site) elect(m *machine) (text string) {
 		o.Phase, o.Primary, o.Standbys, o.Origin, o.Started = registry.DatasetPhase_DATASET_SERVING, m.id, []string{o.Primary}, origin, true
 	})
 	s.await(m, "the new holder replicates", inSync)
-	got, err := os.ReadFile(m.store.VolumeDir("data") + "/file")
+	got, err := os.ReadFile(m.store.Volumes().Dir("data") + "/file")
 	must(s.T, err)
 	return string(got)
 }
@@ -176,7 +176,7 @@ func TestBadStreamsChangeNothing(t *testing.T) {
 	if got, _ := os.ReadFile(kept + "/data/file"); !bytes.HasPrefix(got, []byte("bad")) {
 		t.Errorf("the kept snapshot has %.20q", got)
 	}
-	if _, err := primary.store.Volume("data"); err == nil || !strings.Contains(err.Error(), "does not hold it") {
+	if _, err := primary.store.Volumes().Ensure("data"); err == nil || !strings.Contains(err.Error(), "does not hold it") {
 		t.Errorf("the former holder gives out its volume: %v", err)
 	}
 }
@@ -189,10 +189,10 @@ func TestAnotherVolumeOfTheNameIsLeftAlone(t *testing.T) {
 	s.await(primary, "the holder names the cause", func(r *registry.DatasetReplica) bool {
 		return strings.Contains(r.StandbyProblems[standby.id], "another volume of that name") && len(r.InSync) == 0
 	})
-	if got, _ := os.ReadFile(standby.store.VolumeDir("data") + "/file"); string(got) != "theirs" {
+	if got, _ := os.ReadFile(standby.store.Volumes().Dir("data") + "/file"); string(got) != "theirs" {
 		t.Fatalf("the standby's own volume has %q", got)
 	}
-	must(t, os.RemoveAll(standby.store.VolumeDir("data")))
+	must(t, os.RemoveAll(standby.store.Volumes().Dir("data")))
 	s.await(primary, "it is replicated once that is gone", inSync)
 	if got := s.elect(standby); got != "ours" {
 		t.Errorf("the standby has %q", got)
@@ -218,7 +218,7 @@ func TestUnwantedVolumeStaysPlain(t *testing.T) {
 	s.tell(func(o *registry.Dataset) { o.Unwanted = true })
 	r := s.await(primary, "it says so", func(r *registry.DatasetReplica) bool { return strings.Contains(r.Problem, "stays a plain directory") })
 	reports, _ := primary.allReports()
-	if _, pooled := primary.store.Pooled("data"); pooled || !reports["data"].Serves || len(r.InSync) > 0 {
+	if _, pooled := primary.store.Volumes().Pooled("data"); pooled || !reports["data"].Serves || len(r.InSync) > 0 {
 		t.Errorf("in the pool: %v; units may start: %v; in sync: %v", pooled, reports["data"].Serves, r.InSync)
 	}
 }

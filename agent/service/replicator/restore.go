@@ -91,7 +91,8 @@ func (d *dataset) replaceOnce(r replacement) (kept string, err error) {
 	case made != nil && !made.Reverted:
 		return made.Kept, nil
 	case r.Operation == "":
-	case made != nil, d.history.reverted == r.Operation, !d.replicator.store.LockedBy(r.Operation, r.volumes[0]):
+	case made != nil, d.history.reverted == r.Operation,
+		!d.replicator.store.VolumeLocks().LockedBy(r.Operation, r.volumes[0]):
 		return "", api.Conflict("operation %s has ended, or has not locked the volumes", r.Operation)
 	}
 	return d.replace(r)

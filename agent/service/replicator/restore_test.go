@@ -26,7 +26,7 @@ func beforeRestore(r *rig) api.VolumeRestore {
 }
 
 func (m *rigMachine) restore(in api.VolumeRestore) (api.VolumeRestored, error) {
-	must(m.rig.T, m.Store.LockVolumes("op-1", in.Volumes))
+	must(m.rig.T, m.Store.VolumeLocks().Lock("op-1", in.Volumes))
 	defer m.enter()()
 	return m.replicator.find("data").restoreForCaller(m.ctx, in)
 }
@@ -47,8 +47,8 @@ func TestInterruptedRestoreIsWholeAndCanBeRepeated(t *testing.T) {
 	atEachStep(t, func(r *rig, interrupt func(*rigMachine, func())) {
 		in := beforeRestore(r)
 		interrupt(r.a, func() { _, _ = r.a.restore(in) })
-		must(r.T, r.a.Store.UnlockVolumes("op-1"))
-		if r.a.read("data") != r.a.read("wal") && r.a.Store.CheckUnlocked("wal") == nil {
+		must(r.T, r.a.Store.VolumeLocks().Unlock("op-1"))
+		if r.a.read("data") != r.a.read("wal") && r.a.Store.VolumeLocks().CheckUnlocked("wal") == nil {
 			r.Error("a container could start on half a restore")
 		}
 		r.a.start()
@@ -102,7 +102,7 @@ func TestLateRestoreChangesNothing(t *testing.T) {
 		"without a lock": func(*rig, api.VolumeRestore) error { return nil },
 		"after its undoing": func(r *rig, in api.VolumeRestore) error {
 			_, err := r.a.revert(in)
-			return errors.Join(err, r.a.Store.LockVolumes("op-1", in.Volumes))
+			return errors.Join(err, r.a.Store.VolumeLocks().Lock("op-1", in.Volumes))
 		},
 		"after the unit has gone on": func(r *rig, in api.VolumeRestore) error {
 			_, err := r.a.restore(in)
@@ -112,7 +112,7 @@ func TestLateRestoreChangesNothing(t *testing.T) {
 		},
 		"under a container": func(r *rig, in api.VolumeRestore) error {
 			r.a.runContainer("wal")
-			return r.a.Store.LockVolumes("op-1", in.Volumes)
+			return r.a.Store.VolumeLocks().Lock("op-1", in.Volumes)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -147,7 +147,7 @@ func TestUndoneRestoreOfABackupLeavesItsSeries(t *testing.T) {
 	withRig(t, func(r *rig) {
 		in, d := beforeRestore(r), r.a.replicator.find("data")
 		in.Volumes = in.Volumes[:1]
-		must(r.T, r.a.Store.LockVolumes("op-1", in.Volumes))
+		must(r.T, r.a.Store.VolumeLocks().Lock("op-1", in.Volumes))
 		_, err := d.restore(replacement{source: d.historyDir() + "/" + in.Snapshot, volumes: in.Volumes, backupHistories: map[string]string{"data": "SERIES"},
 			receipt: receipt{Operation: "op-1", Backup: api.VolumeBackup{ID: "abc"}}})
 		must(r.T, err)

@@ -192,12 +192,12 @@ func (m *rigMachine) serves(dataset string) bool {
 }
 
 // file is the one that write and read use.
-func (m *rigMachine) file(volume string) string { return m.Store.VolumeDir(volume) + "/file" }
+func (m *rigMachine) file(volume string) string { return m.Store.Volumes().Dir(volume) + "/file" }
 
 // write replaces a volume's text, with fsync. It makes a plain volume if there is none.
 func (m *rigMachine) write(volume, text string) {
 	m.rig.Helper()
-	_, err := m.Store.Volume(volume)
+	_, err := m.Store.Volumes().Ensure(volume)
 	must(m.rig.T, err)
 	must(m.rig.T, m.Write(m.file(volume), text, true))
 }

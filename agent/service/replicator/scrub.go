@@ -104,7 +104,7 @@ func (d *dataset) scrub(ctx context.Context, after time.Time) (found api.CopyScr
 	}
 	if last := &k.scrubbed; !last.began.After(after) {
 		last.began = time.Now()
-		last.intact, last.err = d.host.Scrub(ctx, k.store.PoolDir())
+		last.intact, last.err = d.host.Scrub(ctx, k.store.Volumes().PoolDir())
 		k.log.Info("pool scrubbed", "intact", last.intact, "error", last.err)
 	}
 	if err = k.scrubbed.err; err == nil && !(k.scrubbed.intact && wasIntact) {

@@ -32,7 +32,7 @@ func (m *rigMachine) scrubNow() api.CopyScrub {
 
 func (m *rigMachine) mustBeIntact() {
 	m.rig.Helper()
-	if intact, err := m.replicator.host.Scrub(m.ctx, m.Store.PoolDir()); !intact || err != nil {
+	if intact, err := m.replicator.host.Scrub(m.ctx, m.Store.Volumes().PoolDir()); !intact || err != nil {
 		m.rig.Fatalf("the pool of %s is still damaged (%v): %v", m.ID, err, m.report("data"))
 	}
 }

@@ -34,7 +34,7 @@ func TestBufferedWritesAreReplicated(t *testing.T) {
 	s.write(primary, "one")
 	s.tell(func(*registry.Dataset) {})
 	s.await(primary, "the volume is replicated", inSync)
-	f, err := os.OpenFile(primary.store.VolumeDir("data")+"/file", os.O_WRONLY|os.O_APPEND, 0)
+	f, err := os.OpenFile(primary.store.Volumes().Dir("data")+"/file", os.O_WRONLY|os.O_APPEND, 0)
 	must(t, err)
 	defer f.Close()
 	_, err = f.WriteString(" two")

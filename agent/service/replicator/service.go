@@ -225,7 +225,7 @@ func (k *replicator) take(ctx context.Context, orders replica.Orders) {
 		k.workers.Go(func() { k.maintain(ctx) })
 		k.workers.Go(func() { k.tendSpace(ctx) })
 	}
-	found, _ := os.ReadDir(k.store.PoolDir()) // the pool's trouble is reported
+	found, _ := os.ReadDir(k.store.Volumes().PoolDir()) // the pool's trouble is reported
 	// The lock must not wait for the disk.
 	found = slices.DeleteFunc(found, func(e os.DirEntry) bool {
 		_, err := os.Stat(k.store.Path("pool", e.Name(), stateFile))
@@ -294,7 +294,7 @@ func (k *replicator) openPool() (host.Pool, error) {
 	defer k.opening.Unlock()
 	var err error
 	if k.pool == nil {
-		k.pool, err = k.host.Open(k.store.PoolDir(), k.disk)
+		k.pool, err = k.host.Open(k.store.Volumes().PoolDir(), k.disk)
 	}
 	return k.pool, err
 }

@@ -277,7 +277,7 @@ func TestASnapshotIsSentAlthoughItsRoundBreaksOff(t *testing.T) {
 func TestABackupThatOmitsFilesSaysSo(t *testing.T) {
 	withSet(t, func(s *setRig) {
 		s.begin()
-		must(s.T, s.c.Write(s.c.Store.VolumeDir("html")+"/"+hostsim.LongName, "deep", true))
+		must(s.T, s.c.Write(s.c.Store.Volumes().Dir("html")+"/"+hostsim.LongName, "deep", true))
 		if made, err := s.request("data"); !strings.Contains(made.Warning, "the backup of html lacks a path of over") {
 			s.Errorf("got %+v, %v", made, err)
 		}

@@ -17,13 +17,13 @@ import (
 
 // stateStampFile has the changeStamp of a directory that was copied into the pool.
 func (d *dataset) stateStampFile(volume string) string {
-	return d.replicator.store.VolumeEntry(".copied." + volume)
+	return d.replicator.store.Volumes().Entry(".copied." + volume)
 }
 
 // bringInState copies a volume's directory, if it has one, and makes the name lead into the dataset.
 // It does nothing for a volume that exists on this machine.
 func (d *dataset) bringInState(volume string, p host.Pool) error {
-	entry := d.replicator.store.VolumeEntry(volume)
+	entry := d.replicator.store.Volumes().Entry(volume)
 	coming := d.coming(volume)
 	if _, err := os.Lstat(entry); err == nil || exists(filepath.Join(d.live(), volume)) {
 		return nil
@@ -32,7 +32,7 @@ func (d *dataset) bringInState(volume string, p host.Pool) error {
 	if from == "" && err == nil {
 		return nil
 	}
-	if err := d.replicator.store.MakeVolumesDir(); err != nil {
+	if err := d.replicator.store.Volumes().MakeRoot(); err != nil {
 		return err
 	}
 	if d.next.Load().GetUnwanted() {

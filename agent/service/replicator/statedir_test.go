@@ -26,7 +26,7 @@ func TestOnlyAnOwnDirectoryIsDeletedAfterItsCopyIntoThePool(t *testing.T) {
 		if got := exists(filepath.Join(dirs.Root, "var/lib", name, "row")); got != stays {
 			t.Errorf("the directory %s stays: %v", name, got)
 		}
-		if !exists(filepath.Join(primary.store.VolumeDir("state."+name), "row")) {
+		if !exists(filepath.Join(primary.store.Volumes().Dir("state."+name), "row")) {
 			t.Errorf("the volume of %s lacks the data", name)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 
 // linked says whether a volume's name leads into this dataset.
 func (d *dataset) linked(volume string) bool {
-	target, _ := d.replicator.store.Pooled(volume)
+	target, _ := d.replicator.store.Volumes().Pooled(volume)
 	return target == filepath.Join(d.live(), volume)
 }
 
@@ -30,7 +30,7 @@ func (d *dataset) link(volume string) error {
 	if d.replicator.linkedDisk(volume) != nil {
 		return d.replicator.relink(volume, d)
 	}
-	entry := d.replicator.store.VolumeEntry(volume)
+	entry := d.replicator.store.Volumes().Entry(volume)
 	if err := os.MkdirAll(filepath.Dir(entry), 0o700); err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (d *dataset) link(volume string) error {
 }
 
 func (d *dataset) unlink(volume string) (err error) {
-	entry := d.replicator.store.VolumeEntry(volume)
+	entry := d.replicator.store.Volumes().Entry(volume)
 	d.replicator.linking.Lock()
 	linked := d.linked(volume)
 	if linked {
@@ -61,7 +61,8 @@ func (d *dataset) unlink(volume string) (err error) {
 // the pool. The exchange of the plain directory for the link is the step that counts: before it
 // the copy is begun again, and after it the copy is whole.
 func (d *dataset) adopt(volume string, p host.Pool) error {
-	entry, dir := d.replicator.store.VolumeEntry(volume), filepath.Join(d.live(), volume)
+	entry := d.replicator.store.Volumes().Entry(volume)
+	dir := filepath.Join(d.live(), volume)
 	coming, former := d.coming(volume), d.former(volume)
 	if d.yields(volume) {
 		return nil
@@ -98,7 +99,8 @@ func (d *dataset) adopt(volume string, p host.Pool) error {
 
 // bringIn copies a volume from where its name leads, and then makes the name lead into the dataset.
 func (d *dataset) bringIn(volume string, p host.Pool) error {
-	entry, coming := d.replicator.store.VolumeEntry(volume), d.coming(volume)
+	entry := d.replicator.store.Volumes().Entry(volume)
+	coming := d.coming(volume)
 	if err := errors.Join(os.RemoveAll(coming), os.RemoveAll(d.former(volume)), d.checkAdoptable(volume)); err != nil {
 		return err
 	}
@@ -106,7 +108,7 @@ func (d *dataset) bringIn(volume string, p host.Pool) error {
 	if err != nil {
 		return err
 	}
-	if from, pooled := d.replicator.store.Pooled(volume); pooled {
+	if from, pooled := d.replicator.store.Volumes().Pooled(volume); pooled {
 		err = d.copyFromDataset(from, coming)
 	} else {
 		err = d.copyIn(p, entry, coming)
@@ -127,7 +129,7 @@ func (d *dataset) checkAdoptable(volume string) error {
 	if d.next.Load().GetUnwanted() && d.replicator.linkedDisk(volume) == nil {
 		return errStaysPlain
 	}
-	if info, err := d.replicator.store.VolumeInfo(volume); err != nil || len(info.Options) > 0 {
+	if info, err := d.replicator.store.Volumes().Info(volume); err != nil || len(info.Options) > 0 {
 		return cmp.Or(err, errors.New("it mounts another file system, which can't be put into the pool; take Copies= and Backup= out"))
 	}
 	return d.replicator.checkNoContainer(volume)
@@ -144,7 +146,8 @@ func (d *dataset) exchangeForLink(volume string, stamp int64) error {
 	if err := d.checkAdoptable(volume); err != nil {
 		return err
 	}
-	if now, err := changeStamp(d.replicator.store.VolumeEntry(volume)); err != nil || now != stamp { // as by a timer's job
+	entry := d.replicator.store.Volumes().Entry(volume)
+	if now, err := changeStamp(entry); err != nil || now != stamp { // as by a timer's job
 		return cmp.Or(err, errors.New("it was written to while it was copied"))
 	}
 	if d.replicator.linkedDisk(volume) != nil {
@@ -154,7 +157,8 @@ func (d *dataset) exchangeForLink(volume string, stamp int64) error {
 	if err := os.Symlink(filepath.Join(d.live(), volume), former); err != nil {
 		return err
 	}
-	return os.NewSyscallError("replace it with a link", unix.Renameat2(unix.AT_FDCWD, former, unix.AT_FDCWD, d.replicator.store.VolumeEntry(volume), unix.RENAME_EXCHANGE))
+	return os.NewSyscallError("replace it with a link",
+		unix.Renameat2(unix.AT_FDCWD, former, unix.AT_FDCWD, entry, unix.RENAME_EXCHANGE))
 }
 
 func (d *dataset) copyIn(p host.Pool, from, to string) error {

@@ -11,7 +11,7 @@ import (
 // TestConfinedContainerRuns in package functional has the networks.
 func TestWhatIsHandMade(t *testing.T) {
 	dir := store.New(t.TempDir(), t.TempDir())
-	_, err := dir.Volume("dump")
+	_, err := dir.Volumes().Ensure("dump")
 	for _, c := range []store.Record{
 		{Name: "shell", Remove: true},
 		{Name: "local", Remove: true, Unit: "own.service"},

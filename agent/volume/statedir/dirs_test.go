@@ -64,8 +64,8 @@ func TestAttachMakesNoVolume(t *testing.T) {
 	}
 	must(t, os.MkdirAll(filepath.Join(d.Root, "var/lib/shop"), 0o700)) // as a power cut leaves it
 	refuses("without the disk of the volumes")
-	must(t, volumes.MakeVolumesDir())
-	must(t, os.Symlink(volumes.PoolDir()+"/shop/live/state.shop", volumes.VolumeEntry("state.shop")))
+	must(t, volumes.Volumes().MakeRoot())
+	must(t, os.Symlink(volumes.Volumes().PoolDir()+"/shop/live/state.shop", volumes.Volumes().Entry("state.shop")))
 	refuses("on a standby, or before the pool is mounted")
 }
 

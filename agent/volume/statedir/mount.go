@@ -49,13 +49,13 @@ func (d Dirs) point(m Mount) string {
 // Attach mounts a volume. It never makes one: a unit would start without its data. It returns the new
 // names of the earlier data that was in the way.
 func (d Dirs) Attach(volumes *store.Dir, m Mount) (kept []string, err error) {
-	if err := volumes.CheckUnlocked(m.Volume); err != nil {
+	if err := volumes.VolumeLocks().CheckUnlocked(m.Volume); err != nil {
 		return nil, err
 	}
 	if d.isStillDirectory(volumes, m.Volume) {
 		return nil, nil
 	}
-	source := volumes.VolumeDir(m.Volume)
+	source := volumes.Volumes().Dir(m.Volume)
 	if _, err := os.Stat(source); err != nil {
 		return nil, fmt.Errorf("use volume %s: this machine does not hold it; see clusterctl volume list", m.Volume)
 	}
@@ -72,15 +72,15 @@ func (d Dirs) Attach(volumes *store.Dir, m Mount) (kept []string, err error) {
 	if err != nil {
 		return kept, fmt.Errorf("mount volume %s at %s: %w", m.Volume, d.point(m), err)
 	}
-	volumes.ForgetSeed(m.Volume)
+	volumes.Volumes().ForgetSeed(m.Volume)
 	return kept, nil
 }
 
 // isStillDirectory says that a directory has not become a volume, as when Copies= is rolled back
 // because its data did not fit into the pool. If the place of all volumes is missing, nobody can tell.
 func (d Dirs) isStillDirectory(volumes *store.Dir, volume string) bool {
-	_, noPlace := os.Stat(volumes.VolumeEntry(""))
-	_, noVolume := os.Lstat(volumes.VolumeEntry(volume))
+	_, noPlace := os.Stat(volumes.Volumes().Entry(""))
+	_, noVolume := os.Lstat(volumes.Volumes().Entry(volume))
 	if noPlace != nil || !errors.Is(noVolume, os.ErrNotExist) {
 		return false
 	}

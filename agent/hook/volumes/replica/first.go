@@ -55,9 +55,9 @@ func (h *Hook) reportUnknown(ctx context.Context) error {
 // linkedVolumes returns, by dataset, the volumes whose names lead into the pool. That need not be mounted.
 func (h *Hook) linkedVolumes() map[string][]string {
 	linked := map[string][]string{}
-	entries, _ := os.ReadDir(h.store.VolumeEntry("")) // the hook that lists volumes reports the error
+	entries, _ := os.ReadDir(h.store.Volumes().Entry("")) // the hook that lists volumes reports the error
 	for _, e := range entries {
-		if target, pooled := h.store.Pooled(e.Name()); pooled {
+		if target, pooled := h.store.Volumes().Pooled(e.Name()); pooled {
 			dataset := filepath.Base(filepath.Dir(filepath.Dir(target)))
 			linked[dataset] = append(linked[dataset], e.Name())
 		}

@@ -39,7 +39,10 @@ func TestCopiesAreReportedBeforeTheMachineCounts(t *testing.T) {
 				return conn, nil
 			}
 			h.ReportFirst(t.Context()) // it has no copy
-			if err := errors.Join(os.MkdirAll(dir.VolumeEntry(""), 0o700), os.Symlink(dir.PoolDir()+"/db/live/wal", dir.VolumeEntry("wal"))); err != nil {
+			volumes := dir.Volumes()
+			err := errors.Join(os.MkdirAll(volumes.Entry(""), 0o700),
+				os.Symlink(volumes.PoolDir()+"/db/live/wal", volumes.Entry("wal")))
+			if err != nil {
 				t.Fatal(err)
 			}
 			h.ReportFirst(t.Context())

@@ -261,7 +261,7 @@ func (h *Hook) admit(d demand) (changed <-chan struct{}, why error) {
 }
 
 func (h *Hook) isPooled(volume string) bool {
-	_, pooled := h.store.Pooled(volume)
+	_, pooled := h.store.Volumes().Pooled(volume)
 	return pooled
 }
 

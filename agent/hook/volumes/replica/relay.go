@@ -134,7 +134,7 @@ func (h *Hook) currentOrders() (orders replica.Orders, needed bool) {
 		order.Starters, order.Fresh = h.startersAndFresh(o)
 		orders.Datasets[name] = order
 	}
-	_, err := os.Stat(h.store.PoolDir()) // a restored registry may not know what is in it
+	_, err := os.Stat(h.store.Volumes().PoolDir()) // a restored registry may not know what is in it
 	return orders, h.listed && h.adopted && h.env.Epoch() != 0 && (len(h.orders) > 0 || err == nil)
 }
 

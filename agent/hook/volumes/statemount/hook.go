@@ -76,7 +76,7 @@ func volumesOf(u hook.Unit) (own, possible []string) {
 func (h *Hook) mountsOf(u hook.Unit) (mounts []statedir.Mount) {
 	volumes, possible := volumesOf(u)
 	for _, volume := range possible {
-		if _, err := os.Lstat(h.Volumes.VolumeEntry(volume)); err == nil || slices.Contains(u.Pooled, volume) {
+		if _, err := os.Lstat(h.Volumes.Volumes().Entry(volume)); err == nil || slices.Contains(u.Pooled, volume) {
 			volumes = append(volumes, volume)
 		}
 	}
@@ -188,5 +188,5 @@ func (h *Hook) awaitDetach(ctx context.Context) {
 
 // isLeftOver is false for a mounter that waits for a restore, and so has mounted nothing.
 func (h *Hook) isLeftOver(c *store.Container) bool {
-	return statedir.IsMounter(c) && !h.Volumes.IsHeld(c.Volumes[0].Name)
+	return statedir.IsMounter(c) && !h.Volumes.Volumes().IsHeld(c.Volumes[0].Name)
 }

@@ -26,10 +26,10 @@ func Serve(volumes *store.Dir, args []string, log io.Writer) error {
 	if args[0] == "detach" {
 		return statedir.System().Detach(volumes, m)
 	}
-	if volumes.IsHeld(m.Volume) {
+	if volumes.Volumes().IsHeld(m.Volume) {
 		fmt.Fprintf(log, "waiting for volume %s: it is new, and its name may have backups; see clusterctl status\n", m.Volume)
 	}
-	for volumes.IsHeld(m.Volume) {
+	for volumes.Volumes().IsHeld(m.Volume) {
 		time.Sleep(holdEvery)
 	}
 	kept, err := statedir.System().Attach(volumes, m)

@@ -70,7 +70,7 @@ func Units(
 	told := map[string]Report{} // by unit
 	units := map[string]string{}
 	look := func(name string) {
-		h, err := dir.HealthNews(name)
+		h, err := dir.Health().ReadNews(name)
 		if err != nil || h.Unit != units[name] {
 			if u := units[name]; u != "" {
 				delete(units, name)
@@ -88,10 +88,10 @@ func Units(
 		}
 	}
 	for ctx.Err() == nil {
-		err := filesInBatches(ctx, dir.HealthDir(), look, noteListed)
+		err := filesInBatches(ctx, dir.Health().Dir(), look, noteListed)
 		noteListed()
 		if errors.Is(err, os.ErrNotExist) {
-			err = appears(ctx, dir.HealthDir())
+			err = appears(ctx, dir.Health().Dir())
 		}
 		if err != nil && ctx.Err() == nil {
 			log.Debug("health of containers not monitored", "error", err)

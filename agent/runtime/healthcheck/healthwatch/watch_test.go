@@ -43,7 +43,7 @@ func TestUnits(t *testing.T) {
 	}
 	set := func(name string, h store.Health) {
 		t.Helper()
-		if err := d.SetHealth(name, &h); err != nil {
+		if err := d.Health().Write(name, &h); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -52,7 +52,7 @@ func TestUnits(t *testing.T) {
 	set("byhand", store.Health{ID: "b", State: health.State{Status: health.Healthy}})
 	set("web", store.Health{ID: "a", Unit: "web.service", Because: "exit 7", State: health.State{Status: health.Unhealthy}})
 	want("web.service unhealthy exit 7")
-	if err := os.Remove(filepath.Join(d.HealthDir(), "web")); err != nil {
+	if err := os.Remove(filepath.Join(d.Health().Dir(), "web")); err != nil {
 		t.Fatal(err)
 	}
 	want("web.service  ")
@@ -62,7 +62,8 @@ func TestUnits(t *testing.T) {
 
 func TestUnitsAreToldOfBeforeTheyCountAsListed(t *testing.T) {
 	d := store.New(t.TempDir(), t.TempDir())
-	must(t, d.SetHealth("web", &store.Health{ID: "a", Unit: "web.service", State: health.State{Status: health.Unhealthy}}))
+	unhealthy := &store.Health{ID: "a", Unit: "web.service", State: health.State{Status: health.Unhealthy}}
+	must(t, d.Health().Write("web", unhealthy))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	listed := make(chan struct{})

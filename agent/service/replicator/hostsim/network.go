@@ -54,7 +54,7 @@ func (n *Network) Add(id, dir string) *Machine {
 	m := &Machine{ID: id, Store: store.New(filepath.Join(dir, "data"), filepath.Join(dir, "run")), network: n}
 	added := time.Now()
 	m.Leases = fence.Leases{Disk: &fence.Memory{}, Dir: "fence", Clock: func() (fence.Moment, error) { return fence.Moment(time.Since(added)), nil }}
-	m.Disk = newDisk(m.Store.Path(), m.Store.PoolDir())
+	m.Disk = newDisk(m.Store.Path(), m.Store.Volumes().PoolDir())
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.machines[id] = m

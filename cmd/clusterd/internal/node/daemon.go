@@ -418,7 +418,7 @@ func (d *daemon) watchHealth(ctx context.Context, listed chan<- struct{}, change
 
 // healthOf reads what the check of a container says now.
 func (d *daemon) healthOf(container string) agent.Health {
-	h, err := d.containers.HealthNews(container)
+	h, err := d.containers.Health().ReadNews(container)
 	if err != nil { // it has no check
 		return agent.Health{}
 	}

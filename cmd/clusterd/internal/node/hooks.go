@@ -71,7 +71,7 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		pull.NewPrecheck(env, puller, d.trust.Verify),
 		containers.New(env, containers.Config{
 			NamesDir:    filepath.Join(d.DataDir, "host-names"),
-			Containers:  d.containers,
+			Layers:      d.containers.KeptLayers(),
 			RemoveLayer: containers.RemoveWith(d.NsrunPath),
 		}),
 		trial.New(env, trial.Checks{
@@ -102,7 +102,7 @@ const extraCheckMax = 10 * time.Minute
 func (d *daemon) checkHealth(ctx context.Context, u unit.Name) (extra.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, extraCheckMax)
 	defer cancel()
-	return extra.Ask(ctx, d.containers.HealthSocket(), string(u))
+	return extra.Ask(ctx, d.containers.Health().Socket(), string(u))
 }
 
 func (d *daemon) replicatedHook(env hook.Env) *replica.Hook {
@@ -120,7 +120,7 @@ func (d *daemon) canHavePool() bool {
 	if !pool.Available() {
 		return false
 	}
-	err := pool.CheckKernel(probe.HostView+"/dev", d.containers.PoolDir(), d.Pool)
+	err := pool.CheckKernel(probe.HostView+"/dev", d.containers.Volumes().PoolDir(), d.Pool)
 	if err != nil {
 		d.log.Warn("this machine takes no replicated volumes", "error", err)
 	}
