@@ -10,7 +10,8 @@ import (
 )
 
 // noteAuthorityLimit warns of routes that the cluster's own authority may not sign for.
-func (c *changeSet) noteAuthorityLimit(view registry.View, steps []step) {
+func (c *checker) noteAuthorityLimit() {
+	view := c.snapshot.View
 	limit := certificates.LimitOf(view)
 	if len(limit) == 0 {
 		return
@@ -18,7 +19,7 @@ func (c *changeSet) noteAuthorityLimit(view registry.View, steps []step) {
 	reader := ownership.NewFrontendReader(func(h unit.Hash) []byte { return c.text(view, h) })
 	var units []ownership.Claimant
 	changed := map[unit.Name]bool{}
-	for _, s := range steps {
+	for _, s := range c.steps {
 		if front, has := reader.Of(s.name, s.file); has && s.bringsNew(view) {
 			units, changed[s.name] = append(units, ownership.Claimant{Name: s.name, Frontend: front}), true
 		}

@@ -28,10 +28,10 @@ func usable(name unit.Name, src []byte) error {
 	return err
 }
 
-// check refuses files that are new to their units when anything is wrong with
+// checkFiles refuses files that are new to their units when anything is wrong with
 // them, and notes what is worth knowing about the others: once for a file, however
 // many instances of a template have it.
-func (c *changeSet) check(view registry.View, hosts hosts) error {
+func (c *checker) checkFiles() error {
 	noted, changes := map[string]bool{}, sync.OnceValue(c.changesByName)
 	note := func(file unit.Hash, what, text string) {
 		if key := string(file) + what; !noted[key] {
@@ -42,7 +42,7 @@ func (c *changeSet) check(view registry.View, hosts hosts) error {
 	done := map[checkGroup]bool{}
 	for _, change := range c.Changes {
 		f := c.parsed[change.Name]
-		if f == nil || isFileOf(view, change.Name, change.File) {
+		if f == nil || isFileOf(c.snapshot.View, change.Name, change.File) {
 			continue
 		}
 		c.fresh = append(c.fresh, change)
@@ -51,9 +51,9 @@ func (c *changeSet) check(view registry.View, hosts hosts) error {
 			continue
 		}
 		done[group] = true
-		problems := checkFile(change.Name, f, hosts, c.AllowUnknown)
+		problems := checkFile(change.Name, f, c.hosts, c.AllowUnknown)
 		if err := unit.Errors(problems); err != nil {
-			return api.BadRequest("%v", withAllowUnknownHint(err, change.Name, f, hosts))
+			return api.BadRequest("%v", withAllowUnknownHint(err, change.Name, f, c.hosts))
 		}
 		for _, p := range problems {
 			note(change.File, fmt.Sprint(p.Line, p.What), p.Error())
@@ -67,7 +67,7 @@ func (c *changeSet) check(view registry.View, hosts hosts) error {
 			}
 		}
 		for _, d := range f.Handlers(change.Name) {
-			if text := c.handlerNote(view, changes(), change.Name, d); text != "" {
+			if text := c.handlerNote(c.snapshot.View, changes(), change.Name, d); text != "" {
 				note(change.File, fmt.Sprint(d.Line, d.Kind, d.Unit.Prefix()), text)
 			}
 		}

@@ -121,7 +121,9 @@ func (c Checked) DryRun() *api.DryRun {
 
 // CheckRestored refuses a deployer's rollback if it may not give the units the digests and the
 // revisions of secrets of these earlier versions. They have the texts that were checked.
-func (c Checked) CheckRestored(view registry.View, caller control.Caller, versions map[unit.Name]*registry.UnitVersion) error {
+func (c Checked) CheckRestored(
+	p *status.Snapshot, caller control.Caller, versions map[unit.Name]*registry.UnitVersion,
+) error {
 	if !caller.IsDeployer() || len(versions) == 0 {
 		return nil
 	}
@@ -135,5 +137,6 @@ func (c Checked) CheckRestored(view registry.View, caller control.Caller, versio
 		}
 		steps = append(steps, step{name: name, record: record})
 	}
-	return c.want.confine(view, steps, caller)
+	restored := checker{changeSet: c.want, snapshot: p, caller: caller, steps: steps}
+	return restored.confine()
 }

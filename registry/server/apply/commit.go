@@ -5,19 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/clusterd/clusterd/registry/calls/control"
-	"github.com/clusterd/clusterd/registry/policy/unprotect"
-	"github.com/clusterd/clusterd/registry/version"
-	"github.com/clusterd/clusterd/unit/bundle"
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
+	"github.com/clusterd/clusterd/registry/calls/control"
+	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/unitstatus"
+	"github.com/clusterd/clusterd/registry/version"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -32,7 +31,7 @@ type batch struct {
 // batches groups the steps, in their order, into transactions that fit. The
 // first transaction that needs a file writes it; later ones are guarded by the
 // revision at which it was written, see commit.
-func (c *changeSet) batches(view registry.View, steps []step, opsMax int) []batch {
+func batches(sent sentFiles, view registry.View, steps []step, opsMax int) []batch {
 	var out []batch
 	var b batch
 	put := map[unit.Hash]bool{}
@@ -45,7 +44,7 @@ func (c *changeSet) batches(view registry.View, steps []step, opsMax int) []batc
 		value := registry.Encode(s.record)
 		size := len(value) + 2*len(registry.UnitKey(s.name)) // a guard and an operation
 		if brings {
-			size += len(c.Files[s.file])
+			size += len(sent[s.file])
 		}
 		// A step adds at most two operations, and a guard for its file besides its own.
 		if len(b.steps) > 0 && (len(b.ops)+2+len(s.touch) > opsMax || len(b.preconditions)+len(s.preconditions)+1 > opsMax || b.bytes+size > registry.BatchBytes) {
@@ -57,7 +56,7 @@ func (c *changeSet) batches(view registry.View, steps []step, opsMax int) []batc
 		if key := registry.FileKey(s.file); s.file != "" {
 			b.preconditions[key] = registry.Precondition{Key: key, Modified: file.Modified}
 			if brings {
-				b.ops = append(b.ops, registry.Op{Key: key, Value: c.Files[s.file]})
+				b.ops = append(b.ops, registry.Op{Key: key, Value: sent[s.file]})
 				put[s.file] = true
 			}
 		}
@@ -134,7 +133,7 @@ func (h Applier) Write(r *handler.Request, a api.Apply) (_ *api.Applied, err err
 			steps, err = h.prepare(ctx, want, p, r.Caller)
 			err = cmp.Or(err, unprotect.Check(r.Header, want.protections.ended))
 		} else {
-			steps, err = h.planRest(want, p, r.Caller, results)
+			steps, err = h.newChecker(want, p, r.Caller).planRest(ctx, results)
 		}
 		if err != nil && len(results) > 0 { // somebody else changed one meanwhile
 			return nil, fmt.Errorf("%w; %d of %d units were changed before that", err, len(results), len(a.Changes))
@@ -152,7 +151,7 @@ func (h Applier) Write(r *handler.Request, a api.Apply) (_ *api.Applied, err err
 				}
 			}
 		}
-		committed, err := h.commit(ctx, want.rise, want.orderedBatches(p.View, steps, h.Store.OpsMax()), results)
+		committed, err := h.commit(ctx, want.rise, orderedBatches(want.Files, p.View, steps, h.Store.OpsMax()), results)
 		revision = max(revision, committed)
 		if err == nil {
 			for _, s := range steps {
@@ -195,118 +194,6 @@ func (h Applier) supersede(ctx context.Context, p *status.Snapshot, changes []ap
 		}
 	}
 	return nil
-}
-
-// prepare makes every check of the changes, and plans them. It is all that a dry run does, so
-// a new check belongs here.
-func (h Applier) prepare(ctx context.Context, want *changeSet, p *status.Snapshot, caller control.Caller) ([]step, error) {
-	if err := want.admit(p.View, caller); err != nil {
-		return nil, err
-	}
-	want.public = h.newPublicImages(ctx, p)
-	want.keepProtections(p.View)
-	if err := want.checkOperations(p, caller); err != nil {
-		return nil, err
-	}
-	if err := want.checkRenamed(p.View, caller); err != nil {
-		return nil, err
-	}
-	if want.brings(p.View) {
-		hosts := liveHosts(p.View)
-		if err := want.check(p.View, hosts); err != nil {
-			return nil, err
-		}
-		if caller.IsDeployer() { // no machine gets a file that is refused, not even to verify it
-			if _, err := h.planRest(want, p, caller, nil); err != nil {
-				return nil, err
-			}
-		}
-		if err := want.verify(ctx, h, p, hosts); err != nil {
-			return nil, err
-		}
-	}
-	steps, err := h.planRest(want, p, caller, nil)
-	if err == nil && caller.IsDeployer() {
-		want.noteDetached(p.View, steps, caller)
-		err = h.checkOwnUnits(ctx, p, want.newlyStarted(p.View, steps))
-		if err == nil {
-			err = h.checkHandMade(ctx, want, p, steps)
-		}
-	}
-	if err == nil {
-		err = h.checkTCPRoutes(ctx, want, p, steps, caller)
-	}
-	if err == nil {
-		err = h.checkLocalData(ctx, want, p, steps, caller)
-	}
-	if err == nil {
-		want.notes = append(want.notes, want.rise.Notes...)
-		want.noteDependents(p, steps, caller)
-		want.noteUntried(p, steps)
-		want.noteIngress(p.View, steps)
-		want.noteGuardGaps(p, steps)
-		want.noteAuthorityLimit(p.View, steps)
-		want.noteWildcards(p.View, steps)
-		err = want.noteData(ctx, p, steps, caller, h)
-	}
-	if err == nil {
-		err = want.checkConfirm(p, steps, caller)
-	}
-	if err == nil {
-		err = want.checkExposure(p, steps, caller)
-	}
-	if err == nil {
-		want.findLosses(p, steps, caller)
-		want.sitesDown = want.stoppedSites(p, steps, caller)
-	}
-	return steps, err
-}
-
-// planRest plans the changes of the units that are not among done.
-func (h Applier) planRest(want *changeSet, p *status.Snapshot, caller control.Caller, done map[unit.Name]*registry.Unit) ([]step, error) {
-	rest := *want
-	rest.Changes = slices.DeleteFunc(slices.Clone(want.Changes), func(change api.Change) bool { return done[change.Name] != nil })
-	if err := rest.admit(p.View, caller); err != nil { // again, since p is newer at each try
-		return nil, err
-	}
-	steps, err := rest.plan(p.View, caller.Author(), h.Now())
-	if want.notes = rest.notes; err != nil {
-		return nil, err
-	}
-	if err := rest.confine(p.View, steps, caller); err != nil {
-		return nil, err
-	}
-	if err := rest.checkSets(p, steps, caller); err != nil {
-		return nil, err
-	}
-	if err := rest.checkOwners(p, steps, caller); err != nil {
-		return nil, err
-	}
-	if err := rest.checkDatabasePorts(p.View, steps); err != nil {
-		return nil, err
-	}
-	want.rise, err = rest.checkMinVersion(p.View, steps)
-	if err != nil {
-		return nil, err
-	}
-	if err := rest.checkFrontends(p, steps, caller); err != nil {
-		return nil, err
-	}
-	rest.noteUnnamed(p, steps)
-	want.notes = rest.notes
-	removed := map[unit.Name]bool{}
-	for _, s := range steps {
-		removed[s.name] = s.record.GetTarget() == registry.Target_GONE
-	}
-	err = h.Names.Claim(p, removed, func(yield func(unit.Name, []byte) bool) {
-		for _, s := range steps {
-			stays := s.record != nil && s.record.GetTarget() != registry.Target_GONE
-			if stays && s.name.Type() == "service" && !yield(s.name, want.text(p.View, s.file)) {
-				return
-			}
-		}
-	})
-	return steps, masked(err, p.View, caller)
 }
 
 // commit writes the batches one after the other and notes what is done.
@@ -361,85 +248,4 @@ func (h Applier) applied(ctx context.Context, want *changeSet, results map[unit.
 	}
 	return &api.Applied{Units: units, Revision: max(revision, p.View.Revision()), Notes: want.notes,
 		Tightens: want.protections.tightens}
-}
-
-// checkBundleSize refuses a text that comes with more than is allowed, judging by what was sent.
-func (c *changeSet) checkBundleSize(name unit.Name, text []byte) error {
-	_, files := bundle.Cut(text)
-	if len(files) > bundle.CountMax {
-		return api.BadRequest("%s: %d files and directories are bundled with it; the limit is %d", name, len(files), bundle.CountMax)
-	}
-	total := 0
-	for _, f := range files {
-		size := len(c.Files[f.Hash])
-		if total += size; size > bundle.SizeMax || total > bundle.TotalMax {
-			return api.BadRequest("%s: %s: with this file the unit's bundled files are too large; one file may have %d KiB, all %d MiB: put large data into an image or a volume",
-				name, f.Path, bundle.SizeMax>>10, bundle.TotalMax>>20)
-		}
-	}
-	return nil
-}
-
-// checkBundleStored refuses a text whose files were not sent and are not in the registry.
-func (c *changeSet) checkBundleStored(view registry.View, name unit.Name, text []byte) error {
-	_, files := bundle.Cut(text)
-	for _, f := range files {
-		_, came := c.Files[f.Hash]
-		if _, stored := view.Get(registry.FileKey(f.Hash)); f.Hash != "" && !came && !stored {
-			return api.BadRequest("%s: %s, which is bundled with it, is not in the cluster store; submit the unit from the directory that has it", name, f.Path)
-		}
-	}
-	return nil
-}
-
-// text is what a file's hash stands for; nil if it was not sent and is not known.
-func (c *changeSet) text(view registry.View, h unit.Hash) []byte {
-	if text, ok := c.Files[h]; ok {
-		return text
-	}
-	return view.File(h)
-}
-
-// sameOnMachine reports whether a unit can change from one text to the other without a restart.
-func (c *changeSet) sameOnMachine(view registry.View, a, b string) bool {
-	return c.same.Same(unit.Hash(a), unit.Hash(b), func(h unit.Hash) []byte { return c.text(view, h) })
-}
-
-// contents returns the transactions that store the files that come with the units'
-// texts. They run before the units' own transactions, so that no machine looks for a
-// file that isn't there yet. A file that was sent is written even if it is already
-// stored, unless the text is stored too: the engine may be about to delete files that
-// no text names. A lost file is restored in this way even when its text is known.
-func (c *changeSet) contents(view registry.View, opsMax int) [][]registry.Op {
-	var all [][]registry.Op
-	var ops []registry.Op
-	size := 0
-	put := map[unit.Hash]bool{}
-	for _, change := range c.Changes {
-		if change.File == "" || put[change.File] {
-			continue
-		}
-		put[change.File] = true
-		_, known := view.Get(registry.FileKey(change.File))
-		files := bundle.Stored(c.Files[change.File])
-		if !known && registry.Lookup[registry.Unit](view, registry.UnitKey(change.Name)).GetFile() == string(change.File) {
-			files, put[change.File] = append(files, change.File), false // the text itself is lost, and its unit may need no write
-		}
-		for _, h := range files {
-			content, came := c.Files[h]
-			if _, stored := view.Get(registry.FileKey(h)); !came || put[h] || known && stored {
-				continue
-			}
-			put[h] = true
-			if len(ops) > 0 && (len(ops) == opsMax || size+len(content) > registry.BatchBytes) {
-				all, ops, size = append(all, ops), nil, 0
-			}
-			ops = append(ops, registry.Op{Key: registry.FileKey(h), Value: content})
-			size += len(content)
-		}
-	}
-	if len(ops) > 0 {
-		all = append(all, ops)
-	}
-	return all
 }

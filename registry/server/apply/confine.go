@@ -20,7 +20,9 @@ import (
 // admit refuses a deployer's changes of units that are not, and would not be, in its sets. It
 // comes before all other checks, whose messages describe the unit. It gives a new instance the
 // set of its template.
-func (c *changeSet) admit(view registry.View, caller control.Caller) error {
+func (c *checker) admit() error {
+	view := c.snapshot.View
+	caller := c.caller
 	if !caller.IsDeployer() {
 		return nil
 	}
@@ -90,7 +92,10 @@ func (c *changeSet) bequeathImplicit(view registry.View, steps []step, caller co
 
 // confine refuses the steps that give a deployer's unit what it may not have. For any caller, it
 // adds the writes that record the owners of new volumes.
-func (c *changeSet) confine(view registry.View, steps []step, caller control.Caller) error {
+func (c *checker) confine() error {
+	view := c.snapshot.View
+	steps := c.steps
+	caller := c.caller
 	if caller.IsDeployer() {
 		c.keepBackupSecrets(view, steps)
 		if err := checkRevisions(view, steps); err != nil {

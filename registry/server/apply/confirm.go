@@ -12,7 +12,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/policy/unprotect"
@@ -76,9 +75,12 @@ func (c *changeSet) confirmByDefault(view registry.View, steps []step) {
 // checkConfirm refuses the steps after which a waiting route could not keep its promise, or a failover
 // could lose acknowledged writes without MaxLoss=. It notes what the routes do not cover; see
 // [forecast.JudgeConfirm]. It reads all sets, also for a deployer.
-func (c *changeSet) checkConfirm(p *status.Snapshot, steps []step, caller control.Caller) error {
+func (c *checker) checkConfirm() error {
+	p := c.snapshot
+	steps := c.steps
+	caller := c.caller
 	x := confirmCheck{
-		dataFiles: dataFiles{c, p, map[string]deploy.File{}, map[string]bool{}},
+		dataFiles: dataFiles{c.changeSet, p, map[string]deploy.File{}, map[string]bool{}},
 		reader:    ownership.NewFrontendReader(func(h unit.Hash) []byte { return c.text(p.View, h) }),
 		mentions:  map[string]mentions{},
 		rendered:  map[claimedFile]*unit.File{},

@@ -15,10 +15,13 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// noteData finds what the steps do to data, and notes the warnings. It refuses a new volume whose data docker has.
-func (c *changeSet) noteData(
-	ctx context.Context, p *status.Snapshot, steps []step, caller control.Caller, h Applier,
-) error {
+// checkDataEffects finds what the steps do to data, and notes the warnings. It refuses a new volume whose data
+// docker has.
+func (c *checker) checkDataEffects(ctx context.Context) error {
+	p := c.snapshot
+	steps := c.steps
+	caller := c.caller
+	h := c.applier
 	whole := p
 	files := c.dataSeenBy(caller, p)
 	p = files.p
@@ -37,7 +40,7 @@ func (c *changeSet) noteData(
 	inReach, absent := volumestatus.ConfirmationsOf(whole).PoolMachines(nil)
 	change.Pools, change.Absent = len(inReach), absent
 	if change.Pair != nil {
-		change.Pair.Foresee = h.Foresee.machines(ctx, whole, c.scenario(whole.View, steps, change.After), change)
+		change.Pair.Foresee = h.Foresee.machines(ctx, whole, scenario(c.Files, whole.View, steps, change.After), change)
 	}
 	change.FreeSpace = h.askSpace(ctx, whole)
 	change.Rooms = h.askSpaces(ctx, whole)

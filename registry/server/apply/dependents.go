@@ -7,18 +7,17 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/calls/control"
-	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/unitstatus"
 	"github.com/clusterd/clusterd/unit"
 )
 
 // noteDependents notes which running units stop or restart along with those that the steps
 // stop or restart: systemd does that on their machine, and nobody asked for it.
-func (c *changeSet) noteDependents(p *status.Snapshot, steps []step, caller control.Caller) {
+func (c *checker) noteDependents() {
+	p := c.snapshot
 	var stopping []unit.Name
 	changed, restarts := map[unit.Name]bool{}, map[unit.Name]bool{}
-	for _, s := range steps {
+	for _, s := range c.steps {
 		changed[s.name] = true
 		if s.record == nil {
 			continue
@@ -31,7 +30,7 @@ func (c *changeSet) noteDependents(p *status.Snapshot, steps []step, caller cont
 	}
 	stopsWith := func(name unit.Name) []unit.Name {
 		u := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name))
-		if u.GetTarget() != registry.Target_LAUNCHED || !caller.Sees(u.GetSet()) {
+		if u.GetTarget() != registry.Target_LAUNCHED || !c.caller.Sees(u.GetSet()) {
 			return nil
 		}
 		return p.Files.About(p.View, unit.Hash(u.GetFile()), name).StopsWith

@@ -13,7 +13,8 @@ import (
 )
 
 // noteWildcards warns of wildcard routes that the ACME server will not sign.
-func (c *changeSet) noteWildcards(view registry.View, steps []step) {
+func (c *checker) noteWildcards() {
+	view := c.snapshot.View
 	settings := registry.Lookup[registry.Ingress](view, registry.IngressKey)
 	if settings.GetAcmeDirectory() == "" {
 		return
@@ -21,7 +22,7 @@ func (c *changeSet) noteWildcards(view registry.View, steps []step) {
 	reader := ownership.NewFrontendReader(func(h unit.Hash) []byte { return c.text(view, h) })
 	var units []ownership.Claimant
 	changed := map[unit.Name]bool{}
-	for _, s := range steps {
+	for _, s := range c.steps {
 		changed[s.name] = s.bringsNew(view)
 		if front, has := reader.Of(s.name, s.file); has && changed[s.name] {
 			units = append(units, ownership.Claimant{Name: s.name, Frontend: front})

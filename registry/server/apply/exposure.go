@@ -7,7 +7,6 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
-	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/status"
@@ -16,8 +15,11 @@ import (
 )
 
 // checkExposure notes the routes that the steps open, and refuses what would open one for a moment.
-func (c *changeSet) checkExposure(p *status.Snapshot, steps []step, caller control.Caller) error {
-	before, after := routedUnits{want: c, p: p, done: map[claimedFile]bool{}}, routedUnits{want: c, p: p, done: map[claimedFile]bool{}}
+func (c *checker) checkExposure() error {
+	p := c.snapshot
+	steps := c.steps
+	caller := c.caller
+	before, after := routedUnits{want: c.changeSet, p: p, done: map[claimedFile]bool{}}, routedUnits{want: c.changeSet, p: p, done: map[claimedFile]bool{}}
 	changed := map[unit.Name]bool{}
 	for _, s := range steps {
 		old := registry.Lookup[registry.Unit](p.View, registry.UnitKey(s.name))

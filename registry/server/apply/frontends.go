@@ -37,7 +37,9 @@ type machineAddress struct {
 
 // checkFrontends refuses the steps whose hosts, certificates and addresses can't work, or are
 // taken. It adds the guards that make one of two concurrent claims fail.
-func (c *changeSet) checkFrontends(p *status.Snapshot, steps []step, caller control.Caller) error {
+func (c *checker) checkFrontends() error {
+	p := c.snapshot
+	steps := c.steps
 	uses := map[unit.Hash]bool{}
 	var fresh []*step
 	for i := range steps {
@@ -53,7 +55,7 @@ func (c *changeSet) checkFrontends(p *status.Snapshot, steps []step, caller cont
 	if len(fresh) == 0 {
 		return nil
 	}
-	x := frontendCheck{changeSet: c, p: p, caller: caller, steps: steps, changed: map[unit.Name]*registry.Unit{}, checked: map[claimedFile]bool{},
+	x := frontendCheck{changeSet: c.changeSet, p: p, caller: c.caller, steps: steps, changed: map[unit.Name]*registry.Unit{}, checked: map[claimedFile]bool{},
 		reader: ownership.NewFrontendReader(func(h unit.Hash) []byte { return c.text(p.View, h) })}
 	for _, s := range steps {
 		if s.record != nil {
@@ -303,12 +305,13 @@ func machineAddresses(p *status.Snapshot) []machineAddress {
 }
 
 // noteIngress warns, once, of routes that nothing serves.
-func (c *changeSet) noteIngress(view registry.View, steps []step) {
+func (c *checker) noteIngress() {
+	view := c.snapshot.View
 	if _, enabled := view.Get(registry.IngressKey); enabled {
 		return
 	}
 	reader := ownership.NewFrontendReader(func(h unit.Hash) []byte { return c.text(view, h) })
-	for _, s := range steps {
+	for _, s := range c.steps {
 		if front, _ := reader.Of(s.name, s.file); len(front.Hosts) > 0 && s.bringsNew(view) {
 			c.notes = append(c.notes, fmt.Sprintf("%s:%d: nothing serves Route= while the ingress is not enabled; an admin enables it with: clusterctl ingress enable", s.name, front.Hosts[0].Line))
 			return

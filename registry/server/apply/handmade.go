@@ -25,10 +25,11 @@ import (
 // newNames are the sets that take names, by KIND/NAME as in [api.VerifyRequest].
 type newNames map[string]string
 
-func (c *changeSet) newNames(view registry.View, steps []step) newNames {
+func (c *checker) newNames() newNames {
+	view := c.snapshot.View
 	kinds := map[confine.Kind]string{confine.Volume: "volume/", confine.Network: "network/", confine.Container: "container/"}
 	names := newNames{}
-	for _, s := range steps {
+	for _, s := range c.steps {
 		if !s.bringsNew(view) {
 			continue
 		}
@@ -50,8 +51,9 @@ func (c *changeSet) newNames(view registry.View, steps []step) newNames {
 }
 
 // checkHandMade refuses the steps if a machine has a hand-made thing with one of their new names.
-func (h Applier) checkHandMade(ctx context.Context, c *changeSet, p *status.Snapshot, steps []step) error {
-	names := c.newNames(p.View, steps)
+func (c *checker) checkHandMade(ctx context.Context) error {
+	p := c.snapshot
+	names := c.newNames()
 	if len(names) == 0 {
 		return nil
 	}
@@ -62,7 +64,7 @@ func (h Applier) checkHandMade(ctx context.Context, c *changeSet, p *status.Snap
 	request := api.VerifyRequest{HandMade: slices.Sorted(maps.Keys(names))}
 	var unanswered error
 	for err := range askEach(ctx, p, machines, func(ctx context.Context, p *status.Snapshot, m host) error {
-		return h.askHandMade(ctx, p, m, request, names)
+		return c.applier.askHandMade(ctx, p, m, request, names)
 	}) {
 		if api.ExitCode(err) == api.ExitRefused {
 			return err

@@ -32,14 +32,14 @@ func (c *changeSet) checkFilesSeen(within *visibility.Scope) error {
 }
 
 // noteDetached tells a deployer of the instances that a template's new text doesn't reach.
-func (c *changeSet) noteDetached(view registry.View, steps []step, caller control.Caller) {
-	within := visibility.New(view, caller.Sets)
-	for _, s := range steps {
+func (c *checker) noteDetached() {
+	within := visibility.New(c.snapshot.View, c.caller.Sets)
+	for _, s := range c.steps {
 		if !s.name.IsTemplate() || s.record == nil {
 			continue
 		}
 		prefix := s.name.Prefix() + "@"
-		for rest := range registry.Under[string](view, registry.UnitsPrefix+prefix) {
+		for rest := range registry.Under[string](c.snapshot.View, registry.UnitsPrefix+prefix) {
 			if name := unit.Name(prefix + rest); name.Type() == s.name.Type() && within.Detached(name) {
 				c.notes = append(c.notes, visibility.DetachedError(name).Error())
 				break

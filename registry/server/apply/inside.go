@@ -9,15 +9,15 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress/inside"
-	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
 // noteUnnamed says which callers a new allow= refuses, although it has their addresses.
-func (c *changeSet) noteUnnamed(p *status.Snapshot, steps []step) {
+func (c *checker) noteUnnamed() {
+	p := c.snapshot
 	machines := sync.OnceValue(func() []netip.Addr { return inside.MachineAddresses(p.View) })
-	for _, s := range steps {
+	for _, s := range c.steps {
 		text := c.text(p.View, unit.Hash(s.record.GetFile()))
 		if s.name.IsTemplate() || !unit.MayHaveFrontend(text) || !s.bringsNew(p.View) {
 			continue

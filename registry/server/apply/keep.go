@@ -17,7 +17,8 @@ import (
 //
 // No machine's systemd checks such a text: it differs from an accepted one only in [X-Cluster], and a
 // rollback must work while machines are down.
-func (c *changeSet) keepProtections(view registry.View) {
+func (c *checker) keepProtections() {
+	view := c.snapshot.View
 	if c.isRelease && !c.restoresRelease {
 		return
 	}

@@ -38,10 +38,10 @@ type localDataCheck struct {
 // checkLocalData refuses the steps after which a failover, a restore or a unit's new name would leave
 // data behind. It passes stored units that keep their text and their protection, and all rollbacks:
 // status reports those.
-func (h Applier) checkLocalData(
-	ctx context.Context, c *changeSet, p *status.Snapshot, steps []step, caller control.Caller,
-) error {
-	files := dataFiles{c, p, map[string]deploy.File{}, map[string]bool{}}
+func (c *checker) checkLocalData(ctx context.Context) error {
+	p := c.snapshot
+	steps := c.steps
+	files := dataFiles{c.changeSet, p, map[string]deploy.File{}, map[string]bool{}}
 	goesBack := func(change api.Change) bool { return change.Version != 0 }
 	isRollback := c.restoresRelease || slices.ContainsFunc(c.Changes, goesBack)
 	if isRollback || len(c.fresh) == 0 && !slices.ContainsFunc(steps, files.concernsData) {
@@ -57,11 +57,11 @@ func (h Applier) checkLocalData(
 	}
 	ctx, cancel := context.WithTimeout(ctx, imagesWait)
 	defer cancel()
-	x.declared = h.ImageVolumes.once(ctx, p)
+	x.declared = c.applier.ImageVolumes.once(ctx, p)
 	x.stored = storedVolumes(p)
 	x.before, x.after = x.asIfLoaded(steps)
 	after := x.placed(x.after)
-	lines := slices.Concat(x.unprotected(after, caller), x.abandoned(steps, after), x.foreign(steps))
+	lines := slices.Concat(x.unprotected(after, c.caller), x.abandoned(steps, after), x.foreign(steps))
 	if len(lines) == 0 {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"context"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
@@ -35,26 +36,28 @@ func (h Applier) LossesOf(p *status.Snapshot, caller control.Caller, changes []a
 	if err != nil {
 		return nil, err
 	}
-	steps, err := want.plan(p.View, caller.Author(), h.Now())
-	if err == nil {
-		err = want.checkConfirm(p, steps, caller)
-	}
-	if err == nil {
-		err = want.checkExposure(p, steps, caller)
-	}
+	c := h.newChecker(want, p, caller)
+	// None of these checks asks another machine, so they need no timeout.
+	err = runChecks(context.Background(), []check{
+		{validate: c.planSteps},
+		{validate: c.checkConfirm},
+		{validate: c.checkExposure},
+		{note: c.findLosses},
+	})
 	if err != nil {
 		return nil, err
 	}
-	want.findLosses(p, steps, caller)
 	return want.protections.ended, nil
 }
 
 // findLosses comes after checkConfirm and checkExposure.
-func (c *changeSet) findLosses(p *status.Snapshot, steps []step, caller control.Caller) {
+func (c *checker) findLosses() {
+	p := c.snapshot
+	steps := c.steps
 	facts := c.protections.facts
-	facts.Intent = c.intentOf(p.View, steps)
-	facts.Texts = c.newTexts(p.View, steps)
-	files := c.dataSeenBy(caller, p)
+	facts.Intent = c.intent()
+	facts.Texts = c.newTexts()
+	files := c.dataSeenBy(c.caller, p)
 	mayEndSome := func(s step) bool { return files.concernsData(s) || files.leavesWithData(s) }
 	if slices.ContainsFunc(steps, mayEndSome) {
 		before, after := recordsAround(files.p.View, steps)
@@ -102,11 +105,11 @@ func (fs dataFiles) changeOfUnloaded(steps []step) forecast.Change {
 	return forecast.Change{Before: placed(before), After: placed(after), Stored: storedVolumes(fs.p)}
 }
 
-func (c *changeSet) intentOf(view registry.View, steps []step) unprotect.Intent {
+func (c *checker) intent() unprotect.Intent {
 	switch {
-	case c.isRelease, slices.ContainsFunc(steps, func(s step) bool { return s.bringsNew(view) }):
+	case c.isRelease, slices.ContainsFunc(c.steps, func(s step) bool { return s.bringsNew(c.snapshot.View) }):
 		return unprotect.Updates
-	case slices.ContainsFunc(steps, func(s step) bool { return s.record.GetTarget() == registry.Target_GONE }):
+	case slices.ContainsFunc(c.steps, func(s step) bool { return s.record.GetTarget() == registry.Target_GONE }):
 		return unprotect.Destroys
 	}
 	return unprotect.Unloads
@@ -122,14 +125,15 @@ func (fs dataFiles) leavesWithData(s step) bool {
 }
 
 // newTexts returns the units that get another file. One instance stands for those that change like it.
-func (c *changeSet) newTexts(view registry.View, steps []step) (texts []unprotect.Text) {
+func (c *checker) newTexts() (texts []unprotect.Text) {
+	view := c.snapshot.View
 	type kind struct {
 		prefix        string
 		before, after unit.Hash
 	}
 	seen := map[kind]bool{}
 	rollsBack := c.rolledBackUnits()
-	for _, s := range steps {
+	for _, s := range c.steps {
 		if fileInForce(s.record) == "" || s.name.IsTemplate() {
 			continue
 		}

@@ -6,16 +6,16 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/volumestatus"
 )
 
 // checkOperations refuses to start a unit whose volumes an operation has locked. Nor may a release
 // replace one that it stops: the new version would pass untried.
-func (c *changeSet) checkOperations(p *status.Snapshot, caller control.Caller) error {
+func (c *checker) checkOperations() error {
+	p := c.snapshot
 	for _, o := range volumestatus.Operations(p.View) {
-		if !o.Exclusive() || o.Id == caller.Operation {
+		if !o.Exclusive() || o.Id == c.caller.Operation {
 			continue
 		}
 		for _, change := range c.Changes {
@@ -23,7 +23,7 @@ func (c *changeSet) checkOperations(p *status.Snapshot, caller control.Caller) e
 			switch {
 			case !o.Concerns(string(change.Name)):
 			case !starts && !(c.isRelease && replacesStopped(p, o, change)):
-			case caller.IsDeployer(): // the operation may name other sets' volumes
+			case c.caller.IsDeployer(): // the operation may name other sets' volumes
 				return api.Conflict("%s: an operator is moving or replacing its data; try again afterwards", change.Name)
 			default:
 				return fmt.Errorf("%s: %w", change.Name, volumestatus.BusyError(p, o))

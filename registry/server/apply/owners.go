@@ -34,14 +34,15 @@ type mountingFile struct {
 
 // checkOwners refuses the new texts that mount a volume of another set as their own, and those whose
 // external volume does not exist.
-func (c *changeSet) checkOwners(p *status.Snapshot, steps []step, caller control.Caller) error {
+func (c *checker) checkOwners() error {
+	p := c.snapshot
 	getsText := func(s step) bool {
 		return s.record != nil && s.record.Target != registry.Target_GONE && !isFileOf(p.View, s.name, s.file)
 	}
-	if !slices.ContainsFunc(steps, getsText) {
+	if !slices.ContainsFunc(c.steps, getsText) {
 		return nil
 	}
-	after, judged := c.readMounts(p.View, steps)
+	after, judged := c.readMounts(p.View, c.steps)
 	if len(judged) == 0 {
 		return nil
 	}
@@ -57,7 +58,7 @@ func (c *changeSet) checkOwners(p *status.Snapshot, steps []step, caller control
 	for _, m := range judged {
 		for _, volume := range m.Volumes {
 			if rival, found := owners.Rival(m.name, m.Set, volume, m.goesBack); found {
-				refuse(m, volume, m.taken(volume, rival, caller))
+				refuse(m, volume, m.taken(volume, rival, c.caller))
 			}
 		}
 		for _, volume := range m.external {

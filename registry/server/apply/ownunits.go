@@ -22,8 +22,9 @@ import (
 
 // newlyStarted returns the services and timers that units start with themselves after the steps,
 // and did not before.
-func (c *changeSet) newlyStarted(view registry.View, steps []step) (names []unit.Name) {
-	for _, s := range steps {
+func (c *checker) newlyStarted() (names []unit.Name) {
+	view := c.snapshot.View
+	for _, s := range c.steps {
 		if !s.bringsNew(view) {
 			continue
 		}
@@ -42,13 +43,16 @@ func (c *changeSet) newlyStarted(view registry.View, steps []step) (names []unit
 // askedAtOnce is how many machines are asked for their units at the same time.
 const askedAtOnce = 32
 
-// checkOwnUnits refuses the names if a live machine has such a unit, or doesn't say.
-func (h Applier) checkOwnUnits(ctx context.Context, p *status.Snapshot, names []unit.Name) error {
+// checkOwnUnits refuses the newly started names if a live machine has such a unit, or doesn't say.
+func (c *checker) checkOwnUnits(ctx context.Context) error {
+	names := c.newlyStarted()
 	if len(names) == 0 {
 		return nil
 	}
-	ask := func(ctx context.Context, p *status.Snapshot, m host) error { return h.askOwnUnits(ctx, p, m, names) }
-	for err := range askEach(ctx, p, liveHosts(p.View).machines, ask) {
+	ask := func(ctx context.Context, p *status.Snapshot, m host) error {
+		return c.applier.askOwnUnits(ctx, p, m, names)
+	}
+	for err := range askEach(ctx, c.snapshot, liveHosts(c.snapshot.View).machines, ask) {
 		return err
 	}
 	return nil

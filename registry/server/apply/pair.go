@@ -47,7 +47,7 @@ func (foresee Foresee) machines(ctx context.Context, p *status.Snapshot, s api.S
 }
 
 // scenario has the steps for the engine. Units among needed run whatever their targets are.
-func (c *changeSet) scenario(view registry.View, steps []step, needed []forecast.Unit) api.Scenario {
+func scenario(sent sentFiles, view registry.View, steps []step, needed []forecast.Unit) api.Scenario {
 	isNeeded := map[unit.Name]bool{}
 	for _, u := range needed {
 		isNeeded[u.Name] = true
@@ -57,7 +57,7 @@ func (c *changeSet) scenario(view registry.View, steps []step, needed []forecast
 		switch hash := unit.Hash(s.record.GetFile()); {
 		case s.record == nil || s.name.IsTemplate():
 		case isPlaced(s.record) || isNeeded[s.name]:
-			if out.Files[hash] = c.Files[hash]; out.Files[hash] == nil {
+			if out.Files[hash] = sent[hash]; out.Files[hash] == nil {
 				out.Files[hash] = view.File(hash)
 			}
 			out.Add = append(out.Add, api.Addition{Unit: s.name, File: hash})

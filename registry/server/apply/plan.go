@@ -21,7 +21,7 @@ import (
 type changeSet struct {
 	api.Apply
 	parsed     map[unit.Name]*unit.File // of changes that bring a file
-	fresh      []api.Change             // the changes whose file is new to the unit; set once check has passed
+	fresh      []api.Change             // the changes whose file is new to the unit; set once checkFiles has passed
 	verifiedBy map[unit.Hash]string     // the version of the systemd that accepted a file
 	needs      map[unit.Hash]int        // the oldest systemd that supports a file
 	notes      []string
@@ -37,7 +37,7 @@ type changeSet struct {
 
 	references int // see refer
 
-	public *publicImages // set by prepare
+	public *publicImages // set by startImageLookups
 
 	protections     protections
 	restoresRelease bool // it is the rollback of a set
@@ -120,7 +120,7 @@ func (c *changeSet) checkChange(change api.Change) error {
 		return err
 	}
 	c.files[change.File] = c.parsed[change.Name]
-	return c.checkBundleSize(change.Name, src)
+	return checkBundleSize(c.Files, change.Name, src)
 }
 
 // step is the result of one change: the unit's new record and the condition
@@ -200,7 +200,7 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	if err != nil {
 		return s, err
 	}
-	images, err := c.newImages(change, old)
+	images, err := newImages(change, old)
 	if err != nil {
 		return s, err
 	}
@@ -231,7 +231,7 @@ func (c *changeSet) planChange(p *status.Snapshot, change api.Change, known trac
 	next.Set = cmp.Or(change.Set, next.Set)
 	s.file = file.hash
 	if next.File != old.GetFile() {
-		if err := c.checkBundleStored(view, change.Name, c.text(view, s.file)); err != nil {
+		if err := checkBundleStored(c.Files, view, change.Name, c.text(view, s.file)); err != nil {
 			return s, err
 		}
 	}

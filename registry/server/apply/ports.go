@@ -49,19 +49,19 @@ func (c *changeSet) rolledBackUnits() map[unit.Name]bool {
 }
 
 // checkDatabasePorts refuses the new definitions that publish the port of a database without an address.
-func (c *changeSet) checkDatabasePorts(view registry.View, steps []step) error {
+func (c *checker) checkDatabasePorts() error {
 	if c.restoresRelease {
 		return nil
 	}
 	var refusals []error
 	checked := map[claimedFile]bool{}
-	for _, s := range steps {
+	for _, s := range c.steps {
 		key := claimedFile{s.name.Prefix(), fileInForce(s.record)}
-		if checked[key] || !c.isNewDefinition(view, s) {
+		if checked[key] || !c.isNewDefinition(c.snapshot.View, s) {
 			continue
 		}
 		checked[key] = true
-		for _, port := range exposure.Read(s.name, c.text(view, key.file)).Ports {
+		for _, port := range exposure.Read(s.name, c.text(c.snapshot.View, key.file)).Ports {
 			if why := port.Refusal(); why != "" {
 				refusals = append(refusals, fmt.Errorf("%s: %s", s.name, why))
 			}

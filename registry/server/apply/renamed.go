@@ -98,7 +98,8 @@ func (c *changeSet) appliedAs(view registry.View) func(unit.Name, unit.Hash) str
 
 // checkRenamed refuses new claims that collide with those of another set, if one of the two sets is
 // renamed. A claim that a unit has already is never refused, so its other settings can change.
-func (c *changeSet) checkRenamed(view registry.View, caller control.Caller) error {
+func (c *checker) checkRenamed() error {
+	view := c.snapshot.View
 	reader := claimReader{func(h unit.Hash) []byte { return c.text(view, h) }, map[claimedFile][]unit.Claim{}}
 	appliedAs := c.appliedAs(view)
 	wanted := newClaimIndex()
@@ -141,7 +142,7 @@ func (c *changeSet) checkRenamed(view registry.View, caller control.Caller) erro
 		}
 		for _, other.Claim = range reader.of(name, unit.Hash(u.GetFile())) {
 			if mine, found := wanted.collision(other); found {
-				return collisionError(mine, other, caller)
+				return collisionError(mine, other, c.caller)
 			}
 		}
 	}

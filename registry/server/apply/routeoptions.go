@@ -5,7 +5,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
-	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -51,12 +50,13 @@ func (x *frontendCheck) allRules() (all []route.Rule) {
 }
 
 // noteGuardGaps warns, once, of ingress machines that won't follow the options of a changed unit.
-func (c *changeSet) noteGuardGaps(p *status.Snapshot, steps []step) {
+func (c *checker) noteGuardGaps() {
+	p := c.snapshot
 	reader := ownership.NewFrontendReader(func(h unit.Hash) []byte { return c.text(p.View, h) })
 	needsProxy := func(r unit.AtLine[route.Rule]) bool {
 		return !r.Value.Guards.IsZero() || r.Value.HTTPS || !r.Value.Forwards()
 	}
-	for _, s := range steps {
+	for _, s := range c.steps {
 		if !s.bringsNew(p.View) {
 			continue
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/policy/quota"
 	"github.com/clusterd/clusterd/registry/status"
@@ -16,7 +15,10 @@ import (
 
 // checkSets judges what no single text shows: what a deployer's change removes, how much space it
 // takes, and what an operator's change entrusts to deployers.
-func (c *changeSet) checkSets(p *status.Snapshot, steps []step, caller control.Caller) error {
+func (c *checker) checkSets() error {
+	p := c.snapshot
+	steps := c.steps
+	caller := c.caller
 	if !caller.IsDeployer() {
 		return c.checkEntrusted(p, steps)
 	}

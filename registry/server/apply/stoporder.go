@@ -41,13 +41,13 @@ func dependentsFirst(view registry.View, steps []step) (sorted []step, ok bool) 
 }
 
 // orderedBatches is batches, with the stops in order if they need several transactions.
-func (c *changeSet) orderedBatches(view registry.View, steps []step, opsMax int) []batch {
-	all := c.batches(view, steps, opsMax)
-	if len(all) < 2 || len(c.Files) > 0 {
+func orderedBatches(sent sentFiles, view registry.View, steps []step, opsMax int) []batch {
+	all := batches(sent, view, steps, opsMax)
+	if len(all) < 2 || len(sent) > 0 {
 		return all
 	}
 	if sorted, ok := dependentsFirst(view, steps); ok {
-		return c.batches(view, sorted, opsMax)
+		return batches(sent, view, sorted, opsMax)
 	}
 	return all
 }

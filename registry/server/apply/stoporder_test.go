@@ -47,7 +47,7 @@ func TestStopOfADependencyIsWrittenLast(t *testing.T) {
 	for _, to := range []string{api.TargetLoaded, api.TargetGone} {
 		synctest.Test(t, func(t *testing.T) {
 			c, view, steps := planShop(t, registry.Target_LAUNCHED, to)
-			all := c.orderedBatches(view, steps, registry.OpsMin)
+			all := orderedBatches(c.Files, view, steps, registry.OpsMin)
 			last := all[len(all)-1].steps
 			if name := last[len(last)-1].name; name != "db.service" {
 				t.Errorf("%s: the last of %d transactions ends with %s", to, len(all), name)

@@ -15,13 +15,14 @@ import (
 )
 
 // stoppedSites returns the routes whose last units the steps stop, for a plan.
-func (c *changeSet) stoppedSites(p *status.Snapshot, steps []step, caller control.Caller) (effects []api.RouteEffect) {
+func (c *checker) stoppedSites() (effects []api.RouteEffect) {
+	p := c.snapshot
 	if _, isEnabled := p.View.Get(registry.IngressKey); !isEnabled || !c.isDry() {
 		return nil
 	}
 	changed := map[unit.Name]*registry.Unit{}
 	stopsAny := false
-	for _, s := range steps {
+	for _, s := range c.steps {
 		if s.record != nil {
 			changed[s.name] = s.record
 			old := registry.Lookup[registry.Unit](p.View, registry.UnitKey(s.name))
@@ -31,8 +32,8 @@ func (c *changeSet) stoppedSites(p *status.Snapshot, steps []step, caller contro
 	if !stopsAny {
 		return nil
 	}
-	after := c.servedRoutes(p, changed, caller)
-	for _, name := range slices.Sorted(maps.Keys(c.servedRoutes(p, nil, caller))) {
+	after := c.servedRoutes(p, changed, c.caller)
+	for _, name := range slices.Sorted(maps.Keys(c.servedRoutes(p, nil, c.caller))) {
 		if !after[name] {
 			effects = append(effects, ingress.GoesDown(name))
 		}
@@ -70,3 +71,5 @@ func (c *changeSet) servedRoutes(
 	}
 	return served
 }
+
+func (c *checker) findStoppedSites() { c.sitesDown = c.stoppedSites() }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress/tcpports"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/status"
@@ -20,18 +19,17 @@ type IngressMachines func(context.Context, *status.Snapshot, []uint16) (_ []tcpp
 
 // checkTCPRoutes refuses a new TCP route whose port is taken, and a unit that newly needs the port of
 // such a route. A clash that is there already holds up no other change.
-func (h Applier) checkTCPRoutes(
-	ctx context.Context, want *changeSet, p *status.Snapshot, steps []step, caller control.Caller,
-) error {
+func (c *checker) checkTCPRoutes(ctx context.Context) error {
+	p := c.snapshot
 	settings := registry.Lookup[registry.Ingress](p.View, registry.IngressKey)
 	if settings == nil {
 		return nil // ingress enable checks the ports
 	}
-	reader := tcpports.NewReader(func(file unit.Hash) []byte { return want.text(p.View, file) })
-	change := readPortChange(reader, p.View, steps)
+	reader := tcpports.NewReader(func(file unit.Hash) []byte { return c.text(p.View, file) })
+	change := readPortChange(reader, p.View, c.steps)
 	for i, after := range change.after {
 		for _, warning := range after.LostPorts(change.before[i]) {
-			want.noteOnce(warning)
+			c.noteOnce(warning)
 		}
 	}
 	if len(change.newRoutes)+len(change.newNeeds) == 0 {
@@ -50,11 +48,11 @@ func (h Applier) checkTCPRoutes(
 		return nil
 	}
 	var warnings []string
-	facts.Machines, warnings = h.IngressMachines(ctx, p, change.newRoutes)
-	want.notes = append(want.notes, warnings...)
+	facts.Machines, warnings = c.applier.IngressMachines(ctx, p, change.newRoutes)
+	c.notes = append(c.notes, warnings...)
 	called := func(name unit.Name) string {
 		set := registry.Lookup[registry.Unit](p.View, registry.UnitKey(name)).GetSet()
-		if change.has[name] || caller.Sees(ownership.SetOf(p.View, name, set)) {
+		if change.has[name] || c.caller.Sees(ownership.SetOf(p.View, name, set)) {
 			return string(name)
 		}
 		return "a unit of another application"
@@ -65,7 +63,7 @@ func (h Applier) checkTCPRoutes(
 			return api.Refused("%s: %s", r, refusal)
 		}
 		if slices.Contains(change.newRoutes, r.Port) {
-			want.notes = append(want.notes, fmt.Sprintf("%s: %s", r, note))
+			c.notes = append(c.notes, fmt.Sprintf("%s: %s", r, note))
 		}
 	}
 	facts.Units = change.after

@@ -14,7 +14,6 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -168,11 +167,11 @@ const (
 	askWait    = 6 * time.Second
 )
 
-// verify asks systemd to check the files that are new to their units, each on a
+// verifyFiles asks systemd to check the files that are new to their units, each on a
 // machine that the unit may be placed on: this machine, if possible. What
 // systemd would refuse or ignore is the error. If it can't be asked, that is
 // noted.
-func (c *changeSet) verify(ctx context.Context, h Applier, p *status.Snapshot, hosts hosts) error {
+func (c *checker) verifyFiles(ctx context.Context) error {
 	request := api.VerifyRequest{AllowUnknown: c.AllowUnknown, Alone: true}
 	var parsed []*unit.File
 	asked := map[unit.Hash]bool{} // instances of a template have one file
@@ -186,12 +185,12 @@ func (c *changeSet) verify(ctx context.Context, h Applier, p *status.Snapshot, h
 	ctx, cancel := context.WithTimeout(ctx, verifyWait)
 	defer cancel()
 	var bad []string
-	for _, e := range hosts.split(request, parsed, h.Machine) {
+	for _, e := range c.hosts.split(request, parsed, c.applier.Machine) {
 		var said []string
 		var first error
-		for _, m := range hosts.like(e.to) {
+		for _, m := range c.hosts.like(e.to) {
 			var err error
-			if said, err = c.ask(ctx, h, p, m, e.request); err == nil {
+			if said, err = c.askToVerify(ctx, m, e.request); err == nil {
 				first = nil
 				break
 			}
@@ -209,9 +208,11 @@ func (c *changeSet) verify(ctx context.Context, h Applier, p *status.Snapshot, h
 	return nil
 }
 
-// ask asks one machine's systemd to check files. What is wrong with them is
+// askToVerify asks one machine's systemd to check files. What is wrong with them is
 // returned, a line each; what is worth a warning is noted.
-func (c *changeSet) ask(ctx context.Context, h Applier, p *status.Snapshot, m host, r api.VerifyRequest) (bad []string, err error) {
+func (c *checker) askToVerify(ctx context.Context, m host, r api.VerifyRequest) (bad []string, err error) {
+	h := c.applier
+	p := c.snapshot
 	ctx, cancel := context.WithTimeout(ctx, askWait)
 	defer cancel()
 	var out bytes.Buffer

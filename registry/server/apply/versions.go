@@ -127,7 +127,7 @@ func takesNewest(p *status.Snapshot, change api.Change, old *registry.Unit) bool
 
 // newImages are the digests of a unit's images after a change that brings some; nil when
 // it brings none, or none that is new.
-func (c *changeSet) newImages(change api.Change, old *registry.Unit) (map[string]string, error) {
+func newImages(change api.Change, old *registry.Unit) (map[string]string, error) {
 	images := maps.Clone(registry.Present(old).GetImages())
 	for name, digest := range change.Images {
 		if digest == "" {

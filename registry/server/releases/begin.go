@@ -301,7 +301,7 @@ func (p *plan) wanted(d *draft, caller control.Caller) ([]apps.Wanted, error) {
 			d.pinAsQueued(wanted[i])
 		}
 	}
-	return wanted, p.CheckRestored(d.snapshot.View, caller, versions)
+	return wanted, p.CheckRestored(d.snapshot, caller, versions)
 }
 
 func (p *plan) isJob(u api.ReleaseUnit) bool {
