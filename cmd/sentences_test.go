@@ -47,7 +47,7 @@ var textReaders = map[string][]string{
 var formatMarks = []string{
 	"magic", "header", "addressHeader", "standsAfter", "pinsHeader", `"compose run "`, `" --pull always "`, // in files
 	"ourChain", "crashPrefix", "prestop.Failed", // in a rule's comment, a crash file and the journal
-	"registry.WhyFleetStop", "oneoff.MachineLost", "membership.DiskFull", // codes in records
+	"registry.WhyFleetStop", "unitcalls.OneOffMachineLost", "membership.DiskFull", // codes in records
 }
 
 // Messages may be reworded in any release, and they quote names that users choose.

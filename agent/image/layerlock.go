@@ -17,7 +17,7 @@ import (
 // file. The locks only save work: each process makes the layer in a directory of its own.
 const heartbeatEvery, heartbeatTimeout = time.Second, 15 * time.Second
 
-var errSuspended = errors.New("its holder is suspended")
+var errSuspended = errors.New("the process that holds it is suspended")
 
 // lockLayer waits until no running process is making a layer. The caller calls unlock.
 func (s *Store) lockLayer(ctx context.Context, diffID Digest) (unlock func(), _ error) {

@@ -115,7 +115,7 @@ func (u *userIDs) join(names []string, group []byte) error {
 		switch {
 		case slices.Contains(u.groups, gid):
 		case len(u.groups) == groupsMax:
-			return fmt.Errorf("group %s: the user is in %d already, and there is no room for more", name, groupsMax)
+			return fmt.Errorf("group %s: the user is in %d already, and there is no space for more", name, groupsMax)
 		default:
 			u.groups = append(u.groups, gid)
 		}

@@ -110,7 +110,7 @@ func (w *world) checkVerdict() {
 	s := w.shop
 	r, p := s.release, s.plan()
 	if f := r.Failure; f != nil && flawOf(p.want[unit.Name(f.Unit)]) == "" {
-		excused := f.Unplaceable || strings.Contains(f.Cause, "--job-timeout") || strings.Contains(f.Cause, "to the registry")
+		excused := f.Unplaceable || strings.Contains(f.Cause, "--job-timeout") || strings.Contains(f.Cause, "to the cluster store")
 		if s.calm || !w.Excuses(exception.GoodVersionFails, excused) {
 			w.broken("%s, which is a good version", apps.Describe(setName, r))
 		}

@@ -71,7 +71,7 @@ func placeOf(p *status.Snapshot, m registry.MachineID) api.ImagePlace {
 }
 
 // Scarce returns the pushed images that need attention. One with fewer copies than it should have
-// counts only if a image host fails: a small cluster may have no other machine.
+// counts only if an image host fails: a small cluster may have no other machine.
 func Scarce(p *status.Snapshot) []api.Image {
 	scarce := []api.Image{}
 	all, _ := WithMachines(p.View)

@@ -201,7 +201,7 @@ func TestPolicy_LimitOfGuardedRoutes(t *testing.T) {
 		}
 		return line
 	}
-	const guard, refused = "password=shop-users", "5 more than 250 guarded routes"
+	const guard, refused = "password=shop-users", "5 more than 250 protected routes"
 	r.expect("open ones", r.tries(r.ci, webRoutes(paths("x", 251))), "0")
 	r.expect("at the limit", r.tries(r.ci, webRoutes(paths("x", 250)+guard)), "0")
 	r.expect("beyond it", r.tries(r.ci, webRoutes(paths("x", 251)+guard)), refused)

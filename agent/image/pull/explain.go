@@ -55,7 +55,7 @@ func explainIn(err error, ref image.Reference, src image.Source, registries *ima
 	case errors.As(err, &record), errors.Is(err, http.ErrSchemeMismatch):
 		return fmt.Errorf("%s: %w: it doesn't support TLS; if that is intended, put Insecure=%s under %s", src.Host, ErrUntrusted, image.Plaintext, section)
 	case errors.Is(err, image.ErrMismatch), errors.Is(err, unpack.ErrShort):
-		return fmt.Errorf("%s: %w; nothing was kept: the image in the registry is damaged or was tampered with, push it again", src, err)
+		return fmt.Errorf("%s: %w; nothing was kept: the image registry has a damaged or tampered image; push it again", src, err)
 	case errors.Is(err, unpack.ErrBomb), errors.Is(err, unpack.ErrEscape):
 		return fmt.Errorf("%s: %w; nothing was kept: don't use this image", src, err)
 	case errors.As(err, &dns), errors.As(err, &network):

@@ -42,7 +42,7 @@ func (r *repository) askReferrers(ctx context.Context, d image.Digest) (found []
 		}
 		next, err := req.URL.Parse(page.next)
 		if err != nil || !sameHost(next, req.URL) {
-			return found, fmt.Errorf("the list of the image's referrers continues outside the image registry, at %.200q; correct the registry's external URL", page.next)
+			return found, fmt.Errorf("the list of the image's referrers continues outside the image registry, at %.200q; correct the image registry's external URL", page.next)
 		}
 		req.URL.Path, req.URL.RawPath, req.URL.RawQuery = next.Path, next.RawPath, next.RawQuery
 	}

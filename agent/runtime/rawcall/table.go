@@ -177,7 +177,7 @@ func (b *Builder) Call(what string, nr uintptr, args ...any) *Op {
 			o.args[i] = Pin(b, a)
 			o.indirect |= 1 << i
 		default:
-			panic("argument of a kind the table has no room for: " + what)
+			panic("argument of a kind the table has no space for: " + what)
 		}
 	}
 	// The child writes the message itself, maybe to a terminal, and it names paths from an image.

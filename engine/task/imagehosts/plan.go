@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// ReplaceAfter is how long a image host may be out of reach before another machine gets a copy.
+	// ReplaceAfter is how long an image host may be out of reach before another machine gets a copy.
 	ReplaceAfter = 30 * time.Second
 	// failingMax is how many more machines are tried while image hosts fail to get an image.
 	failingMax = 2

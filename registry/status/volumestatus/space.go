@@ -28,7 +28,7 @@ func (p Replication) spaceProblems(d status.Dataset) (found []api.CopyProblem) {
 			add("room "+id, false, role+" the pool on "+p.Called(m)+", which is short of space: "+text, next)
 		}
 		isListed := id != d.Primary && d.Unready[id] != "" // as a standby that is not ready
-		if m := registry.MachineID(id); p.ReplicaReport(d, id).GetLacksFree() && p.Machine(m).Reachable() && !isListed {
+		if p.ReplicaReport(d, id).GetLacksFree() && p.Machine(m).Reachable() && !isListed {
 			size := phrase.Size(uint64(p.ReplicaReport(d, id).DataFreeBytes))
 			add("room "+id+" reserved", false, "lacks its "+size+" of free space on "+p.Called(m),
 				"free some space on that disk, or lower DataFree=")
