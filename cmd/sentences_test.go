@@ -18,7 +18,7 @@ import (
 // textReaders are the files that may search text, by reason.
 var textReaders = map[string][]string{
 	"systemd and the kernel say it only in words": {
-		"agent/systemd/driver.go", "agent/systemd/tools/verify.go", "registry/server/apply/verify.go",
+		"agent/systemd/driver.go", "agent/systemd/tools/verify.go", "registry/apps/apply/verify.go",
 		"cmd/clusterctl/internal/deploy/await/wait.go", "cmd/clusterctl/internal/deploy/await/rollback.go",
 		"cmd/clusterctl/internal/command/remote/order.go", "agent/volume/pool/check.go",
 	},

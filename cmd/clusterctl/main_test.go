@@ -22,6 +22,10 @@ import (
 
 	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/engine/task/apppurge"
+	"github.com/clusterd/clusterd/engine/task/releasequeue"
+	"github.com/clusterd/clusterd/engine/task/runner"
+	"github.com/clusterd/clusterd/engine/task/volumeoperations"
 	"github.com/clusterd/clusterd/functional/testutil/golden/script"
 	"github.com/clusterd/clusterd/functional/testutil/seal"
 	"github.com/clusterd/clusterd/registry"
@@ -168,9 +172,11 @@ func newCluster() (*cluster, error) {
 	var running sync.WaitGroup
 	running.Go(func() { _ = mirror.Run(ctx) })
 	running.Go(func() { served.Run(ctx) })
-	running.Go(func() { served.RunOperations(ctx) })
-	running.Go(func() { served.RunReleaseQueues(ctx) })
-	running.Go(func() { served.RunPurges(ctx) })
+	services := served.Services()
+	leader := runner.Runner{Env: services.Env, Writer: services.Writer}
+	running.Go(func() { volumeoperations.Controller{Runner: leader, Do: services.VolumeTasks}.Run(ctx) })
+	running.Go(func() { releasequeue.Task{Runner: leader, Releaser: services.Releaser}.Run(ctx) })
+	running.Go(func() { apppurge.Task{Runner: leader, Purger: services.Purger}.Run(ctx) })
 	running.Go(func() { _ = served.ServeUnix(ctx, listener) })
 	c.stop = func() {
 		cancel()

@@ -32,6 +32,10 @@ import (
 	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/engine"
 	"github.com/clusterd/clusterd/engine/advice"
+	"github.com/clusterd/clusterd/engine/task/apppurge"
+	"github.com/clusterd/clusterd/engine/task/releasequeue"
+	"github.com/clusterd/clusterd/engine/task/runner"
+	"github.com/clusterd/clusterd/engine/task/volumeoperations"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
@@ -174,9 +178,11 @@ func (m *simMachine) control(ctx context.Context, served *server.Server) {
 	}
 	m.running.Go(func() { _ = copied.Run(ctx) })
 	m.running.Go(func() { _ = e.Run(ctx) })
-	m.running.Go(func() { served.RunOperations(ctx) })
-	m.running.Go(func() { served.RunReleaseQueues(ctx) })
-	m.running.Go(func() { served.RunPurges(ctx) })
+	services := served.Services()
+	leader := runner.Runner{Env: services.Env, Writer: services.Writer}
+	m.running.Go(func() { volumeoperations.Controller{Runner: leader, Do: services.VolumeTasks}.Run(ctx) })
+	m.running.Go(func() { releasequeue.Task{Runner: leader, Releaser: services.Releaser}.Run(ctx) })
+	m.running.Go(func() { apppurge.Task{Runner: leader, Purger: services.Purger}.Run(ctx) })
 }
 
 func (m *simMachine) hooks(env hook.Env, onDisk *volume.Store) hook.List {

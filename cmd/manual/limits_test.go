@@ -134,8 +134,8 @@ var limitSources = map[string][]string{
 
 	"entries of all lists and maps in a request":                  {"registry/server/handler.entriesMax"},
 	"units that one command waits for":                            {"registry/server/handler.watchedMax"},
-	"lines of all unit files in a request":                        {"registry/server/apply.linesMax"},
-	"secrets, volumes and hosts that the units of a request name": {"registry/server/apply.referencesMax"},
+	"lines of all unit files in a request":                        {"registry/apps/apply.linesMax"},
+	"secrets, volumes and hosts that the units of a request name": {"registry/apps/apply.referencesMax"},
 	"units of a small request":                                    {"registry/server/handler.smallUnitsMax"},
 	"the body of a small request":                                 {"registry/server/handler.smallBytesMax"},
 	"request bodies that wait in a queue":                         {"registry/server/handler.waitingBytesMax"},

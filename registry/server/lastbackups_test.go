@@ -12,11 +12,11 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps/releaser"
 	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/registry/server/releases"
 )
 
 // lastBackupRig has the set pr, whose volume pr-data on beta has had Backup=. The holder accepts only the
@@ -115,7 +115,7 @@ func TestLastBackupOfAPurge(t *testing.T) {
 		r := newLastBackupRig(t)
 		begin(r, false)
 		r.awaitStop()
-		must(t, releases.CheckNoPurge(r.freshView(), "pr")) // it may be applied again
+		must(t, releaser.CheckNoPurge(r.freshView(), "pr")) // it may be applied again
 		r.setSecret("backup", "right")
 		r.later(6 * time.Minute)
 		r.alive(machineB)

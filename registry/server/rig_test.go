@@ -17,6 +17,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/clusterd/clusterd/engine/task/apppurge"
+	"github.com/clusterd/clusterd/engine/task/releasequeue"
+	"github.com/clusterd/clusterd/engine/task/runner"
+	"github.com/clusterd/clusterd/engine/task/volumeoperations"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/pki"
@@ -124,9 +128,11 @@ func (r *rig) reconfigure() {
 func (r *rig) startOperations() {
 	ctx, cancel := context.WithCancel(r.ctx)
 	var running sync.WaitGroup
-	running.Go(func() { r.server.RunOperations(ctx) })
-	running.Go(func() { r.server.RunReleaseQueues(ctx) })
-	running.Go(func() { r.server.RunPurges(ctx) })
+	services := r.server.Services()
+	leader := runner.Runner{Env: services.Env, Writer: services.Writer}
+	running.Go(func() { volumeoperations.Controller{Runner: leader, Do: services.VolumeTasks}.Run(ctx) })
+	running.Go(func() { releasequeue.Task{Runner: leader, Releaser: services.Releaser}.Run(ctx) })
+	running.Go(func() { apppurge.Task{Runner: leader, Purger: services.Purger}.Run(ctx) })
 	r.stopOperations = func() {
 		cancel()
 		running.Wait()

@@ -10,13 +10,15 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps/apply"
+	"github.com/clusterd/clusterd/registry/apps/releaser"
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/openapi"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/server/acknowledgements"
 	"github.com/clusterd/clusterd/registry/server/admission"
-	"github.com/clusterd/clusterd/registry/server/apply"
+	"github.com/clusterd/clusterd/registry/server/changes"
 	"github.com/clusterd/clusterd/registry/server/clusterbackups"
 	"github.com/clusterd/clusterd/registry/server/credentials"
 	"github.com/clusterd/clusterd/registry/server/exec"
@@ -70,6 +72,8 @@ func (s *Server) routes(c *Control, e, seen *control.Env, w *control.Writer) []h
 	remote := control.NewRemote(e, s.Peers)
 	applier := s.applier(c, e, w, remote)
 	applier.Foresee = c.Foresee // for the warnings of plans, which operations have nobody to show
+	unitChanges := changes.Handlers{Applier: applier}
+	rollbacks := releaser.Rollbacks{Releaser: releases.NewReleaser(applier)}
 	remover := machines.Remover{Env: seen, Writer: w, Credentials: s.Credentials, Wait: cmp.Or(c.leave, machines.LeaveWait)}
 	keys := admission.Keys{Authority: c.Authority, PeerAuthority: c.PeerAuthority, GossipKey: c.GossipKey, KeyPrefix: c.KeyPrefix}
 	keys.Dir = s.Keep
@@ -79,7 +83,7 @@ func (s *Server) routes(c *Control, e, seen *control.Env, w *control.Writer) []h
 		s.ownRoutes(),
 		admission.Routes(remover, keys),
 		acknowledgements.Routes(e, w),
-		applier.Routes(),
+		unitChanges.Routes(),
 		replica.Routes(e, w, remote, s.Replicator),
 		replica.HistoryRoutes(e, remote, s.Replicator),
 		replica.Lister{Remote: remote, Authority: c.Authority}.Routes(e, s.Replicator),
@@ -95,11 +99,11 @@ func (s *Server) routes(c *Control, e, seen *control.Env, w *control.Writer) []h
 		declarations.Routes(e, w),
 		exec.Routes(seen, remote, s.Executor),
 		fences.Routes(e),
-		fleet.Routes(seen, w, applier.Apply),
+		fleet.Routes(seen, w, unitChanges.Apply),
 		grants.Routes(e, w),
 		images.Routes(e, seen, w, remote, c.Authority),
 		images.LocalRoutes(s.Images),
-		setup.Routes(e, w, remote, applier.Apply, s.Ingress, c.Authority),
+		setup.Routes(e, w, remote, unitChanges.Apply, s.Ingress, c.Authority),
 		journal.Routes(seen, remote, s.Journal, s.JournalCopies, c.journalBytes),
 		journal.CopyRoutes(e, s.JournalCopies),
 		machines.EndpointRoutes(e),
@@ -112,15 +116,15 @@ func (s *Server) routes(c *Control, e, seen *control.Env, w *control.Writer) []h
 		operators.SudoRoutes(e, remote),
 		overviews.Routes(seen),
 		ports.Routes(seen, remote, s.Ports),
-		purges.Purger{Applier: applier, Authority: c.Authority}.Routes(),
+		purges.Routes(purges.NewPurger(applier, c.Authority)),
 		reaches.Routes(s.Paths, s.MachineAt),
 		receivers.Routes(seen, w, monitorcalls.NotificationSender{Authority: c.Authority, Deliver: c.Deliver}),
-		releases.Routes(applier),
+		releases.Routes(rollbacks.Releaser),
 		repositories.Routes(e, w),
 		rotations.Handlers{Env: e, Writer: w, Authority: c.Authority}.Routes(),
 		routes.Routes(e, seen, w, c.ingress, c.certificatesOf, setup.AddressProblems(e, remote, s.Ingress), setup.AccessRuleGaps(e, remote, s.Ingress)),
 		routes.ConfirmRoutes(c.ingress, setup.Unconfirmed(e, remote, s.Ingress)),
-		secrets.Routes(e, seen, w, c.Authority, applier.Write),
+		secrets.Routes(e, seen, w, c.Authority, unitChanges.Write),
 		sessions.Handlers{Env: e, Writer: w}.Routes(),
 		snapshots.Handlers{Env: seen, Remote: remote, Find: s.Find, Keys: keys, Version: s.Version, AwayLimit: c.AwayLimit, Foresee: c.Foresee, Survival: c.Survival}.Routes(),
 		trust.Routes(e, w, remote, s.TryTrust),
@@ -129,7 +133,8 @@ func (s *Server) routes(c *Control, e, seen *control.Env, w *control.Writer) []h
 		usages.Routes(seen, remote, s.Past),
 		verifications.Routes(e, w, s.Replicator),
 		carry.Routes(e, remote, s.Directories),
-		volumes.Routes(e, seen, w, remote, s.Volumes, c.ForeseeMove, releases.Rollbacks{Applier: applier}, replica.Lister{Remote: remote, Authority: c.Authority}),
+		volumes.Routes(e, seen, w, remote, s.Volumes, c.ForeseeMove, rollbacks,
+			replica.Lister{Remote: remote, Authority: c.Authority}),
 		operations.Routes(seen, w),
 	)
 	return append(all, findings.Finder{Whole: e, Seen: seen, Subjects: all}.Route())
@@ -142,13 +147,6 @@ func (s *Server) applier(c *Control, e *control.Env, w *control.Writer, remote *
 		ImageVolumes:  images.Reader(e, remote, c.Authority),
 		IsPublicImage: images.PublicAsker{Here: s.Machine, Store: s.Images, Remote: remote}.IsPublic,
 	}
-}
-
-// operations returns the controller of operations on volumes.
-func (s *Server) operations(c *binding) operations.Controller {
-	remote := control.NewRemote(c.env, s.Peers)
-	rollbacks := releases.Rollbacks{Applier: s.applier(c.Control, c.env, c.writer, remote)}
-	return volumes.Controller(c.env, c.writer, remote, rollbacks, c.backups)
 }
 
 // ownRoutes are the calls about the server itself.

@@ -32,9 +32,6 @@ import (
 	"github.com/clusterd/clusterd/registry/server/networks"
 	"github.com/clusterd/clusterd/registry/server/networks/reaches"
 	"github.com/clusterd/clusterd/registry/server/ports"
-	"github.com/clusterd/clusterd/registry/server/purges"
-	"github.com/clusterd/clusterd/registry/server/releases"
-	"github.com/clusterd/clusterd/registry/server/rotations"
 	"github.com/clusterd/clusterd/registry/server/snapshots"
 	"github.com/clusterd/clusterd/registry/server/usages"
 	"github.com/clusterd/clusterd/registry/server/volumes"
@@ -206,36 +203,6 @@ func (s *Server) Run(ctx context.Context) {
 		case <-s.wake:
 			cancel()
 		}
-	}
-}
-
-// RunOperations carries out the operations on volumes for which this machine is responsible, until
-// ctx ends. It uses the Control that is set when it is called, and returns at once without one.
-func (s *Server) RunOperations(ctx context.Context) {
-	if c := s.control.Load(); c != nil {
-		s.operations(c).Run(ctx)
-	}
-}
-
-// RunReleaseQueues is like RunOperations, for the releases that wait for their turn.
-func (s *Server) RunReleaseQueues(ctx context.Context) {
-	if c := s.control.Load(); c != nil {
-		releases.Queues{Applier: s.applier(c.Control, c.env, c.writer, control.NewRemote(c.env, s.Peers))}.Run(ctx)
-	}
-}
-
-// RunRotations is like RunOperations, for the steps that replace the cluster's keys.
-func (s *Server) RunRotations(ctx context.Context) {
-	if c := s.control.Load(); c != nil {
-		rotations.Handlers{Env: c.env, Writer: c.writer, Authority: c.Authority}.Run(ctx)
-	}
-}
-
-// RunPurges is like RunOperations, for the purges and lifetimes of sets.
-func (s *Server) RunPurges(ctx context.Context) {
-	if c := s.control.Load(); c != nil {
-		applier := s.applier(c.Control, c.env, c.writer, control.NewRemote(c.env, s.Peers))
-		purges.Purger{Applier: applier, Authority: c.Authority}.Run(ctx)
 	}
 }
 

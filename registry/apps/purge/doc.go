@@ -7,7 +7,7 @@
 //
 // A lifetime ends in two steps, so that no jump of a clock ends one without notice; see [Term].
 //
-// The package is pure. Package registry/server/releases has the calls, and the leader's loop.
+// The package is pure. Package registry/apps/purger carries its decisions out.
 //
 // Pushed images are removed from their keepers, and from up to 100 machines that have the set's units or
 // volumes. A machine that is off, or that a unit has left, keeps its copy as an unused image.

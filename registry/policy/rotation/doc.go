@@ -18,7 +18,7 @@
 // Whoever has the old authority's key can sign any name until the end. So the public key of each machine
 // is noted at the beginning, and new keys go only to a caller that proves it: see [ReportKeyOf].
 //
-// The package is pure. registry/server/rotations is its shell on control machines, and
+// The package is pure. engine/task/keyrotation is its shell on the leader, and
 // cmd/clusterd/internal/keyring follows the orders on each machine.
 //
 // Open connections for volume replicas, and from the ingress to units, outlast a rotation; new ones need

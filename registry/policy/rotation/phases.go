@@ -214,3 +214,11 @@ func endTokens() []registry.Op {
 		{Delete: registry.Prefix(registry.WebSessionsPrefix)},
 	}
 }
+
+// RequireAuthority refuses work on a rotation if this machine lacks the cluster's CA key.
+func RequireAuthority(authority *pki.Authority) error {
+	if authority == nil {
+		return api.Conflict("this machine doesn't have the cluster's CA key; ask another control machine")
+	}
+	return nil
+}

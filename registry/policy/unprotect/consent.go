@@ -19,8 +19,24 @@ func In(c Change) *api.Unprotection {
 	return &api.Unprotection{Losses: found, PreviousStrict: api.PreviousStrict{Strict: true}}
 }
 
-// Check refuses losses unless the header of their request names them all. u may be nil.
-func Check(header http.Header, u *api.Unprotection) error { return Waive(header, Refusal(u)) }
+// Consent says to which losses the author of a change has agreed. The zero value agrees to none.
+type Consent struct {
+	// Subjects may lose their protections. The digest of all losses of a change may stand for them.
+	Subjects api.Subjects
+	// NeedsDigest says that the author reviews all losses, so that only their digest lets them pass.
+	NeedsDigest bool
+	// IsChecked lets all losses pass. It is for the later steps of a change that has passed [Consent.Check]
+	// as a whole. No request can set it.
+	IsChecked bool
+}
+
+// ConsentIn reads the consent from the header of a request.
+func ConsentIn(header http.Header) Consent {
+	return Consent{Subjects: api.SubjectsIn(header), NeedsDigest: api.ReviewsLosses(header)}
+}
+
+// Check refuses losses unless the consent covers them all. u may be nil.
+func (c Consent) Check(u *api.Unprotection) error { return c.Waive(Refusal(u)) }
 
 // Refusal is the error for losses that nobody has agreed to; nil if u is.
 func Refusal(u *api.Unprotection) error {
@@ -39,25 +55,17 @@ func Refusal(u *api.Unprotection) error {
 // Flag returns clusterctl's flag that gives consent, as a word of a shell.
 func Flag(subjects api.Subjects) string { return "--unprotect=" + phrase.ShellWord(string(subjects)) }
 
-// Waive returns nil in place of a [Refusal] whose losses a request's header names. It returns any
-// other error as it is.
-func Waive(header http.Header, err error) error {
+// Waive returns nil in place of a [Refusal] whose losses the consent covers. It returns any other error
+// as it is.
+func (c Consent) Waive(err error) error {
 	refusal, isProblem := errors.AsType[*api.Problem](err)
 	if !isProblem || refusal.Unprotects == nil {
 		return err
 	}
-	named := api.SubjectsIn(header)
-	isUnnamed := func(loss api.Loss) bool { return !named.Has(loss.Subject) }
-	_, isChecked := header[checkedKey]
-	areAllNamed := !api.ReviewsLosses(header) && !slices.ContainsFunc(refusal.Unprotects.Losses, isUnnamed)
-	if isChecked || areAllNamed || named.Has(refusal.Unprotects.Digest()) {
+	isUnnamed := func(loss api.Loss) bool { return !c.Subjects.Has(loss.Subject) }
+	areAllNamed := !c.NeedsDigest && !slices.ContainsFunc(refusal.Unprotects.Losses, isUnnamed)
+	if c.IsChecked || areAllNamed || c.Subjects.Has(refusal.Unprotects.Digest()) {
 		return nil
 	}
 	return err
 }
-
-// checkedKey is no valid name of a header, so no client can send it.
-const checkedKey = "losses checked"
-
-// Checked returns the header for the server's own steps of a change whose losses have passed [Check].
-func Checked() http.Header { return http.Header{checkedKey: nil} }

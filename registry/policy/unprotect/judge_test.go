@@ -209,7 +209,7 @@ func TestCheck(t *testing.T) {
 		"db, a.test/x,y": true, "a.test/x,y,other,db": true,
 		u.Digest(): true, api.Unprotection{}.Digest(): false,
 	} {
-		err := Check(http.Header{api.HeaderUnprotect: {header}}, u)
+		err := ConsentIn(http.Header{api.HeaderUnprotect: {header}}).Check(u)
 		if (err == nil) != passes || err != nil && !strings.HasSuffix(err.Error(), " --unprotect=db,a.test/x,y") {
 			t.Errorf("header %q: got %v", header, err)
 		}

@@ -170,7 +170,7 @@ func (h handlers) end(r *handler.Request, _ api.None) error {
 	_, err := h.Update(r.Context(), func(p *status.Snapshot) ([]registry.Precondition, []registry.Op, error) {
 		_, isScheduled := p.View.Get(registry.BackupScheduleKey)
 		losses := unprotect.In(unprotect.Change{EndsClusterBackups: isScheduled})
-		if err := unprotect.Check(r.Header, losses); err != nil {
+		if err := r.Consent().Check(losses); err != nil {
 			return nil, nil, err
 		}
 		return nil, []registry.Op{

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/control"
+	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -55,6 +56,9 @@ func (a *Audit) Because(why string) {
 		a.Why = calls.ClipReason(why)
 	}
 }
+
+// Consent says to which losses of protection the caller has agreed.
+func (r *Request) Consent() unprotect.Consent { return unprotect.ConsentIn(r.Header) }
 
 // UnitName is the checked name of the unit in the path.
 func (r *Request) UnitName() (unit.Name, error) {

@@ -1,6 +1,4 @@
-// Package purges removes sets with their data: on request, and at the end of a lifetime.
+// Package purges answers the calls about the purges and lifetimes of applications.
 //
-// One transaction begins a purge. It deletes the set's record, and stores the names of all that the set
-// has. [Purger.Run] does the rest on the leader. It keeps no progress: each attempt deletes what is left,
-// so any leader can continue. Package registry/apps/purge makes the decisions.
+// Package registry/apps/purger does the work, and engine/task/apppurge continues it on the leader.
 package purges

@@ -1,7 +1,6 @@
 package releases
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,11 +8,10 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps/releaser"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/control"
-	"github.com/clusterd/clusterd/registry/policy/unprotect"
-	"github.com/clusterd/clusterd/registry/policy/visibility"
-	"github.com/clusterd/clusterd/registry/server/apply"
+	"github.com/clusterd/clusterd/registry/server/changes"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/unitstatus"
@@ -47,7 +45,7 @@ func (h handlers) lossesOfDestruction(r *handler.Request, names []unit.Name) (*a
 	if err != nil {
 		return nil, err
 	}
-	return h.LossesOf(whole, r.Caller, Destruction(names))
+	return h.LossesOf(whole, r.Caller, releaser.Destruction(names))
 }
 
 // checkDestroyAndConsent is checkDestroy for a destruction that goes on. Its parts need no consent of their own.
@@ -60,11 +58,7 @@ func (h handlers) checkDestroyAndConsent(r *handler.Request, set string) error {
 	if err != nil {
 		return err
 	}
-	if err := unprotect.Check(r.Header, losses); err != nil {
-		return err
-	}
-	maps.Copy(r.Header, unprotect.Checked())
-	return nil
+	return r.Consent().Check(losses)
 }
 
 // checkDestroy returns the units that would be destroyed, and the snapshot that has them.
@@ -81,30 +75,7 @@ func (h handlers) checkDestroy(r *handler.Request, set string) (*status.Snapshot
 	if err != nil {
 		return nil, nil, err
 	}
-	return p, names, checkDestruction(whole, r.Caller, set, names)
-}
-
-func checkDestruction(whole *status.Snapshot, caller control.Caller, set string, names []unit.Name) error {
-	return cmp.Or(checkDetached(whole, caller, set), checkNetworks(whole, caller, set, Destruction(names)),
-		apply.CheckDestruction(whole, caller, names))
-}
-
-// Destructible returns a set's units, sorted, unless the caller may not destroy them.
-func Destructible(whole *status.Snapshot, caller control.Caller, set string) ([]unit.Name, error) {
-	names := whole.Apps.UnitsWithInstances(set)
-	return names, checkDestruction(whole, caller, set, names)
-}
-
-// checkDetached refuses a deployer's destruction of a set if it would leave instances running.
-func checkDetached(whole *status.Snapshot, caller control.Caller, set string) error {
-	if !caller.IsDeployer() {
-		return nil
-	}
-	names := whole.Apps.UnitsWithInstances(set)
-	if i := slices.IndexFunc(names, visibility.New(whole.View, []string{set}).Detached); i >= 0 {
-		return visibility.DetachedError(names[i])
-	}
-	return nil
+	return p, names, releaser.CheckDestruction(whole, r.Caller, set, names)
 }
 
 // destroy deletes the set's record first: that ends a release under way, which might add units.
@@ -125,21 +96,13 @@ func (h handlers) destroy(r *handler.Request, set string, _ api.None) (*api.Dest
 		r.Audit.Add("set", set)
 	}
 	for some := range slices.Chunk(names, api.ChangesMax) {
-		applied, err := h.Apply(r, api.Apply{Why: calls.ReasonOf(r.Header), Changes: Destruction(some)})
+		applied, err := h.destroyUnits(r, some)
 		if err != nil {
 			return nil, err
 		}
 		out.Units = append(out.Units, applied.Units...)
 	}
 	return out, nil
-}
-
-// Destruction returns the changes that destroy units.
-func Destruction(names []unit.Name) (changes []api.Change) {
-	for _, name := range names {
-		changes = append(changes, api.Change{Name: name, Target: api.TargetGone})
-	}
-	return changes
 }
 
 // leftBehind lists the data and the secrets that outlast a set's units.
@@ -167,4 +130,18 @@ func leftBehind(p *status.Snapshot, set string, names []unit.Name) *api.Destroye
 	out.VolumesInUse = volumesInUse(p, out.Volumes, names)
 	out.SecretsInUse = secretsInUse(p, out.Secrets, names)
 	return out
+}
+
+// destroyUnits is one part of a destruction that has passed checkDestroyAndConsent.
+func (h handlers) destroyUnits(r *handler.Request, names []unit.Name) (*api.Applied, error) {
+	consent := r.Consent()
+	consent.IsChecked = true
+	request := api.Apply{Why: calls.ReasonOf(r.Header), Changes: releaser.Destruction(names)}
+	r.Audit.Because(request.Why)
+	applied, written, err := h.Write(r.Context(), r.Caller, consent, request)
+	if err == nil {
+		written = request.Changes
+	}
+	changes.AuditUnits(r, written)
+	return applied, err
 }

@@ -10,24 +10,13 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-// CheckNoPurge refuses to change a set that is being purged: its new units would get the data that is about to go.
-// A purge whose last backup has failed has deleted no data, and ends if the set is applied again.
-func CheckNoPurge(view registry.View, set string) error {
-	key := registry.PurgeKey(set)
-	_, isPurged := view.Get(key)
-	if isPurged && registry.Lookup[registry.Purge](view, key).GetBackupFailedUnixMs() == 0 {
-		return api.Conflict("application %s: it is being purged; choose another name, or wait for that: clusterctl destroy --set %[1]s --purge", set)
-	}
-	return nil
-}
-
 // describeEnd adds its lifetime and its purge to a set.
 func (h handlers) describeEnd(r *handler.Request, p *status.Snapshot, set *api.Set) {
 	purge.Describe(p, set, func(text string) string {
 		if text == "" || !r.Caller.IsDeployer() {
 			return text
 		}
-		return h.mask(r).Mask(text)
+		return h.Mask(r.Caller).Mask(text)
 	})
 }
 

@@ -2,6 +2,7 @@ package rotations
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 )
 
-// Handlers answer the calls, and lead a rotation.
+// Handlers answer the calls about rotations.
 type Handlers struct {
 	*control.Env
 	*control.Writer
@@ -36,8 +37,8 @@ func (h Handlers) Routes() []handler.Route {
 
 // fresh is the cluster as it is now, on a machine that has the keys.
 func (h Handlers) fresh(ctx context.Context) (*status.Snapshot, error) {
-	if h.Authority == nil {
-		return nil, api.Conflict("this machine doesn't have the cluster's CA key; ask another control machine")
+	if err := rotation.RequireAuthority(h.Authority); err != nil {
+		return nil, err
 	}
 	return h.Fresh(ctx)
 }
@@ -164,7 +165,7 @@ func (h Handlers) undo(r *handler.Request, _ api.None) (*accesscalls.RotationBeg
 func (h Handlers) report(r *handler.Request, in accesscalls.RotationReport) (*accesscalls.RotationOrder, error) {
 	for try := 1; ; try++ {
 		order, err := h.noteReport(r, in)
-		if !isRace(err) || !control.MayRetry(r.Context(), try) {
+		if !errors.Is(err, registry.ErrPrecondition) || !control.MayRetry(r.Context(), try) {
 			return order, err
 		}
 	}
@@ -194,4 +195,11 @@ func (h Handlers) noteReport(r *handler.Request, in accesscalls.RotationReport) 
 		}
 	}
 	return new(rotation.OrderFor(p, current, m)), nil
+}
+
+func explainRace(err error) error {
+	if errors.Is(err, registry.ErrPrecondition) {
+		return api.Conflict("another rotation has begun, or a control machine has changed just now; run the command again")
+	}
+	return err
 }

@@ -108,7 +108,7 @@ type transaction struct {
 }
 
 func (t transaction) checkConsent(r *handler.Request) error {
-	return unprotect.Check(r.Header, unprotect.In(unprotect.Change{Values: t.values}))
+	return r.Consent().Check(unprotect.In(unprotect.Change{Values: t.values}))
 }
 
 // planValues says what has to be written to give secrets these values; nothing for those that

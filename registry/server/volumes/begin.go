@@ -10,13 +10,13 @@ import (
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
-	"github.com/clusterd/clusterd/registry/policy/unprotect"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/volumes/operations"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
+	"github.com/clusterd/clusterd/registry/volume/operationstore"
 	"github.com/clusterd/clusterd/registry/volume/volumemove"
 	"github.com/clusterd/clusterd/unit/run"
 )
@@ -47,7 +47,7 @@ func (h handlers) beginAs(
 	}
 	r.Audit.Because(in.Why)
 	in.Volumes = slices.Compact(slices.Sorted(slices.Values(in.Volumes)))
-	err := operations.Update(r.Context(), h.Writer, func(p *status.Snapshot) (operation.Step, error) {
+	err := operationstore.Update(r.Context(), h.Writer, func(p *status.Snapshot) (operation.Step, error) {
 		for _, other := range volumestatus.Operations(p.View) {
 			if other.Id == id || isSameMove(p, other, in) {
 				id = other.Id
@@ -82,9 +82,9 @@ func (h handlers) firstStep(
 	r *handler.Request, p *status.Snapshot, o *registry.Operation, in volumecalls.OperationRequest,
 ) (operation.Step, error) {
 	if in.BackTo != 0 {
-		o.Unprotected = string(api.SubjectsIn(r.Header))
+		o.Unprotected = string(r.Consent().Subjects)
 	}
-	if err := unprotect.Waive(r.Header, h.draft(r.Context(), p, o, in)); err != nil {
+	if err := r.Consent().Waive(h.draft(r.Context(), p, o, in)); err != nil {
 		return operation.Step{}, err
 	}
 	if err := checkSiblings(p, o, in); err != nil {

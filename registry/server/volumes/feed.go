@@ -9,9 +9,9 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/server/handler"
-	"github.com/clusterd/clusterd/registry/server/volumes/operations"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/volume/operation"
+	"github.com/clusterd/clusterd/registry/volume/operationstore"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -37,8 +37,8 @@ func (h handlers) claimFeed(ctx context.Context, id string) (o *registry.Operati
 		return awaitsArchive(p, o) && o.Heartbeats == 0
 	}
 	task := operation.Task{Verb: operation.FeedArchive}
-	err = operations.Record(ctx, h.Writer, id, task, operation.Result{UnderWay: true}, isUnclaimed)
-	if errors.Is(err, operations.ErrOutdated) {
+	err = operationstore.Record(ctx, h.Writer, id, task, operation.Result{UnderWay: true}, isUnclaimed)
+	if errors.Is(err, operationstore.ErrOutdated) {
 		return nil, api.Conflict("operation %s does not wait for an archive; see clusterctl volume operations", id)
 	}
 	return o, err
@@ -50,7 +50,7 @@ func (h handlers) passArchive(ctx context.Context, o *registry.Operation, archiv
 	p, m := h.Cached(), registry.MachineID(o.Parts[0].Machine)
 	v := api.Volume{Name: o.Volumes()[0], Machine: m, Hostname: p.Machine(m).Record.GetHostname()}
 	record := func(ctx context.Context, result operation.Result) error {
-		return operations.Record(ctx, h.Writer, o.Id, operation.Task{Verb: operation.FeedArchive}, result, awaitsArchive)
+		return operationstore.Record(ctx, h.Writer, o.Id, operation.Task{Verb: operation.FeedArchive}, result, awaitsArchive)
 	}
 	client, err := h.Peer(p, m)
 	if err != nil {
@@ -60,7 +60,7 @@ func (h handlers) passArchive(ctx context.Context, o *registry.Operation, archiv
 	var beating sync.WaitGroup
 	beating.Go(func() {
 		for backoff.Sleep(sending, recordEvery) {
-			if errors.Is(record(sending, operation.Result{UnderWay: true}), operations.ErrOutdated) {
+			if errors.Is(record(sending, operation.Result{UnderWay: true}), operationstore.ErrOutdated) {
 				stop()
 			}
 		}

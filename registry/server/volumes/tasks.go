@@ -11,7 +11,6 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/calls/volumecalls"
-	"github.com/clusterd/clusterd/registry/server/volumes/operations"
 	"github.com/clusterd/clusterd/registry/server/volumes/replica"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/volumestatus"
@@ -28,9 +27,16 @@ type Rollbacks interface {
 	Begin(context.Context, *registry.Operation) error
 }
 
-// Controller returns the controller of operations on volumes.
-func Controller(e *control.Env, w *control.Writer, remote *control.Remote, rollbacks Rollbacks, backups replica.Lister) operations.Controller {
-	return operations.Controller{Env: e, Writer: w, Do: handlers{Env: e, Writer: w, Remote: remote, rollbacks: rollbacks, backups: backups}.do}
+// TaskExecutor carries out one task of an operation, until ctx ends. It may report its progress.
+type TaskExecutor func(
+	ctx context.Context, o *registry.Operation, t operation.Task, progress func(operation.Result),
+) operation.Result
+
+// NewTaskExecutor returns the executor that the leader's controller of operations calls.
+func NewTaskExecutor(
+	e *control.Env, w *control.Writer, remote *control.Remote, rollbacks Rollbacks, backups replica.Lister,
+) TaskExecutor {
+	return handlers{Env: e, Writer: w, Remote: remote, rollbacks: rollbacks, backups: backups}.do
 }
 
 // job is one attempt at a task.

@@ -146,7 +146,7 @@ func (h handlers) findRemovable(r *handler.Request, p *status.Snapshot) (api.Vol
 }
 
 func checkConsentToRemove(r *handler.Request, p *status.Snapshot, v api.Volume) error {
-	return unprotect.Check(r.Header, unprotect.In(unprotect.Change{Deleted: []api.Volume{v}}))
+	return r.Consent().Check(unprotect.In(unprotect.Change{Deleted: []api.Volume{v}}))
 }
 
 // namedVolumes are all volumes of a request for removal.

@@ -5,7 +5,7 @@
 // for a machine, whose result [Record] turns into a transaction. Each task can be repeated, so a new
 // leader continues from the record alone.
 //
-// The package does no I/O and reads no clock; registry/server/volumes/operations is its shell.
+// The package does no I/O and reads no clock; engine/task/volumeoperations is its shell.
 //
 // In prepare the units still run: backups are downloaded, the machines lock the volumes, and the target of
 // a move is checked. In act the data is copied or replaced, and the result reaches the standbys. A move

@@ -5,7 +5,12 @@ import (
 	"log/slog"
 	"sync"
 
+	"github.com/clusterd/clusterd/engine/task/apppurge"
 	"github.com/clusterd/clusterd/engine/task/imagehosts"
+	"github.com/clusterd/clusterd/engine/task/keyrotation"
+	"github.com/clusterd/clusterd/engine/task/releasequeue"
+	"github.com/clusterd/clusterd/engine/task/runner"
+	"github.com/clusterd/clusterd/engine/task/volumeoperations"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/server"
 	"github.com/clusterd/clusterd/registry/store/etcd"
@@ -24,17 +29,31 @@ type duty struct {
 
 // leaderWork lists all work of the leader. No other code starts any.
 func (c *controller) leaderWork(copied *registry.Cache) []duty {
+	services := c.server.Services()
+	leader := runner.Runner{Env: services.Env, Writer: services.Writer}
 	return []duty{
 		// The engine stands for election. While it leads, it places units, and runs the controllers of
 		// engine/controllers.go as steps of the same pass: rollouts, releases, networks, volumes, reboots.
 		{name: "engine", standing: func(ctx context.Context) error { return c.engine.Load().Run(ctx) }},
 		// Moves, imports and restores. Without a leader that knows them, each is continued by the
 		// control machine that has accepted it.
-		{name: "operations on volumes", standing: loop(c.server.RunOperations)},
+		{
+			name:     "operations on volumes",
+			standing: loop(volumeoperations.Controller{Runner: leader, Do: services.VolumeTasks}.Run),
+		},
 		// Without a leader that knows them, every control machine tries to begin them.
-		{name: "waiting releases", standing: loop(c.server.RunReleaseQueues)},
-		{name: "purges and lifetimes of applications", standing: loop(c.server.RunPurges)},
-		{name: "rotation of the keys", standing: loop(c.server.RunRotations)},
+		{
+			name:     "waiting releases",
+			standing: loop(releasequeue.Task{Runner: leader, Releaser: services.Releaser}.Run),
+		},
+		{
+			name:     "purges and lifetimes of applications",
+			standing: loop(apppurge.Task{Runner: leader, Purger: services.Purger}.Run),
+		},
+		{
+			name:     "rotation of the keys",
+			standing: loop(keyrotation.Task{Runner: leader, Authority: services.Authority}.Run),
+		},
 		{name: "notifications", inTerm: func(ctx context.Context, precondition registry.Precondition) error {
 			return c.notify(ctx, copied, c.store, precondition)
 		}},

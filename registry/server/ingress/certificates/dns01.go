@@ -4,30 +4,20 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
-	"github.com/clusterd/clusterd/registry/policy/ownership"
+	"github.com/clusterd/clusterd/registry/ingress/signing"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
 
-// needsDNS01 says why a wildcard gets no certificate from the ACME server. It names no domain,
-// because deployers read it.
-func needsDNS01(settings *ingress.DNS01) string {
-	if settings != nil {
-		return "ACME needs DNS-01 for a wildcard, and this one is outside its domains; use RouteCertificate=, or list them with this one: clusterctl ingress enable --acme-dns-domains DOMAINS"
-	}
-	return "ACME gives no wildcard certificate without access to DNS; use RouteCertificate=, or give that access: clusterctl ingress enable --acme-dns PROVIDER --acme-dns-secret SECRET"
-}
-
 // sharedWildcard returns the wildcard whose certificate serves a host, which then causes no order.
 func (r *Reader) sharedWildcard(host ingress.Host) (ingress.Host, bool) {
 	source := r.table.SourceOf(host)
-	if source.Wildcard == "" || directoryFor(host, source.Directory) == "" {
+	if source.Wildcard == "" || signing.DirectoryFor(host, source.Directory) == "" {
 		return ingress.Host{}, false
 	}
 	return r.find(source.Wildcard)
@@ -204,29 +194,4 @@ func (h Handlers) storeTXTRecords(r *handler.Request, in ingress.TXTRecords) err
 		c.TxtRecords = records
 		return true, nil
 	})
-}
-
-// UnsignedWildcards has a warning for each wildcard route that the ACME server of these settings will
-// not sign. It leaves out the hosts that one of the units gives another certificate.
-func UnsignedWildcards(settings *registry.Ingress, units iter.Seq[ownership.Claimant]) map[route.Host]string {
-	isOrdered := map[route.Host]bool{}
-	for u := range units {
-		for _, rule := range u.Rules {
-			host := ingress.Host{Name: rule.Value.Host, ClusterCertificate: rule.Value.ClusterCertificate}
-			if !host.Name.IsWildcard() {
-				continue
-			}
-			byOthers, isKnown := isOrdered[host.Name]
-			byUnit := u.Certificate.Value == "" && directoryFor(host, settings.GetAcmeDirectory()) != ""
-			isOrdered[host.Name] = byUnit && (byOthers || !isKnown)
-		}
-	}
-	dns01 := ingress.DNS01Of(settings)
-	warnings := map[route.Host]string{}
-	for name := range isOrdered {
-		if isOrdered[name] && !dns01.Includes(name) {
-			warnings[name] = fmt.Sprintf("%s gets no certificate: %s", name, needsDNS01(dns01))
-		}
-	}
-	return warnings
 }

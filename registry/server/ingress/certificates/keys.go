@@ -14,7 +14,6 @@ import (
 
 const (
 	authorityKey  = registry.SiteAuthorityKey
-	limitKey      = registry.CertificatesPrefix + "limit"
 	accountPrefix = registry.ACMEAccountPrefix
 	hostsPrefix   = registry.SiteHostsPrefix
 	locksPrefix   = registry.OrderLocksPrefix

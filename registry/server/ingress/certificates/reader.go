@@ -9,6 +9,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ingress/signing"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/secret"
 	"github.com/clusterd/clusterd/unit/ingress/route"
@@ -58,7 +59,7 @@ func (r *Reader) due(name route.Host, step ingress.Step) bool {
 
 func (r *Reader) state(host ingress.Host) ingress.HostState {
 	s := ingress.HostState{Host: host.Name, Source: r.table.SourceOf(host), ClusterCertificate: host.ClusterCertificate}
-	directory := directoryFor(host, s.Source.Directory)
+	directory := signing.DirectoryFor(host, s.Source.Directory)
 	wildcard, isShared := r.sharedWildcard(host)
 	switch {
 	case r.boxErr != nil:
@@ -66,14 +67,14 @@ func (r *Reader) state(host ingress.Host) ingress.HostState {
 		return s
 	case s.Source.Secret.Name != "":
 		r.fromSecret(&s)
-	case directory == "" && !LimitOf(r.view).permits(host.Name):
-		s.Problem = outsideLimit()
+	case directory == "" && !signing.LimitOf(r.view).Permits(host.Name):
+		s.Problem = signing.OutsideLimit()
 	case isShared:
 		r.fromWildcard(&s, wildcard)
 	case directory != "" && s.Source.DNS.Provider != "":
 		r.byDNS01(&s, directory)
 	case directory != "" && host.Name.IsWildcard():
-		s.Problem = needsDNS01(r.table.DNS01)
+		s.Problem = signing.NeedsDNS01(r.table.DNS01)
 	default:
 		r.fromAuthority(&s, directory)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ingress/signing"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 )
@@ -56,7 +57,7 @@ func (h Handlers) replaceAuthority(r *handler.Request, _ api.None) (*ingress.Aut
 		if own, err = h.Authority.DeriveAuthority(h.Cluster, rootPurpose, p.Now); err != nil {
 			return nil, err
 		}
-		if own, err = own.LimitedTo(LimitOf(p.View)); err != nil {
+		if own, err = own.LimitedTo(signing.LimitOf(p.View)); err != nil {
 			return nil, err
 		}
 		preconditions := []registry.Precondition{p.View.Unchanged(authorityKey), {Key: registry.RotationKey}}

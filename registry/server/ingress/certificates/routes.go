@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ingress/signing"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -174,7 +175,7 @@ func (h Handlers) streamChanges(ctx context.Context, p *status.Snapshot, out io.
 			if err = cmp.Or(news.Err, err); len(names.Hosts) > 0 {
 				err = cmp.Or(err, lines.Encode(names))
 			}
-			if slices.ContainsFunc(news.Events, func(e registry.Event) bool { return e.Key == limitKey }) {
+			if slices.ContainsFunc(news.Events, func(e registry.Event) bool { return e.Key == signing.LimitKey }) {
 				err = cmp.Or(err, lines.Encode(ingress.HostNames{})) // any host may have changed
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/ingress"
+	"github.com/clusterd/clusterd/registry/ingress/signing"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/unit/ingress/route"
 )
@@ -56,7 +57,7 @@ func TestSweepFollowsTheSigner(t *testing.T) {
 }
 
 func TestLimitAgreesWithClients(t *testing.T) {
-	limit, before := Limit{"example.org", "internal"}, newAuthority(t)
+	limit, before := signing.Limit{"example.org", "internal"}, newAuthority(t)
 	after, err := before.LimitedTo(limit)
 	must(t, err)
 	accepts := func(root *pki.Authority, cert []byte) bool {
@@ -71,7 +72,7 @@ func TestLimitAgreesWithClients(t *testing.T) {
 		"example.org": true, "a.b.example.org": true, "*.example.org": true, "a.internal": true,
 		"myexample.org": false, "example.org.example.net": false, "org": false, "192.0.2.1": false, "2001:db8::1": false,
 	} {
-		if limit.permits(route.Host(host)) != want {
+		if limit.Permits(route.Host(host)) != want {
 			t.Errorf("%s: permitted is %t", host, !want)
 		}
 		for _, signer := range []*pki.Authority{before, after} {

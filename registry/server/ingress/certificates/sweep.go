@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/ingress/signing"
 )
 
 const (
@@ -27,7 +28,7 @@ func planSweep(r *Reader) (preconditions []registry.Precondition, ops []registry
 		host, ok := r.find(name)
 		_, isShared := r.sharedWildcard(host)
 		hasOwn := ok && host.Certificate.Name == "" && !isShared
-		if hasOwn && rec.Key == hostKey(name, directoryFor(host, r.table.ACME.Directory)) {
+		if hasOwn && rec.Key == hostKey(name, signing.DirectoryFor(host, r.table.ACME.Directory)) {
 			continue
 		}
 		if c, err := registry.Decode[registry.HostCertificate](rec); err == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/exposure"
+	"github.com/clusterd/clusterd/registry/ingress/signing"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/server/ingress/certificates"
@@ -91,10 +92,10 @@ func (h handlers) enable(r *handler.Request, s ingress.Settings) (*ingress.State
 	if slices.ContainsFunc(state.Settings.TrustedProxies, isNewProxy) {
 		state.Warnings = append(state.Warnings, exposure.TrustedProxyDuty)
 	}
-	for _, e := range certificates.LimitOf(p.View).Excludes(next, certificates.RoutedUnits(p.View)) {
+	for _, e := range signing.LimitOf(p.View).Excludes(next, certificates.RoutedUnits(p.View)) {
 		state.Warnings = append(state.Warnings, e.String())
 	}
-	unsigned := certificates.UnsignedWildcards(next, certificates.RoutedUnits(p.View))
+	unsigned := signing.UnsignedWildcards(next, certificates.RoutedUnits(p.View))
 	state.Warnings = append(state.Warnings, slices.Sorted(maps.Values(unsigned))...)
 	return state, h.write(r, next)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/operation"
+	"github.com/clusterd/clusterd/registry/volume/operationstore"
 )
 
 // changeWait is how long a call waits for an operation's next revision.
@@ -106,7 +107,7 @@ func Await(ctx context.Context, e *control.Env, id string,
 
 func (h handlers) cancel(r *handler.Request, in volumecalls.Cancellation) error {
 	id := r.PathValue("operation")
-	err := Update(r.Context(), h.Writer, func(p *status.Snapshot) (operation.Step, error) {
+	err := operationstore.Update(r.Context(), h.Writer, func(p *status.Snapshot) (operation.Step, error) {
 		o, err := Find(p, id)
 		if err != nil {
 			return operation.Step{}, err

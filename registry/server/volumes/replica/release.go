@@ -14,7 +14,6 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/control"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
 	"github.com/clusterd/clusterd/registry/status/volumestatus"
 	"github.com/clusterd/clusterd/registry/volume/history"
@@ -87,9 +86,8 @@ func eachDataset(ctx context.Context, all []*setDataset, f func(context.Context,
 // No machine takes a snapshot while a dataset is handed over, so it waits for that. After moveWait it
 // returns [api.VolumeMoving], and the caller asks again. current returns the cluster as it is now.
 func (r Release) Snapshot(
-	call *handler.Request, remote *control.Remote, current func() *status.Snapshot,
+	ctx context.Context, caller control.Caller, remote *control.Remote, current func() *status.Snapshot,
 ) (notes []string, err error) {
-	ctx := call.Context()
 	moveEnd := time.Now().Add(moveWait)
 	retryEnd := moveEnd
 	for {
@@ -105,7 +103,7 @@ func (r Release) Snapshot(
 			r.take(ctx, remote, p, all)
 			mayPass := slices.ContainsFunc(all, func(d *setDataset) bool { return d.mayPass(p) })
 			if !mayPass || moving >= 0 || !time.Now().Before(retryEnd) {
-				return r.conclude(call, remote, p, all)
+				return r.conclude(ctx, caller, remote, p, all)
 			}
 			discard(ctx, remote, p, all) // all are to be of one moment
 		}
@@ -151,12 +149,12 @@ func discard(ctx context.Context, remote *control.Remote, p *status.Snapshot, al
 
 // conclude turns the failed snapshots into notes, or into the release's refusal.
 func (r Release) conclude(
-	call *handler.Request, remote *control.Remote, p *status.Snapshot, all []*setDataset,
+	ctx context.Context, caller control.Caller, remote *control.Remote, p *status.Snapshot, all []*setDataset,
 ) (notes []string, err error) {
 	var failures []string
 	for _, d := range all {
 		volumes, primary := strings.Join(d.used, ", "), p.Called(registry.MachineID(d.Primary))
-		if d.err != nil && call.Caller.IsDeployer() { // the cause may name the volumes of others
+		if d.err != nil && caller.IsDeployer() { // the cause may name the volumes of others
 			d.err = errors.New("machine " + primary + " did not take it; an operator sees why in clusterctl status")
 		}
 		if d.err != nil {
@@ -166,6 +164,6 @@ func (r Release) conclude(
 	if len(failures) == 0 || !r.NeedsSnapshot {
 		return failures, nil
 	}
-	discard(call.Context(), remote, p, all)
+	discard(ctx, remote, p, all)
 	return nil, api.Conflict("application %s: %s; the release has not begun; correct that, or go on without a way back for the data: --allow-no-snapshot", r.Set, strings.Join(failures, "; "))
 }
