@@ -11,6 +11,18 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// confirmers follows the units whose routes wait for standbys, and finds the datasets that they wait for.
+type confirmers struct {
+	*state.State
+	groups       *groups
+	wakeDatasets func() // has all datasets decided again
+
+	byUnit  map[unit.Name]confirmer
+	byReach map[reach]map[unit.Name]bool
+	// uniters counts the confirmers that have confirm=always in force, by the key of their application.
+	uniters map[group.Application]int
+}
+
 // confirmer is a unit whose newest file has a route that waits for the standbys of its application.
 type confirmer struct {
 	group.Application
@@ -21,49 +33,49 @@ type confirmer struct {
 }
 
 // mayConfirm parses nothing, since it is asked of every unit.
-func (ds *Controller) mayConfirm(u *state.Unit, _ *placement.Unit) bool {
-	if !ds.Files.AnyRoutes {
+func (cs *confirmers) mayConfirm(u *state.Unit, _ *placement.Unit) bool {
+	if !cs.Files.AnyRoutes {
 		return false
 	}
-	f := ds.Files.ByHash[unit.Hash(u.Record.GetFile())]
+	f := cs.Files.ByHash[unit.Hash(u.Record.GetFile())]
 	return f != nil && f.Routes
 }
 
 // noteConfirmer follows the units with waiting routes.
-func (ds *Controller) noteConfirmer(u *state.Unit, is *placement.Unit) {
-	if !ds.Files.AnyRoutes {
+func (cs *confirmers) noteConfirmer(u *state.Unit, is *placement.Unit) {
+	if !cs.Files.AnyRoutes {
 		return
 	}
 	if u.Name.IsTemplate() { // the instances that scale has added are in its set
-		ds.markInstances(u.Name)
-		for name, c := range ds.confirmers {
+		cs.markInstances(u.Name)
+		for name, c := range cs.byUnit {
 			if name.HasTemplate(u.Name) {
-				c.Set = ds.setOf(name)
-				ds.setConfirmer(name, c)
+				c.Set = cs.setOf(name)
+				cs.setConfirmer(name, c)
 			}
 		}
 		return
 	}
-	c := ds.readOption(u, is)
+	c := cs.readOption(u, is)
 	if c.file != "" {
-		c.Set = ds.setOf(u.Name)
+		c.Set = cs.setOf(u.Name)
 		c.leaving = !is.Wanted && len(u.Assigned) > 0
 		isPrepared := u.Record.Release != nil && u.Record.Release.Stage == registry.ReleaseStage_STAGE_PREPARED
 		c.inForce = is.Wanted || c.leaving || isPrepared
 	}
-	ds.setConfirmer(u.Name, c)
+	cs.setConfirmer(u.Name, c)
 }
 
 // readOption reads the unit's newest file, which placement doesn't have during a rollout.
-func (ds *Controller) readOption(u *state.Unit, is *placement.Unit) confirmer {
-	if !ds.mayConfirm(u, is) {
+func (cs *confirmers) readOption(u *state.Unit, is *placement.Unit) confirmer {
+	if !cs.mayConfirm(u, is) {
 		return confirmer{}
 	}
 	byDefault := u.Record.ConfirmsByDefault
-	if known := ds.confirmers[u.Name]; known.file == u.Record.File && known.byDefault == byDefault {
+	if known := cs.byUnit[u.Name]; known.file == u.Record.File && known.byDefault == byDefault {
 		return known
 	}
-	asks, _ := ds.Files.DemandsOf(u, unit.Hash(u.Record.File), *is) // a bad file asks nothing
+	asks, _ := cs.Files.DemandsOf(u, unit.Hash(u.Record.File), *is) // a bad file asks nothing
 	routing := asks.Options.Routing()
 	if len(routing.Waiting(byDefault)) == 0 {
 		return confirmer{}
@@ -73,14 +85,14 @@ func (ds *Controller) readOption(u *state.Unit, is *placement.Unit) confirmer {
 }
 
 // describeConfirmers puts into a dataset's record whose responses wait for it, and how.
-func (ds *Controller) describeConfirmers(rec *registry.Dataset) {
-	rec.ConfirmsFor = ds.confirmsFor(rec)
+func (cs *confirmers) describeConfirmers(rec *registry.Dataset) {
+	rec.ConfirmsFor = cs.confirmsFor(rec)
 	if len(rec.ConfirmsFor) == 0 { // the rest ends with the stretch, since answers may still be waiting
 		return
 	}
 	var always, isWritten bool
 	for _, name := range rec.ConfirmsFor {
-		c := ds.confirmers[unit.Name(name)]
+		c := cs.byUnit[unit.Name(name)]
 		always = always || c.Always
 		isWritten = isWritten || c.Always && !c.IsImplied
 	}
@@ -103,83 +115,83 @@ func (c confirmer) reach() reach {
 }
 
 // confirmersNear returns the confirmers that may wait for a group's volumes.
-func (ds *Controller) confirmersNear(g *group.Group, setOf group.SetOf) (names []unit.Name) {
+func (cs *confirmers) confirmersNear(g *group.Group, setOf group.SetOf) (names []unit.Name) {
 	reaches := map[reach]bool{{}: true}
 	for _, m := range g.Members {
 		reaches[reach{set: setOf(m.Name)}] = true
 		reaches[reach{unit: m.Name}] = true
 	}
 	for r := range reaches {
-		names = slices.AppendSeq(names, maps.Keys(ds.byReach[r]))
+		names = slices.AppendSeq(names, maps.Keys(cs.byReach[r]))
 	}
 	return names
 }
 
 // setConfirmer takes the zero value for a unit without a waiting route. It has all datasets decided again.
-func (ds *Controller) setConfirmer(name unit.Name, c confirmer) {
-	was := ds.confirmers[name]
+func (cs *confirmers) setConfirmer(name unit.Name, c confirmer) {
+	was := cs.byUnit[name]
 	if was == c {
 		return
 	}
-	ds.countUniter(c, 1)
-	ds.countUniter(was, -1)
-	delete(ds.confirmers, name)
-	delete(ds.byReach[was.reach()], name)
-	if len(ds.byReach[was.reach()]) == 0 {
-		delete(ds.byReach, was.reach())
+	cs.countUniter(c, 1)
+	cs.countUniter(was, -1)
+	delete(cs.byUnit, name)
+	delete(cs.byReach[was.reach()], name)
+	if len(cs.byReach[was.reach()]) == 0 {
+		delete(cs.byReach, was.reach())
 	}
 	if c != (confirmer{}) {
-		ds.confirmers[name] = c
-		if ds.byReach[c.reach()] == nil {
-			ds.byReach[c.reach()] = map[unit.Name]bool{}
+		cs.byUnit[name] = c
+		if cs.byReach[c.reach()] == nil {
+			cs.byReach[c.reach()] = map[unit.Name]bool{}
 		}
-		ds.byReach[c.reach()][name] = true
+		cs.byReach[c.reach()][name] = true
 	}
-	ds.wake()
+	cs.wakeDatasets()
 }
 
 // setOf returns a unit's own set, or else its template's.
-func (ds *Controller) setOf(name unit.Name) string {
-	own := ds.recordedSet(name)
+func (cs *confirmers) setOf(name unit.Name) string {
+	own := cs.recordedSet(name)
 	if template, ok := name.Template(); ok && own == "" {
-		return ds.recordedSet(template)
+		return cs.recordedSet(template)
 	}
 	return own
 }
 
-func (ds *Controller) recordedSet(name unit.Name) string {
-	rec, stored := ds.Records.Get(registry.UnitKey(name))
+func (cs *confirmers) recordedSet(name unit.Name) string {
+	rec, stored := cs.Records.Get(registry.UnitKey(name))
 	if !stored {
 		return ""
 	}
-	return state.Read[registry.Unit](ds.Records, rec).GetSet()
+	return state.Read[registry.Unit](cs.Records, rec).GetSet()
 }
 
 // confirmsFor returns the confirmers whose application uses a dataset, sorted.
-func (ds *Controller) confirmsFor(rec *registry.Dataset) (names []string) {
+func (cs *confirmers) confirmsFor(rec *registry.Dataset) (names []string) {
 	isReplicated := rec.Copies >= 2 && !rec.Removed
-	if len(ds.confirmers) == 0 || !isReplicated {
+	if len(cs.byUnit) == 0 || !isReplicated {
 		return nil
 	}
-	setOf := ds.cachedSetOf()
-	isStopping := slices.ContainsFunc(rec.Units, ds.isLeaving)
+	setOf := cs.cachedSetOf()
+	isStopping := slices.ContainsFunc(rec.Units, cs.isLeaving)
 	for _, name := range rec.ConfirmsFor {
-		if c, exists := ds.confirmers[unit.Name(name)]; exists && (c.leaving || isStopping) {
+		if c, exists := cs.byUnit[unit.Name(name)]; exists && (c.leaving || isStopping) {
 			names = append(names, name)
 		}
 	}
 	needed := map[group.Application]bool{}
 	seen := map[*group.Group]bool{nil: true}
 	for _, volume := range rec.Volumes {
-		g := ds.groups.byVolume[volume]
+		g := cs.groups.byVolume[volume]
 		if seen[g] {
 			continue
 		}
 		seen[g] = true
-		for _, name := range ds.confirmersNear(g, setOf) {
-			a := ds.confirmers[name].Key()
+		for _, name := range cs.confirmersNear(g, setOf) {
+			a := cs.byUnit[name].Key()
 			if _, known := needed[a]; !known {
-				needed[a] = ds.needsAny(a, rec.Volumes, setOf)
+				needed[a] = cs.needsAny(a, rec.Volumes, setOf)
 			}
 			if needed[a] {
 				names = append(names, string(name))
@@ -190,14 +202,14 @@ func (ds *Controller) confirmsFor(rec *registry.Dataset) (names []string) {
 }
 
 // needsAny says whether an application's answers wait for one of a dataset's volumes.
-func (ds *Controller) needsAny(a group.Application, volumes []string, setOf group.SetOf) bool {
+func (cs *confirmers) needsAny(a group.Application, volumes []string, setOf group.SetOf) bool {
 	return slices.ContainsFunc(volumes, func(volume string) bool {
-		g := ds.groups.byVolume[volume]
+		g := cs.groups.byVolume[volume]
 		return g != nil && slices.Contains(a.Needs(g, setOf), volume)
 	})
 }
 
 // isLeaving says that a unit is in no group any more, but may still write.
-func (ds *Controller) isLeaving(name string) bool {
-	return !ds.Cluster.Unit(unit.Name(name)).Wanted && len(ds.Records.Unit(unit.Name(name)).Assigned) > 0
+func (cs *confirmers) isLeaving(name string) bool {
+	return !cs.Cluster.Unit(unit.Name(name)).Wanted && len(cs.Records.Unit(unit.Name(name)).Assigned) > 0
 }

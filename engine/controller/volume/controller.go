@@ -24,26 +24,19 @@ import (
 type Controller struct {
 	*state.State
 
-	byName     map[string]*datasetEntry
-	byVolume   map[string]*datasetEntry
-	copies     map[registry.MachineID]int // how many each machine is to have
 	groups     groups
-	confirmers map[unit.Name]confirmer
-	byReach    map[reach]map[unit.Name]bool // the confirmers
-	uniters    map[group.Application]int    // by their keys: how many of the confirmers have confirm=always in force
-	dirty      map[string]bool
-	due        map[string]time.Time
-	moves      map[string]*registry.Operation // that have spare copies, by ID
-	locked     map[string][]string            // by operation, the volumes that it may still change
+	confirmers confirmers
+	local      localVolumes
 
+	byName    map[string]*datasetEntry
+	byVolume  map[string]*datasetEntry
+	copies    map[registry.MachineID]int // how many each machine is to have
+	dirty     map[string]bool
+	due       map[string]time.Time
 	discarded map[string]discarded // by volume
 
-	carriers map[unit.Name][2]registry.MachineID // that wait for local data: the former machine, and the new one
-
 	rejudgeAt time.Time // zero: nothing has happened since all datasets were judged
-
-	stopping []string // the volumes that are being handed over, of those decided in this pass
-
+	stopping  []string  // the volumes that are being handed over, of those decided in this pass
 }
 
 // datasetEntry is a dataset's record, and the reports about it. Either may be missing.
@@ -61,32 +54,52 @@ type datasetEntry struct {
 
 // New returns the controller for a state that has no records yet.
 func New(s *state.State) *Controller {
-	return &Controller{
-		State:  s,
-		byName: map[string]*datasetEntry{}, byVolume: map[string]*datasetEntry{}, copies: map[registry.MachineID]int{},
-		groups: groups{byUnit: map[unit.Name]*group.Group{}, byVolume: map[string]*group.Group{}, dirty: map[*group.Group]bool{}},
-		dirty:  map[string]bool{}, due: map[string]time.Time{},
-		moves: map[string]*registry.Operation{}, locked: map[string][]string{},
-		discarded: map[string]discarded{}, confirmers: map[unit.Name]confirmer{},
-		uniters: map[group.Application]int{}, carriers: map[unit.Name][2]registry.MachineID{},
-		byReach: map[reach]map[unit.Name]bool{},
+	ds := &Controller{
+		State:     s,
+		byName:    map[string]*datasetEntry{},
+		byVolume:  map[string]*datasetEntry{},
+		copies:    map[registry.MachineID]int{},
+		dirty:     map[string]bool{},
+		due:       map[string]time.Time{},
+		discarded: map[string]discarded{},
 	}
+	ds.groups = groups{
+		byUnit:   map[unit.Name]*group.Group{},
+		byVolume: map[string]*group.Group{},
+		dirty:    map[*group.Group]bool{},
+	}
+	ds.confirmers = confirmers{
+		State:        s,
+		groups:       &ds.groups,
+		wakeDatasets: ds.wake,
+		byUnit:       map[unit.Name]confirmer{},
+		byReach:      map[reach]map[unit.Name]bool{},
+		uniters:      map[group.Application]int{},
+	}
+	ds.local = localVolumes{
+		State:    s,
+		groups:   &ds.groups,
+		moves:    map[string]*registry.Operation{},
+		locked:   map[string][]string{},
+		carriers: map[unit.Name][2]registry.MachineID{},
+	}
+	return ds
 }
 
 // Attach implements [controller.Controller].
 func (ds *Controller) Attach(h *controller.Hooks) {
-	h.Watch(registry.VolumesPrefix, ds.applyVolume)
-	h.Watch(registry.LossesPrefix, ds.applyLoss)
-	h.Watch(registry.VolumeSeriesPrefix, ds.applySeries)
-	h.Watch(registry.OperationsPrefix, ds.applyOperation)
+	h.Watch(registry.VolumesPrefix, ds.local.applyVolume)
+	h.Watch(registry.LossesPrefix, ds.local.applyLoss)
+	h.Watch(registry.VolumeSeriesPrefix, ds.local.applySeries)
+	h.Watch(registry.OperationsPrefix, ds.local.applyOperation)
 	h.Watch(registry.DatasetsPrefix, ds.apply)
 	h.Watch(registry.CopiesPrefix, ds.applyReport)
 	h.Watch(registry.DiscardedPrefix, ds.applyDiscarded)
 	h.NeedsSync.Add(func(_ *state.Unit, is *placement.Unit) bool { return is.Options.Replication().Copies > 0 })
-	h.NeedsSync.Add(ds.mayConfirm)
+	h.NeedsSync.Add(ds.confirmers.mayConfirm)
 	h.UnitLoaded.Add(ds.noteLoaded)
 	h.UnitSynced.Add(ds.note)
-	h.UnitSynced.Add(ds.noteConfirmer)
+	h.UnitSynced.Add(ds.confirmers.noteConfirmer)
 	h.AfterSync.Add(ds.findGroups)
 	h.UnitAssigned.Add(ds.noteAssigned)
 	h.DescribeMachine.Add(ds.describeLost)
@@ -162,7 +175,7 @@ func (ds *Controller) index(d *datasetEntry, by int) {
 			ds.Cluster.SetStandby(registry.MachineID(id), volume, by > 0)
 		}
 		ds.Cluster.AdmitBack(volume, registry.MachineID(d.rec.Primary), by > 0 && d.rec.Stayed)
-		ds.markUsers(volume)
+		markUsers(ds.State, volume)
 	}
 	for _, id := range d.rec.Machines() {
 		if ds.copies[registry.MachineID(id)] += by; ds.copies[registry.MachineID(id)] == 0 {
@@ -227,7 +240,7 @@ func (ds *Controller) Decide(now time.Time) (changes []state.Change) {
 		if len(c.Ops) > 0 {
 			changes, ds.due[d.name] = append(changes, c), now.Add(ds.Timing.Retry) // in case it is not written
 			for _, volume := range slices.Concat(draft.GetVolumes(), draft.GetJoining()) {
-				ds.wakeGroupOf(volume) // a new record is found only through its group
+				ds.groups.wakeGroupOf(volume) // a new record is found only through its group
 			}
 		} else if d.rec == nil && len(d.reports) == 0 {
 			delete(ds.byName, d.name)
@@ -262,8 +275,8 @@ func (ds *Controller) decideOne(d *datasetEntry, draft *regroup.Dataset, epoch u
 		return c
 	}
 	rec.BarrierAsked = max(rec.BarrierAsked, d.barrier)
-	ds.describeConfirmers(rec)
-	view := &datasetView{Controller: ds, volumes: ds.withGroups(rec.Volumes), now: now}
+	ds.confirmers.describeConfirmers(rec)
+	view := &datasetView{Controller: ds, volumes: ds.groups.withGroups(rec.Volumes), now: now}
 	view.fencing = draft.Fencing
 	d.wanted = draft.Wanted
 	ds.judgeKept(d, view)

@@ -30,7 +30,7 @@ func (ds *Controller) enrol(epoch uint64) []*regroup.Dataset {
 		}
 	}
 	s := regroup.State{Epoch: epoch, Cluster: groupView{ds}}
-	s.Locked = slices.Concat(slices.Collect(maps.Values(ds.locked))...)
+	s.Locked = slices.Concat(slices.Collect(maps.Values(ds.local.locked))...)
 	s.Recorded = func(name string) bool { return ds.byName[name] != nil && ds.byName[name].rec != nil }
 	s.Groups = slices.SortedFunc(maps.Keys(c.found), func(a, b *group.Group) int { return slices.Compare(a.Volumes, b.Volumes) })
 	for _, name := range slices.Sorted(maps.Keys(c.names)) {
@@ -105,16 +105,16 @@ func (v groupView) Machine(id string) regroup.Machine {
 }
 
 func (v groupView) CanMove(d *regroup.Dataset, to string) bool {
-	view := &datasetView{Controller: v.Controller, volumes: v.withGroups(d.Volumes)}
+	view := &datasetView{Controller: v.Controller, volumes: v.groups.withGroups(d.Volumes)}
 	return replica.CanMove(d.Dataset, to, d.Reports, view)
 }
 
 func (v groupView) Refuses(d *regroup.Dataset, id string) string {
-	return v.Cluster.RefusesUnion(v.withGroups(d.Volumes), registry.MachineID(id))
+	return v.Cluster.RefusesUnion(v.groups.withGroups(d.Volumes), registry.MachineID(id))
 }
 
 func (v groupView) BestMachine(d *regroup.Dataset) string {
-	return string(v.Cluster.StandbyFor(v.withGroups(d.Volumes), nil, v.copies))
+	return string(v.Cluster.StandbyFor(v.groups.withGroups(d.Volumes), nil, v.copies))
 }
 
 func (v groupView) Unit(name unit.Name) regroup.Unit {

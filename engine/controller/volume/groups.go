@@ -54,7 +54,7 @@ func (ds *Controller) findGroups() {
 	}
 	seen, before := map[unit.Name]bool{}, map[unit.Name]*group.Group{}
 	var found []*group.Group
-	applications := uniting{ds, ds.cachedSetOf(), map[group.Application]bool{}}
+	applications := uniting{&ds.confirmers, ds.confirmers.cachedSetOf(), map[group.Application]bool{}}
 	for i := 0; i < len(ds.groups.stale); i++ { // dissolve adds more
 		name := ds.groups.stale[i]
 		ds.dissolve(name, before)
@@ -123,21 +123,27 @@ func (ds *Controller) member(name unit.Name) group.Member {
 }
 
 // wakeGroupOf has the datasets of the group that uses a volume decided again.
-func (ds *Controller) wakeGroupOf(volume string) {
-	if g := ds.groups.byVolume[volume]; g != nil {
-		ds.groups.dirty[g] = true
+func (gs *groups) wakeGroupOf(volume string) {
+	if g := gs.byVolume[volume]; g != nil {
+		gs.dirty[g] = true
 	}
 }
 
 // withGroups adds the volumes that have yet to join: their units go wherever the dataset goes.
-func (ds *Controller) withGroups(volumes []string) []string {
+func (gs *groups) withGroups(volumes []string) []string {
 	all := slices.Clone(volumes)
 	for _, volume := range volumes {
-		if g := ds.groups.byVolume[volume]; g != nil {
+		if g := gs.byVolume[volume]; g != nil {
 			all = append(all, g.Volumes...)
 		}
 	}
 	return sortedSet(all)
+}
+
+// isInGroupOf says that a unit is a member of the group that uses a volume.
+func (gs *groups) isInGroupOf(name unit.Name, volume string) bool {
+	g := gs.byUnit[name]
+	return g != nil && g == gs.byVolume[volume]
 }
 
 // having returns the datasets of some volumes.
@@ -161,7 +167,7 @@ func (ds *Controller) of(name unit.Name) []*datasetEntry {
 
 // Inherit adds to an assignment what the unit gets from its group, and its own file does not say.
 func (ds *Controller) Inherit(name unit.Name, id registry.MachineID, a *registry.Assignment) {
-	a.Carry = ds.carryTo(name, id, a)
+	a.Carry = ds.local.carryTo(name, id, a)
 	datasets := ds.of(name)
 	g := ds.groups.byUnit[name]
 	if g == nil || len(g.VolumesOf(name)) == 0 {

@@ -23,7 +23,7 @@ func (ds *Controller) judgeKept(d *datasetEntry, view *datasetView) {
 	}
 	if d.kept != was {
 		for _, volume := range view.volumes {
-			ds.markUsers(volume)
+			markUsers(ds.State, volume)
 		}
 	}
 }

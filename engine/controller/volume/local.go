@@ -10,41 +10,52 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
+// localVolumes tells placement which data each machine has, which was lost, and which is being moved.
+type localVolumes struct {
+	*state.State
+	groups *groups
+
+	moves  map[string]*registry.Operation // those that have spare copies, by ID
+	locked map[string][]string            // by operation, the volumes that it may still change
+	// carriers are the units that wait for local data, each with its former machine and its new one.
+	carriers map[unit.Name][2]registry.MachineID
+}
+
 // applyVolume tells placement what a machine says of a volume of its own, and marks
 // the affected units to be decided again.
-func (ds *Controller) applyVolume(rest string, e registry.Event) {
+func (lv *localVolumes) applyVolume(rest string, e registry.Event) {
 	id, volume, ok := strings.Cut(rest, "/")
 	if !ok || id == "" || volume == "" {
 		return
 	}
-	ds.wakeGroupOf(volume)
+	lv.groups.wakeGroupOf(volume)
 	if unit.IsDirectory(volume) {
-		ds.wakeGroupOf(unit.StateVolume(volume))
+		lv.groups.wakeGroupOf(unit.StateVolume(volume))
 	}
-	before := ds.Cluster.VolumeUsers(volume)
-	rec := state.ReadEvent[registry.Volume](ds.Records, e)
+	before := lv.Cluster.VolumeUsers(volume)
+	rec := state.ReadEvent[registry.Volume](lv.Records, e)
 	switch {
-	case e.Deleted, ds.isSpare(id, volume):
-		ds.Cluster.DropVolume(registry.MachineID(id), volume)
+	case e.Deleted, lv.isSpare(id, volume):
+		lv.Cluster.DropVolume(registry.MachineID(id), volume)
 	case rec == nil: // what can't be read leaves things as they were
 		return
 	default:
 		to := placement.Volume{Name: strings.Clone(volume), Bytes: rec.SizeBytes, Used: rec.UsedUnixMs,
 			Empty: rec.Empty, OnNetwork: rec.OnNetwork, Missing: rec.Missing}
 		for _, u := range rec.Units {
-			if !registry.IsSetAside(ds.Records, volume, unit.Name(u)) {
+			if !registry.IsSetAside(lv.Records, volume, unit.Name(u)) {
 				to.Users = append(to.Users, unit.Name(u))
 			}
 		}
-		ds.Cluster.SetVolume(registry.MachineID(strings.Clone(id)), to)
+		lv.Cluster.SetVolume(registry.MachineID(strings.Clone(id)), to)
 	}
-	if !ds.Listed {
+	if !lv.Listed {
 		return // all units are looked at after the first list
 	}
-	ds.markCarriers(registry.MachineID(id))
-	for _, name := range append(before, ds.Cluster.VolumeUsers(volume)...) {
-		if _, known := ds.Cluster.Standing(name); known {
-			ds.Queue.Dirty[name] = true
+	lv.markCarriers(registry.MachineID(id))
+	for _, name := range append(before, lv.Cluster.VolumeUsers(volume)...) {
+		if _, known := lv.Cluster.Standing(name); known {
+			lv.Queue.Dirty[name] = true
 		}
 	}
 }
@@ -85,40 +96,40 @@ func (ds *Controller) RequireUnmadeVolumes(u *state.Unit, id registry.MachineID,
 
 // applyLoss tells placement what was lost with a removed machine. It is rare, so all units that wait
 // are decided again.
-func (ds *Controller) applyLoss(id string, e registry.Event) {
-	loss := state.ReadEvent[registry.Loss](ds.Records, e)
+func (lv *localVolumes) applyLoss(id string, e registry.Event) {
+	loss := state.ReadEvent[registry.Loss](lv.Records, e)
 	if loss == nil && !e.Deleted {
 		return // what can't be read leaves things as they were
 	}
-	ds.Cluster.SetLoss(registry.MachineID(strings.Clone(id)), loss)
-	ds.markCarriers(registry.MachineID(id))
-	maps.Copy(ds.Queue.Dirty, ds.Queue.Unplaced)
+	lv.Cluster.SetLoss(registry.MachineID(strings.Clone(id)), loss)
+	lv.markCarriers(registry.MachineID(id))
+	maps.Copy(lv.Queue.Dirty, lv.Queue.Unplaced)
 }
 
 // carryTo returns the local data that a unit has to wait for on a machine. It is named only when the
 // unit arrives: later, the machine's own directories have what the unit has written since.
-func (ds *Controller) carryTo(name unit.Name, id registry.MachineID, want *registry.Assignment) *registry.Carry {
+func (lv *localVolumes) carryTo(name unit.Name, id registry.MachineID, want *registry.Assignment) *registry.Carry {
 	if want.Global {
 		return nil
 	}
 	var order *registry.Carry
-	if has := ds.Records.Unit(name).Assigned.At(id); has.Live() {
-		order = ds.Cluster.RestOfCarry(name, id, has.Carry)
+	if has := lv.Records.Unit(name).Assigned.At(id); has.Live() {
+		order = lv.Cluster.RestOfCarry(name, id, has.Carry)
 	} else {
-		order = ds.Cluster.Carry(name, id)
+		order = lv.Cluster.Carry(name, id)
 	}
 	if order != nil {
-		ds.carriers[name] = [2]registry.MachineID{registry.MachineID(order.Machine), id}
+		lv.carriers[name] = [2]registry.MachineID{registry.MachineID(order.Machine), id}
 	}
 	return order
 }
 
 // markCarriers has the units decided again whose data is on its way from or to a machine.
-func (ds *Controller) markCarriers(id registry.MachineID) {
-	for name, ends := range ds.carriers {
+func (lv *localVolumes) markCarriers(id registry.MachineID) {
+	for name, ends := range lv.carriers {
 		if ends[0] == id || ends[1] == id {
-			ds.Queue.Mark(name)
-			delete(ds.carriers, name) // its next decision enters it again
+			lv.Queue.Mark(name)
+			delete(lv.carriers, name) // its next decision enters it again
 		}
 	}
 }

@@ -18,7 +18,7 @@ func (ds *Controller) Moving(name unit.Name) bool {
 	}
 	for _, member := range append(ds.Cluster.Group(name), name) {
 		for _, d := range ds.of(member) {
-			view := &datasetView{Controller: ds, volumes: ds.withGroups(d.rec.Volumes)}
+			view := &datasetView{Controller: ds, volumes: ds.groups.withGroups(d.rec.Volumes)}
 			if d.rec.Successor != "" || d.rec.Copies > 1 && replica.Heir(d.rec, d.reports, view) != "" {
 				return true
 			}
@@ -53,7 +53,7 @@ func (ds *Controller) firstReason(id registry.MachineID, ask func(replica.State,
 		if len(d.rec.GetVolumes()) == 0 || !slices.Contains(d.rec.Members(), string(id)) {
 			continue
 		}
-		view := &datasetView{Controller: ds, volumes: ds.withGroups(d.rec.Volumes)}
+		view := &datasetView{Controller: ds, volumes: ds.groups.withGroups(d.rec.Volumes)}
 		if why := ask(replica.State{Dataset: d.rec, Reports: d.reports, Wanted: d.wanted, Cluster: view}, string(id)); why != "" {
 			reasons = append(reasons, "volume "+d.rec.Volumes[0]+" "+why)
 		}

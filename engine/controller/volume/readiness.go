@@ -64,7 +64,7 @@ func (ds *Controller) judge(d *datasetEntry, s replica.State, now time.Time) rep
 
 func (ds *Controller) fitOf(rec *registry.Dataset, id registry.MachineID) replica.Fit {
 	m := ds.Machines.ByID[id]
-	fit := replica.Fit{Misfit: ds.Cluster.RefusesCopy(ds.withGroups(rec.Volumes), id), Cordoned: m != nil && m.Known.Cordoned}
+	fit := replica.Fit{Misfit: ds.Cluster.RefusesCopy(ds.groups.withGroups(rec.Volumes), id), Cordoned: m != nil && m.Known.Cordoned}
 	for _, image := range slices.Concat(rec.Images, rec.LocalImages) {
 		stored, reported := ds.Records.Get(registry.ImageReportsOf(id) + registry.StandbyImageID(image))
 		if !reported { // the standby reports as soon as it has the order

@@ -8,11 +8,11 @@ import (
 )
 
 // applySeries tells placement which implicit volumes a unit's name stands for from now on.
-func (ds *Controller) applySeries(name string, _ registry.Event) {
-	for rec := range ds.Records.Range(registry.Prefix(registry.VolumesPrefix)) {
+func (lv *localVolumes) applySeries(name string, _ registry.Event) {
+	for rec := range lv.Records.Range(registry.Prefix(registry.VolumesPrefix)) {
 		rest := strings.TrimPrefix(rec.Key, registry.VolumesPrefix)
 		if _, volume, _ := strings.Cut(rest, "/"); implicit.IsOf(volume, name) {
-			ds.applyVolume(rest, registry.Event{Record: rec})
+			lv.applyVolume(rest, registry.Event{Record: rec})
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/unit"
 )
 
 // whyUnitStays names a unit that would keep the volumes in use on their primary during a hand-over;
@@ -20,7 +19,7 @@ func (v *datasetView) whyUnitStays(primary registry.MachineID) string {
 		}
 		for _, written := range is.Volumes {
 			volume, _ := name.Expand(written) // it was tried before
-			if slices.Contains(v.volumes, volume) && !v.isInGroupOf(name, volume) {
+			if slices.Contains(v.volumes, volume) && !v.groups.isInGroupOf(name, volume) {
 				reasons = append(reasons, fmt.Sprintf("%s uses volume %s, and would not follow it because of Data=fresh or Global=; give that unit a volume of its own, or unload it", name, volume))
 			}
 		}
@@ -29,9 +28,4 @@ func (v *datasetView) whyUnitStays(primary registry.MachineID) string {
 		return ""
 	}
 	return slices.Min(reasons)
-}
-
-func (ds *Controller) isInGroupOf(name unit.Name, volume string) bool {
-	g := ds.groups.byUnit[name]
-	return g != nil && g == ds.groups.byVolume[volume]
 }

@@ -9,57 +9,57 @@ import (
 )
 
 // countUniter follows the applications whose volumes are to be one dataset; see [group.Unite].
-func (ds *Controller) countUniter(c confirmer, by int) {
+func (cs *confirmers) countUniter(c confirmer, by int) {
 	if !c.Always || !c.inForce {
 		return
 	}
 	key := c.Key()
-	before := ds.uniters[key]
-	ds.uniters[key] += by
-	if ds.uniters[key] == 0 {
-		delete(ds.uniters, key)
+	before := cs.uniters[key]
+	cs.uniters[key] += by
+	if cs.uniters[key] == 0 {
+		delete(cs.uniters, key)
 	}
-	if before == 0 || ds.uniters[key] == 0 {
-		ds.markGroupsOf(key, ds.cachedSetOf())
+	if before == 0 || cs.uniters[key] == 0 {
+		cs.markGroupsOf(key, cs.cachedSetOf())
 	}
 }
 
 // markGroupsOf has the groups that an application unites found again.
-func (ds *Controller) markGroupsOf(a group.Application, setOf group.SetOf) {
+func (cs *confirmers) markGroupsOf(a group.Application, setOf group.SetOf) {
 	if a.Set == "" && a.With == "" {
-		if ds.groups.byUnit[a.Unit] != nil {
-			ds.groups.stale = append(ds.groups.stale, a.Unit)
+		if cs.groups.byUnit[a.Unit] != nil {
+			cs.groups.stale = append(cs.groups.stale, a.Unit)
 		}
 		return
 	}
-	for volume, g := range ds.groups.byVolume {
+	for volume, g := range cs.groups.byVolume {
 		if volume == g.Volumes[0] && a.Unites(g, setOf) {
-			ds.groups.stale = append(ds.groups.stale, g.Members[0].Name)
+			cs.groups.stale = append(cs.groups.stale, g.Members[0].Name)
 		}
 	}
 	for _, volume := range a.With.Names() { // a group without copies is not among those
-		ds.groups.stale = append(ds.groups.stale, ds.Cluster.VolumeUsers(volume)...)
+		cs.groups.stale = append(cs.groups.stale, cs.Cluster.VolumeUsers(volume)...)
 	}
 }
 
 // markInstances has the groups of a template's instances found again, since they are in its set.
-func (ds *Controller) markInstances(template unit.Name) {
-	if len(ds.uniters) == 0 {
+func (cs *confirmers) markInstances(template unit.Name) {
+	if len(cs.uniters) == 0 {
 		return
 	}
-	for name := range ds.groups.byUnit {
+	for name := range cs.groups.byUnit {
 		if name.HasTemplate(template) {
-			ds.groups.stale = append(ds.groups.stale, name)
+			cs.groups.stale = append(cs.groups.stale, name)
 		}
 	}
 }
 
 // cachedSetOf is setOf for one decision. It decodes each unit's record once.
-func (ds *Controller) cachedSetOf() group.SetOf {
+func (cs *confirmers) cachedSetOf() group.SetOf {
 	sets := map[unit.Name]string{}
 	return func(name unit.Name) string {
 		if _, known := sets[name]; !known {
-			sets[name] = ds.setOf(name)
+			sets[name] = cs.setOf(name)
 		}
 		return sets[name]
 	}
@@ -67,7 +67,7 @@ func (ds *Controller) cachedSetOf() group.SetOf {
 
 // uniting collects the applications that one call of findGroups concerns.
 type uniting struct {
-	*Controller
+	*confirmers
 	sets      group.SetOf
 	concerned map[group.Application]bool
 }
@@ -78,7 +78,7 @@ func (u uniting) markPartners(g *group.Group) {
 		return
 	}
 	for _, name := range u.confirmersNear(g, u.sets) {
-		a := u.confirmers[name].Key()
+		a := u.byUnit[name].Key()
 		if u.uniters[a] > 0 && !u.concerned[a] && a.Unites(g, u.sets) {
 			u.concerned[a] = true
 			u.markGroupsOf(a, u.sets)

@@ -435,7 +435,7 @@ var mutants = []mutant{
 	{
 		what: "MaxLoss= is ignored",
 		file: "engine/controller/volume/replica/elect.go",
-		old:  "case k.d.AcceptLoss || k.withinLimit(best):",
+		old:  "case k.d.AcceptLoss || k.lossLimit().withinLimit(best):",
 		new:  "case true:",
 		seed: 58, tale: copies,
 	},
@@ -533,7 +533,7 @@ var mutants = []mutant{
 	{
 		what: "a holder with a broken pool stays the holder",
 		file: "engine/controller/volume/replica/replica.go",
-		old:  "\t\tk.leaveBrokenPrimary()\n",
+		old:  "\t\tk.diskFaults().leaveBrokenPrimary()\n",
 		new:  "",
 		seed: 14, tale: disks,
 	},
@@ -751,7 +751,7 @@ var mutants = []mutant{
 	{
 		what: "units wait for a hung successor",
 		file: "engine/controller/volume/replica/replica.go",
-		old:  "\tk.dismissHungSuccessor()\n",
+		old:  "\tk.stalls().dismissHungSuccessor()\n",
 		new:  "",
 		seed: 1,
 		tale: stalls,
@@ -759,7 +759,7 @@ var mutants = []mutant{
 	{
 		what: "a cordoned standby keeps a hung holder",
 		file: "engine/controller/volume/replica/stall.go",
-		old:  " || k.nextStandby() != \"\"",
+		old:  " || k.standbys().nextStandby() != \"\"",
 		new:  "",
 		seed: 1,
 		tale: stalls,
@@ -807,7 +807,7 @@ var mutants = []mutant{
 	{
 		what: "a hang counts against MaxLoss",
 		file: "engine/controller/volume/replica/loss.go",
-		old:  "\tsilent += k.hungMs(best)\n",
+		old:  "\tsilent += k.stalls().hungMs(best)\n",
 		new:  "",
 		seed: 1,
 		tale: stalls,
@@ -956,7 +956,7 @@ var mutants = []mutant{
 	{
 		what: "a backup is restored while a grant is open",
 		file: "engine/controller/volume/replica/rescue.go",
-		old:  "return k.grantObstacle()",
+		old:  "return k.grants().grantObstacle()",
 		new:  "return \"\"",
 		test: "TestRestoreFromBackupsWaitsForAnOpenGrant",
 	},
@@ -1209,7 +1209,7 @@ var mutants = []mutant{
 	{
 		what: "a lapse makes no event",
 		file: "engine/controller/volume/replica/replica.go",
-		old:  "\tk.noteLapse()\n",
+		old:  "\tk.confirmations().noteLapse()\n",
 		new:  "",
 		seed: 1, tale: twoCopies,
 	},

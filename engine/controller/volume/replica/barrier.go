@@ -25,7 +25,7 @@ func (k *decider) noteBarrier() {
 
 // missedBarrier says that the newest copy in an election may lack writes that were confirmed as durable.
 // It has them if any standby that has answered does. Nothing is known of a barrier that was skipped.
-func (k *decider) missedBarrier(best string) bool {
+func (k election) missedBarrier(best string) bool {
 	if k.d.AwaitsSkippedBarrier() {
 		return true
 	}

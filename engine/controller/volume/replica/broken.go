@@ -7,26 +7,13 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-// machine shows a live machine with a broken pool as a lost one. It counts as fenced once it knows
-// of the present term: if its pool comes back, it will not serve an earlier one.
-func (k *decider) machine(id string) Machine {
-	m := k.Cluster.Machine(id)
-	if k.isBroken(id) {
-		m.Ready, m.Fenced = false, k.Reports[id].BrokenTerm.Compare(k.d.Term) == 0
-	}
-	if k.isDismissed(id) { // see awaitsKill
-		m.Ready = false
-		m.Fenced = true
-	}
-	return m
-}
+// diskFaults takes a dataset from a live primary whose pool is broken, or whose disk was set back.
+type diskFaults struct{ *decider }
 
-func (k *decider) isBroken(id string) bool {
-	return k.Reports[id].GetBroken() != "" && k.Cluster.Machine(id).Ready
-}
+func (k *decider) diskFaults() diskFaults { return diskFaults{k} }
 
 // leaveBrokenPrimary begins an election, if that can lead to another primary.
-func (k *decider) leaveBrokenPrimary() {
+func (k diskFaults) leaveBrokenPrimary() {
 	broken := Condition{k.d.Primary, "broken"}
 	replaceable := k.Wanted && len(k.d.Standbys) > 0 || k.firstPrimary() != ""
 	if !k.hasLasted(broken, brokenAfter) || !replaceable {
@@ -39,7 +26,7 @@ func (k *decider) leaveBrokenPrimary() {
 }
 
 // firstPrimary is a machine on which volumes can begin that their broken primary never made; empty: none.
-func (k *decider) firstPrimary() string {
+func (k diskFaults) firstPrimary() string {
 	hasData := k.d.Started || k.HasPlainData || len(k.strangers()) > 0
 	if hasData || !k.isBroken(k.d.Primary) || !k.machine(k.d.Primary).Fenced {
 		return ""
@@ -47,14 +34,12 @@ func (k *decider) firstPrimary() string {
 	return k.Cluster.Standby(k.d.Machines())
 }
 
-func (k *decider) beginElsewhere() {
-	from, to := k.d.Primary, k.firstPrimary()
+func (k diskFaults) beginElsewhere() {
+	from := k.d.Primary
+	to := k.firstPrimary()
 	k.Event = fmt.Sprintf("begins on %s, because %s has a broken pool", k.machine(to).Name, k.machine(from).Name)
 	k.promote(to, "")
-	k.d.Started, k.d.Standbys, k.d.Dropped = false, nil, slices.Concat(k.d.Dropped, k.d.Standbys)
-}
-
-// neverHadCopy says that a machine's pool was broken before it got any data.
-func (k *decider) neverHadCopy(id string) bool {
-	return k.isBroken(id) && !k.Reports[id].HasData()
+	k.d.Started = false
+	k.d.Dropped = slices.Concat(k.d.Dropped, k.d.Standbys)
+	k.d.Standbys = nil
 }

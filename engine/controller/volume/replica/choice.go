@@ -8,7 +8,7 @@ import "slices"
 
 // dropStalePromotion forgets a promotion that began no election, because the primary had recovered.
 // The same decision can still act on it; see carryPromotion.
-func (k *decider) dropStalePromotion() {
+func (k election) dropStalePromotion() {
 	if !k.d.InElection() && k.Cluster.Machine(k.d.Primary).Ready {
 		k.d.AcceptLoss = false
 	}
@@ -16,7 +16,7 @@ func (k *decider) dropStalePromotion() {
 
 // carryPromotion keeps an operator's consent for the election that it leads to. If no standby is the
 // obvious choice, the election tells the operator what would be lost, and waits for another promotion.
-func (k *decider) carryPromotion() {
+func (k election) carryPromotion() {
 	if chosen := k.expectedStandby(); k.State.Dataset.AcceptLoss && chosen != "" {
 		k.d.AcceptLoss = true
 		k.d.Successor = chosen
@@ -24,7 +24,7 @@ func (k *decider) carryPromotion() {
 }
 
 // expectedStandby is the standby with the writes that the primary lacks, the only one, or a current one.
-func (k *decider) expectedStandby() string {
+func (k election) expectedStandby() string {
 	if id := k.Reports[k.d.Primary].GetSetBack().GetStandby(); id != "" {
 		return id
 	}
@@ -41,7 +41,7 @@ func (k *decider) expectedStandby() string {
 
 // checkChoice withdraws the consent if the chosen standby can't take over. Otherwise that consent
 // would select the primary's data, an older copy, or none.
-func (k *decider) checkChoice(best string) {
+func (k election) checkChoice(best string) {
 	chosen := k.d.Successor
 	if chosen == "" {
 		return
@@ -55,7 +55,7 @@ func (k *decider) checkChoice(best string) {
 func awaitedReport(id string) Condition { return Condition{id, "awaited report"} }
 
 // noteAwaitedReports lets the waits for all silent standbys run at once, also before a promotion.
-func (k *decider) noteAwaitedReports() {
+func (k election) noteAwaitedReports() {
 	for _, id := range k.d.Standbys {
 		if k.machine(id).Ready && k.current(id) == nil {
 			k.age(awaitedReport(id))
@@ -66,7 +66,7 @@ func (k *decider) noteAwaitedReports() {
 // isGivenUp says that an operator lets the election go on without a live standby's report, and that
 // the standby has had the time to send it. A standby that was chosen over a primary whose disk was set
 // back is never given up: the operator would repeat the promotion, and so select the other data.
-func (k *decider) isGivenUp(id string) bool {
+func (k election) isGivenUp(id string) bool {
 	if id == k.d.Successor && k.setBack() != nil {
 		return false
 	}

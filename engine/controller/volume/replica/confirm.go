@@ -7,12 +7,18 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
+// confirmations follows which standbys have all writes that the ingress has confirmed, and says
+// whether a replica can prove that in an election.
+type confirmations struct{ *decider }
+
+func (k *decider) confirmations() confirmations { return confirmations{k} }
+
 // unroutedMax is how long a stretch outlasts its routes. A dataset has none while its unit is
 // renamed, and answers may be waiting then.
 const unroutedMax = 40 * time.Second
 
 // noteConfirming follows the primary's boot, and its list of the standbys that have all confirmed writes.
-func (k *decider) noteConfirming() {
+func (k confirmations) noteConfirming() {
 	if len(k.d.ConfirmsFor) == 0 && (k.d.Confirming == nil || k.hasLasted(Condition{Kind: "unrouted"}, unroutedMax)) {
 		k.d.Stretch, k.d.StretchBoot, k.d.Confirming = 0, "", nil
 		k.d.Witnesses = nil
@@ -41,7 +47,7 @@ func (k *decider) noteConfirming() {
 
 // beginStretch fails the answers of all requests that have begun. The clock keeps the number above
 // those that a restored or deleted record has had. Without the primary's boot, nothing is confirmed.
-func (k *decider) beginStretch(boot string) {
+func (k confirmations) beginStretch(boot string) {
 	k.d.Stretch, k.d.StretchBoot = max(k.d.Stretch+1, uint64(k.Now.UnixMilli())), boot
 	if boot == "" {
 		k.d.Stretch = 0
@@ -49,7 +55,7 @@ func (k *decider) beginStretch(boot string) {
 }
 
 // passStretch is called before a member becomes the primary.
-func (k *decider) passStretch(to string) {
+func (k confirmations) passStretch(to string) {
 	c, report := k.d.Confirming, k.Reports[to]
 	if c == nil {
 		return
@@ -76,7 +82,7 @@ func (k *decider) passStretch(to string) {
 }
 
 // trimConfirming takes machines off the list that are no standbys, and so are not waited for.
-func (k *decider) trimConfirming() {
+func (k confirmations) trimConfirming() {
 	if c := k.d.Confirming; c != nil {
 		c.Standbys = slices.DeleteFunc(c.Standbys, func(id string) bool { return !slices.Contains(k.d.Standbys, id) })
 	}

@@ -10,8 +10,9 @@
 //   - A copy is dropped only while enough others are in sync, and ready, and it is deleted only once
 //     one of them has caught up with it: see ready.go and retiring.go.
 //
-// grant.go has the lease that standbys give the primary, and confirm.go the standbys that have all
-// writes which the ingress has confirmed.
+// The rules are in one type for each subject: election, lossLimit, grants (the lease that standbys give
+// the primary), confirmations (the standbys that have all writes which the ingress has confirmed), moves,
+// standbys, stalls, diskFaults, restores and reboots. All work on one decider, which has the draft of the record.
 //
 // Package volume writes the records, and package agent/volume/replica carries them out. The README.md
 // of that package argues why the rules are safe.

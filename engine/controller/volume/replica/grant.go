@@ -7,8 +7,13 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
+// grants keeps the lease that standbys give the primary, and says when the primary has surely stopped.
+type grants struct{ *decider }
+
+func (k *decider) grants() grants { return grants{k} }
+
 // noteGrant follows what the machines report of the primary's second lease.
-func (k *decider) noteGrant() {
+func (k grants) noteGrant() {
 	if m := k.Cluster.Machine(k.d.Deposed); m.Ready || m.Removed {
 		k.d.Deposed = ""
 		k.d.DeposedUnits = nil
@@ -33,13 +38,13 @@ func (k *decider) noteGrant() {
 }
 
 // hasClosed says that a grantor renews no lease of a former term, and that its last promise is over.
-func (k *decider) hasClosed(id string) bool {
+func (k grants) hasClosed(id string) bool {
 	r := k.current(id)
 	return r != nil && !r.Promised
 }
 
 // keepGrant has the primary ask those standbys for promises that can make them.
-func (k *decider) keepGrant() {
+func (k grants) keepGrant() {
 	if k.d.Grant != nil && k.d.Grant.Primary != k.d.Primary {
 		k.d.Grant = &registry.StandbyGrant{Primary: k.d.Primary, Number: k.d.Grant.Number + 1}
 	}
@@ -54,7 +59,7 @@ func (k *decider) keepGrant() {
 	}
 }
 
-func (k *decider) chooseGrantors() {
+func (k grants) chooseGrantors() {
 	grantors := k.d.Grant.GetGrantors()
 	if k.Cluster.Machine(k.d.Primary).Ready { // another would not learn of a change
 		grantors = k.fitGrantors()
@@ -81,7 +86,7 @@ func (k *decider) chooseGrantors() {
 	}
 }
 
-func (k *decider) fitGrantors() []string {
+func (k grants) fitGrantors() []string {
 	wanted := k.Wanted && !k.Manual && !k.d.Removed
 	if !wanted || k.Reports[k.d.Primary] == nil {
 		return nil
@@ -92,14 +97,14 @@ func (k *decider) fitGrantors() []string {
 }
 
 // allHearPrimary says that the primary's units run on its standbys' promises, if they need to.
-func (k *decider) allHearPrimary() bool {
+func (k grants) allHearPrimary() bool {
 	grantors := k.d.PrimaryGrant().GetGrantors()
 	isDeaf := func(id string) bool { return !k.machine(id).Ready || !k.current(id).GetHearsPrimary() }
 	return len(grantors) > 0 && !slices.ContainsFunc(grantors, isDeaf) && !k.Cluster.Machine(k.d.Primary).Confirmed
 }
 
 // hasLapsed says that the registry's lease no longer lets the primary's units run.
-func (k *decider) hasLapsed() bool {
+func (k grants) hasLapsed() bool {
 	primary := k.machine(k.d.Primary)
 	if primary.Fenced || !primary.Lost || !k.hasShortDeadline() {
 		return primary.Fenced
@@ -108,19 +113,19 @@ func (k *decider) hasLapsed() bool {
 	return primary.GrantedFor <= 0
 }
 
-func (k *decider) hasShortDeadline() bool {
+func (k grants) hasShortDeadline() bool {
 	return k.d.PrimaryGrant().GetShort() && len(k.Granted) > 0
 }
 
 // isToReplace says that a lost primary is to give way.
-func (k *decider) isToReplace() bool {
+func (k grants) isToReplace() bool {
 	runsOn := k.allHearPrimary() && !k.PartlyStopped
 	isDue := k.d.AcceptLoss || k.Wanted && !runsOn
 	return isDue && len(k.d.Standbys) > 0 && k.hasLapsed()
 }
 
 // grantObstacle says why the primary may still run on promises; empty: it can't.
-func (k *decider) grantObstacle() string {
+func (k grants) grantObstacle() string {
 	g := k.d.PrimaryGrant()
 	primary := k.Cluster.Machine(k.d.Primary)
 	if !g.GetOpen() || primary.Ready { // the units of one that is ready are stopped by their assignments
@@ -144,7 +149,7 @@ func (k *decider) grantObstacle() string {
 
 // recoveryObstacle is grantObstacle for a restored record, whose grant may be out of date: any
 // member may be the primary, and any other its grantor.
-func (k *decider) recoveryObstacle() string {
+func (k grants) recoveryObstacle() string {
 	var unreached []string
 	promiser := ""
 	absent := ""
@@ -171,7 +176,7 @@ func (k *decider) recoveryObstacle() string {
 }
 
 // depose lets the units of a lost primary start elsewhere before the machine's own fence has acted.
-func (k *decider) depose() {
+func (k grants) depose() {
 	if k.Cluster.Machine(k.d.Primary).Lost && k.hasShortDeadline() && k.hasLapsed() {
 		k.d.Deposed = k.d.Primary
 		k.d.DeposedUnits = k.Granted

@@ -12,7 +12,7 @@ const firstCopyMax = 30 * time.Second
 // noteAlone suspends confirm=always from an operator's confirmation that the last standby is dead, until
 // a standby has all confirmed writes again. The dataset has the rules of confirm=replicated meanwhile,
 // so its primary takes the dead machine off the confirming list before it confirms a write alone.
-func (k *decider) noteAlone() {
+func (k confirmations) noteAlone() {
 	if len(k.d.ConfirmsFor) == 0 { // the record keeps its rules until the stretch ends
 		return
 	}
@@ -25,7 +25,7 @@ func (k *decider) noteAlone() {
 }
 
 // isLastStandbyDead says that a standby is confirmed dead, and that all others are new and empty.
-func (k *decider) isLastStandbyDead() bool {
+func (k confirmations) isLastStandbyDead() bool {
 	standbys := k.d.Standbys
 	if len(standbys) == 0 { // a restore from backups drops the former members
 		standbys = k.d.Dropped
@@ -36,7 +36,7 @@ func (k *decider) isLastStandbyDead() bool {
 }
 
 // noteLapse records the beginning and the end of a time in which answers are confirmed without a standby.
-func (k *decider) noteLapse() {
+func (k confirmations) noteLapse() {
 	// A decision has one event. The changed record leads to another decision.
 	if k.Event != "" || k.d.InElection() || k.Decision.Dataset == nil {
 		return
@@ -59,7 +59,7 @@ func (k *decider) noteLapse() {
 }
 
 // isStartingUp says that the primary confirms nothing yet, or that its first copy is under way.
-func (k *decider) isStartingUp() bool {
+func (k confirmations) isStartingUp() bool {
 	if k.d.Stretch == 0 {
 		return true
 	}

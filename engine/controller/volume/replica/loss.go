@@ -8,10 +8,15 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
-func (k *decider) maxLoss() time.Duration { return time.Duration(k.d.MaxLossMs) * time.Millisecond }
+// lossLimit estimates which writes a failover would lose, and compares that with MaxLoss=.
+type lossLimit struct{ *decider }
+
+func (k *decider) lossLimit() lossLimit { return lossLimit{k} }
+
+func (k lossLimit) maxLoss() time.Duration { return time.Duration(k.d.MaxLossMs) * time.Millisecond }
 
 // noteSilence records, as an election begins, until when the primary may have written.
-func (k *decider) noteSilence(primary Machine) {
+func (k lossLimit) noteSilence(primary Machine) {
 	k.d.Unfenced = primary.Unfenced
 	if primary.Unattended {
 		return
@@ -24,7 +29,7 @@ func (k *decider) noteSilence(primary Machine) {
 
 // quietMs returns for how long before the election the primary had surely not written, which is
 // negative if a promise outlasted that moment, and for how long nobody had heard it.
-func (k *decider) quietMs() (stopped, silent int64) {
+func (k lossLimit) quietMs() (stopped, silent int64) {
 	stopped, silent = k.d.StoppedMs, k.d.SilentMs
 	if k.Cluster.Machine(k.d.Primary).Ready { // it has stopped for another reason than its lease
 		return stopped, silent
@@ -39,13 +44,13 @@ func (k *decider) quietMs() (stopped, silent int64) {
 
 // lossMs is the longest time whose writes a copy can lack: from when it was last current until the
 // primary had surely stopped. It returns false if the copy's age is not known.
-func (k *decider) lossMs(r *registry.DatasetReplica) (int64, bool) {
+func (k lossLimit) lossMs(r *registry.DatasetReplica) (int64, bool) {
 	stopped, _ := k.quietMs()
 	return max(r.BehindMs-stopped, 0), r.BehindMs > 0
 }
 
 // withinLimit says whether a copy lacks less than MaxLoss=.
-func (k *decider) withinLimit(best string) bool {
+func (k lossLimit) withinLimit(best string) bool {
 	r := k.Reports[best]
 	switch loss, known := k.lossMs(r); {
 	case r.Partial:
@@ -58,13 +63,13 @@ func (k *decider) withinLimit(best string) bool {
 		return !r.Overdue && k.wasInSync(r)
 	}
 	_, silent := k.quietMs()
-	silent += k.hungMs(best)
+	silent += k.stalls().hungMs(best)
 	return r.BehindMs-silent <= k.d.MaxLossMs && k.wasInSync(r) // or the primary's service has hung
 }
 
 // wasInSync says whether the primary's last report vouches for a copy. That is the newest of those
 // that have answered, so any of them may be on the list, unless its disk was set back since.
-func (k *decider) wasInSync(best *registry.DatasetReplica) bool {
+func (k lossLimit) wasInSync(best *registry.DatasetReplica) bool {
 	last := k.Reports[k.d.Primary]
 	if last.GetLive() == nil || last.Term.Compare(k.d.Term) >= 0 {
 		return false
@@ -73,7 +78,7 @@ func (k *decider) wasInSync(best *registry.DatasetReplica) bool {
 }
 
 // describeLoss names an upper bound, since a primary that is cut off writes on without a lease.
-func (k *decider) describeLoss(best string) string {
+func (k lossLimit) describeLoss(best string) string {
 	r := k.Reports[best]
 	loss, known := k.lossMs(r)
 	switch {

@@ -9,9 +9,14 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
+// moves hands a dataset over from a working primary to a standby, without loss.
+type moves struct{ *decider }
+
+func (k *decider) moves() moves { return moves{k} }
+
 // move chooses a successor if an operator or a drain asks for one. The units run on until that
 // has caught up, and has their images.
-func (k *decider) move() {
+func (k moves) move() {
 	back := k.wayBack()
 	if k.d.MoveTo == k.d.Primary {
 		k.d.MoveTo = ""
@@ -45,7 +50,7 @@ func (k *decider) move() {
 const pullWaitMax = 5 * time.Minute
 
 // awaitsImages says that the successor still pulls an image, for which the stopped units would wait.
-func (k *decider) awaitsImages(successor string) bool {
+func (k moves) awaitsImages(successor string) bool {
 	fit := k.Fits[successor]
 	return fit.Image != "" && fit.ImageProblem == "" && !k.hasLasted(Condition{successor, "awaited pull"}, pullWaitMax)
 }
@@ -62,12 +67,6 @@ func CanMove(d *registry.Dataset, to string, reports map[string]*registry.Datase
 		return false
 	}
 	return len(d.Anchors()) == 0 && c.Occupied(d.Primary) == "" && refuses(to, reports, c) == ""
-}
-
-func (k *decider) decline(why string) {
-	if k.d.MoveTo != "" {
-		k.d.MoveTo, k.d.Declined = "", why
-	}
 }
 
 // Heir is the standby that takes over because units are to leave the primary, or that is unready;
@@ -105,7 +104,7 @@ func Heir(d *registry.Dataset, reports map[string]*registry.DatasetReplica, c Cl
 }
 
 // handOver ends a move: the successor has the primary's last snapshot, or can't get it.
-func (k *decider) handOver() {
+func (k moves) handOver() {
 	from, to := k.machine(k.d.Primary), k.machine(k.d.Successor)
 	report := k.current(k.d.Primary)
 	problem, damage := report.GetStandbyProblems()[k.d.Successor], k.Reports[k.d.Successor].GetDamage()
@@ -133,7 +132,7 @@ func (k *decider) handOver() {
 }
 
 // stay ends a hand-over without a move. The units have left the primary, and must be let back in.
-func (k *decider) stay() {
+func (k moves) stay() {
 	k.begin(registry.DatasetPhase_DATASET_SERVING)
 	k.d.Stayed = true
 	k.d.ReturnTo = "" // each attempt stops the units

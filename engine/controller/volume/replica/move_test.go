@@ -48,10 +48,10 @@ func TestUnitsRunUntilTheSuccessorHasTheirImages(t *testing.T) {
 		k.Cluster = readyCluster{}
 		k.Reports = map[string]*registry.DatasetReplica{"a": {Term: k.d.Term, CaughtUp: "b"}}
 		k.Fits = map[string]Fit{"b": tt.fit}
-		k.move()
+		k.moves().move()
 		k.Since = k.Lasting
 		k.Now = k.Now.Add(tt.waited)
-		k.move()
+		k.moves().move()
 		if got := k.d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER; got != tt.handsOver {
 			t.Errorf("%s: the hand-over has begun: %v", name, got)
 		}

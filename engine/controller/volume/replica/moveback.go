@@ -10,7 +10,7 @@ import "time"
 const returnAfter = 30 * time.Second
 
 // noteWayBack is called as a hand-over succeeds.
-func (k *decider) noteWayBack() {
+func (k moves) noteWayBack() {
 	k.d.ReturnTo = ""
 	if from := k.machine(k.d.Primary); from.LeadsPair && from.Leaving && k.d.MoveTo == "" {
 		k.d.ReturnTo = k.d.Primary
@@ -18,7 +18,7 @@ func (k *decider) noteWayBack() {
 }
 
 // wayBack returns the control machine once the dataset is to move back there; empty otherwise.
-func (k *decider) wayBack() string {
+func (k moves) wayBack() string {
 	to := k.d.ReturnTo
 	if to == "" {
 		return ""
@@ -28,7 +28,7 @@ func (k *decider) wayBack() string {
 		k.d.ReturnTo = ""
 		return ""
 	}
-	isFit := !k.machine(to).Leaving && k.inSync(to) && k.flaw(to).why == ""
+	isFit := !k.machine(to).Leaving && k.inSync(to) && k.standbys().flaw(to).why == ""
 	if isFit && CanMove(k.d, to, k.Reports, k.Cluster) && k.hasLasted(Condition{to, "way back"}, returnAfter) {
 		return to
 	}

@@ -17,9 +17,6 @@ type Fit struct {
 	HasImage bool
 }
 
-// Condition names something that lasts on a machine.
-type Condition struct{ Machine, Kind string }
-
 const (
 	// A pool's disk may appear late in a boot, and a failover loses writes.
 	brokenAfter = 10 * time.Second
@@ -79,7 +76,7 @@ func flawOf(id string, fit Fit, own, primary *registry.DatasetReplica) flaw {
 	return flaw{}
 }
 
-func (k *decider) flaw(id string) flaw {
+func (k standbys) flaw(id string) flaw {
 	m, fit := k.Cluster.Machine(id), k.Fits[id]
 	if !m.Ready {
 		return flaw{}
@@ -90,34 +87,8 @@ func (k *decider) flaw(id string) flaw {
 	return flawOf(id, fit, k.Reports[id], k.current(k.d.Primary))
 }
 
-// age notes that a condition holds, and returns for how long it has.
-func (k *decider) age(c Condition) time.Duration {
-	since, known := k.Since[c]
-	if !known {
-		since = k.Now
-	}
-	if k.Lasting == nil {
-		k.Lasting = map[Condition]time.Time{}
-	}
-	k.Lasting[c] = since
-	return k.Now.Sub(since)
-}
-
-// hasLasted says whether a condition has held for some time. If not, it asks for a decision then.
-func (k *decider) hasLasted(c Condition, least time.Duration) bool {
-	left := least - k.age(c)
-	k.decideAgainIn(left)
-	return left <= 0
-}
-
-func (k *decider) decideAgainIn(left time.Duration) {
-	if left > 0 && (k.Again == 0 || left < k.Again) {
-		k.Again = left
-	}
-}
-
 // noteUnready records the flaws that have lasted. A new leader does not withdraw those of the last.
-func (k *decider) noteUnready() {
+func (k standbys) noteUnready() {
 	known := k.d.Unready
 	k.d.Unready = map[string]string{}
 	note := func(id string, f flaw) {
@@ -141,16 +112,4 @@ func (k *decider) noteUnready() {
 // reason, since a unit may have a login or a proxy of its own.
 func refuses(id string, reports map[string]*registry.DatasetReplica, c Cluster) string {
 	return flawOf(id, Fit{Misfit: c.Refuses(id)}, reports[id], nil).why
-}
-
-// isReadier says that of two equally new copies, the first is the better primary.
-func (k *decider) isReadier(id, other string) bool {
-	damaged := k.Reports[id].GetDamage() != ""
-	if otherDamaged := k.Reports[other].GetDamage() != ""; damaged != otherDamaged {
-		return otherDamaged
-	}
-	if k.flaw(id).why == "" && k.flaw(other).why == "" {
-		return !k.machine(id).Crowded && k.machine(other).Crowded
-	}
-	return k.flaw(id).why == "" && k.flaw(other).why != ""
 }

@@ -7,24 +7,29 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
+// reboots says whether a dataset can spare a machine. It changes nothing.
+type reboots struct{ *decider }
+
+func (k *decider) reboots() reboots { return reboots{k} }
+
 // BeforeReboot says why a machine must not go down yet; empty: the dataset can spare it, or waiting
 // would not help. The text follows the volume's name.
 func BeforeReboot(s State, id string) string {
 	k := decider{State: s, d: s.Dataset}
 	switch {
-	case !k.concernsReboot(id), k.Reports[id].GetBroken() != "": // a pool's repair needs the reboot
+	case !k.reboots().concernsReboot(id), k.Reports[id].GetBroken() != "": // a pool's repair needs the reboot
 		return ""
-	case k.unsettled() != "":
-		return k.unsettled()
+	case k.reboots().unsettled() != "":
+		return k.reboots().unsettled()
 	case id != k.d.Primary:
-		return k.awaitsRelief(id)
+		return k.reboots().awaitsRelief(id)
 	}
 	why, moves := "", k.Wanted && len(k.d.Anchors()) == 0
 	for _, standby := range k.d.Standbys {
 		if refuses(standby, k.Reports, k.Cluster) != "" {
 			continue
 		}
-		if why = k.lag(standby); why == "" && moves && !k.machine(standby).Crowded {
+		if why = k.reboots().lag(standby); why == "" && moves && !k.machine(standby).Crowded {
 			return "is moving to its standby"
 		} else if why == "" {
 			break
@@ -34,10 +39,10 @@ func BeforeReboot(s State, id string) string {
 }
 
 // awaitsRelief holds the last standby of confirm=always back while another machine can take its place.
-func (k *decider) awaitsRelief(id string) string {
+func (k reboots) awaitsRelief(id string) string {
 	others := slices.DeleteFunc(without(k.d.Standbys, id), k.isGone)
 	isNeeded := k.d.ConfirmsAlways && k.inSync(id) && !slices.ContainsFunc(others, k.inSync)
-	if !isNeeded || len(others) == 0 && k.nextStandby() == "" {
+	if !isNeeded || len(others) == 0 && k.standbys().nextStandby() == "" {
 		return ""
 	}
 	return "is getting another standby, so that its writes don't pause"
@@ -47,16 +52,16 @@ func (k *decider) awaitsRelief(id string) string {
 func AfterReboot(s State, id string) string {
 	k := decider{State: s, d: s.Dataset}
 	switch {
-	case !k.concernsReboot(id):
+	case !k.reboots().concernsReboot(id):
 		return ""
 	case id == k.d.Primary:
-		return k.unsettled()
+		return k.reboots().unsettled()
 	}
-	return cmp.Or(k.unsettled(), k.lag(id))
+	return cmp.Or(k.reboots().unsettled(), k.reboots().lag(id))
 }
 
 // concernsReboot says that the machine has one of several copies, and that the primary can report on them.
-func (k *decider) concernsReboot(id string) bool {
+func (k reboots) concernsReboot(id string) bool {
 	primary := k.machine(k.d.Primary)
 	replicated := k.d.Started && !k.d.Removed && len(k.d.Standbys) > 0
 	reports := primary.Ready && !primary.Unattended
@@ -64,7 +69,7 @@ func (k *decider) concernsReboot(id string) bool {
 }
 
 // unsettled says how far a change of the primary is; empty: it is complete.
-func (k *decider) unsettled() string {
+func (k reboots) unsettled() string {
 	switch {
 	case k.d.InElection():
 		return "has no primary"
@@ -77,7 +82,7 @@ func (k *decider) unsettled() string {
 }
 
 // lag says why a standby's copy is not current; empty: it is.
-func (k *decider) lag(id string) string {
+func (k reboots) lag(id string) string {
 	report, name := k.current(k.d.Primary), k.machine(id).Name
 	problem := report.GetStandbyProblems()[id]
 	mayBePromoted := !k.d.ConfirmsAlways || k.Reports[id].WasSeenInThisBoot()

@@ -84,6 +84,10 @@ type Decision struct {
 	Lasting map[Condition]time.Time // since when each condition has held
 }
 
+// decider is one decision under way: the state that it reads, and the record that it drafts. Its own
+// methods say what is known of the members, keep the timers, and make the basic changes to the record.
+// The rules are in one type for each subject, such as [election] and [grants]. They share the decider,
+// because each rule must see what the earlier ones have drafted; [Decide] gives their order.
 type decider struct {
 	State
 	Decision
@@ -96,11 +100,11 @@ func Decide(s State) Decision {
 	k.Decision.Dataset, k.d.Waits = k.d, ""
 	k.forgetRemoved()
 	k.noteBarrier()
-	k.noteConfirming()
-	k.noteGrant()
-	k.dropStalePromotion()
-	k.noteDismissals()
-	k.dismissHungSuccessor()
+	k.confirmations().noteConfirming()
+	k.grants().noteGrant()
+	k.election().dropStalePromotion()
+	k.stalls().noteDismissals()
+	k.stalls().dismissHungSuccessor()
 	k.d.Started = k.d.Started || k.Reports[k.d.Primary].HasData()
 	switch primary := k.machine(k.d.Primary); {
 	case k.d.Removed:
@@ -108,35 +112,35 @@ func Decide(s State) Decision {
 	case k.d.Term.GetEpoch() < s.Epoch:
 		k.begin(registry.DatasetPhase_DATASET_RECOVERING)
 		k.d.Rescue = nil
-	case k.needsRescue():
-		k.rescue()
-	case k.d.Phase == registry.DatasetPhase_DATASET_ELECTING && k.firstPrimary() != "":
-		k.beginElsewhere()
-	case k.isToDismiss():
-		k.dismiss()
+	case k.restores().needsRescue():
+		k.restores().rescue()
+	case k.d.Phase == registry.DatasetPhase_DATASET_ELECTING && k.diskFaults().firstPrimary() != "":
+		k.diskFaults().beginElsewhere()
+	case k.stalls().isToDismiss():
+		k.stalls().dismiss()
 	case k.d.InElection():
-		k.elect()
+		k.election().elect()
 	case k.isBroken(k.d.Primary):
-		k.leaveBrokenPrimary()
-	case primary.Removed, k.isToReplace(), primary.Ready && k.primaryLostItsData():
+		k.diskFaults().leaveBrokenPrimary()
+	case primary.Removed, k.grants().isToReplace(), primary.Ready && k.primaryLostItsData():
 		k.begin(registry.DatasetPhase_DATASET_ELECTING)
-		k.noteSilence(primary)
+		k.lossLimit().noteSilence(primary)
 	case primary.Ready && k.setBack() != nil:
-		k.yield()
+		k.diskFaults().yield()
 	case k.d.Phase == registry.DatasetPhase_DATASET_HANDING_OVER:
-		k.handOver()
-	case k.awaitsWitness():
-		k.declineWithoutWitness()
+		k.moves().handOver()
+	case k.confirmations().awaitsWitness():
+		k.confirmations().declineWithoutWitness()
 	default:
-		k.noteUnready()
-		k.move()
-		k.keepCopies()
+		k.standbys().noteUnready()
+		k.moves().move()
+		k.standbys().keepCopies()
 	}
-	k.endRetirements()
+	k.standbys().endRetirements()
 	k.tellLine()
-	k.trimConfirming()
-	k.noteLapse()
-	k.keepGrant()
+	k.confirmations().trimConfirming()
+	k.confirmations().noteLapse()
+	k.grants().keepGrant()
 	return k.Decision
 }
 
@@ -165,8 +169,8 @@ func (k *decider) begin(phase registry.DatasetPhase) {
 
 // promote makes a member the primary, and the former primary a standby.
 func (k *decider) promote(id, origin string) {
-	if k.passStretch(id); id != k.d.Primary {
-		k.depose()
+	if k.confirmations().passStretch(id); id != k.d.Primary {
+		k.grants().depose()
 	}
 	k.d.Standbys = without(k.d.Members(), id)
 	k.d.Primary, k.d.Origin, k.d.Started = id, origin, true
@@ -214,4 +218,25 @@ func (k *decider) remove() {
 
 func (k *decider) inSync(id string) bool {
 	return k.machine(id).Ready && slices.Contains(k.current(k.d.Primary).GetInSync(), id)
+}
+
+// enlist makes a machine a standby.
+func (k *decider) enlist(id string) {
+	k.d.Standbys = append(k.d.Standbys, id)
+	k.d.Dropped = without(k.d.Dropped, id)
+}
+
+func (k *decider) decline(why string) {
+	if k.d.MoveTo != "" {
+		k.d.MoveTo = ""
+		k.d.Declined = why
+	}
+}
+
+// tellLine lets the machines that are to delete their copies see whether the primary has all of them.
+func (k *decider) tellLine() {
+	k.d.Line = ""
+	if len(k.d.Dropped) > 0 {
+		k.d.Line = k.Reports[k.d.Primary].GetLine()
+	}
 }

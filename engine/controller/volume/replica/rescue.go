@@ -7,19 +7,24 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
+// restores gives a dataset a new primary from its backups, when no member has the data.
+type restores struct{ *decider }
+
+func (k *decider) restores() restores { return restores{k} }
+
 // needsRescue says that a restore asks for another primary, and that no member has returned with its data.
-func (k *decider) needsRescue() bool {
+func (k restores) needsRescue() bool {
 	if k.d.Rescue == nil || k.machine(k.d.Primary).Ready && !k.d.InElection() {
 		return false
 	}
 	return !slices.ContainsFunc(k.d.Members(), k.offersData)
 }
 
-func (k *decider) offersData(id string) bool { return k.machine(id).Ready && k.Reports[id].HasData() }
+func (k restores) offersData(id string) bool { return k.machine(id).Ready && k.Reports[id].HasData() }
 
 // rescue chooses the machine that downloads the backups. It becomes the primary only once it has them
 // all, so a restore that fails leaves the dataset to its former primary.
-func (k *decider) rescue() {
+func (k restores) rescue() {
 	r := k.d.Rescue
 	if k.d.PrimaryGrant().GetOpen() && !k.d.InElection() { // a grantor without a whole copy must close the term, too
 		k.begin(registry.DatasetPhase_DATASET_ELECTING)
@@ -44,7 +49,7 @@ func (k *decider) rescue() {
 }
 
 // rescueObstacle names a machine that may have newer data than the backups; empty: there is none.
-func (k *decider) rescueObstacle() string {
+func (k restores) rescueObstacle() string {
 	for _, id := range k.d.Members() {
 		if id != k.d.Rescue.Machine && k.machine(id).Ready && k.current(id) == nil {
 			return k.machine(id).Name + " has not reported its copy yet"
@@ -56,13 +61,13 @@ func (k *decider) rescueObstacle() string {
 		}
 	}
 	if k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING {
-		return k.recoveryObstacle()
+		return k.grants().recoveryObstacle()
 	}
-	return k.grantObstacle()
+	return k.grants().grantObstacle()
 }
 
 // rescuer prefers a member, such as a primary that has got a new disk.
-func (k *decider) rescuer() string {
+func (k restores) rescuer() string {
 	for _, id := range k.d.Members() {
 		if k.machine(id).Ready && k.Cluster.Refuses(id) == "" {
 			return id
@@ -72,7 +77,7 @@ func (k *decider) rescuer() string {
 }
 
 // takeOver begins a term without an origin. A former member that returns therefore sets its copy aside.
-func (k *decider) takeOver(id string) {
+func (k restores) takeOver(id string) {
 	k.Event = fmt.Sprintf("is restored from backups on %s; the data on %s is no longer served", k.machine(id).Name, k.machine(k.d.Primary).Name)
 	k.promote(id, "")
 	k.d.Started, k.d.Standbys, k.d.Dropped = false, nil, slices.Concat(k.d.Dropped, k.d.Standbys)

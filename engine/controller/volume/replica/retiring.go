@@ -9,7 +9,7 @@ import "slices"
 //  2. The primary reports that another standby has caught up with it. Then it deletes its copy.
 
 // retire is the first step.
-func (k *decider) retire(id string) {
+func (k standbys) retire(id string) {
 	k.d.Standbys = without(k.d.Standbys, id)
 	k.d.Dropped = append(k.d.Dropped, id)
 	k.d.Retiring = append(k.d.Retiring, id)
@@ -17,7 +17,7 @@ func (k *decider) retire(id string) {
 }
 
 // mayRetire says that a surplus standby is not needed for a failover, as far as the primary has reported.
-func (k *decider) mayRetire(id string) bool {
+func (k standbys) mayRetire(id string) bool {
 	// The report is about an earlier retirement, and would end this one at once.
 	isOutdated := slices.Contains(k.current(k.d.Primary).GetOvertaken(), id)
 	return !isOutdated && !k.isLastCloser(id)
@@ -25,15 +25,15 @@ func (k *decider) mayRetire(id string) bool {
 
 // isLastCloser says that no other standby could end the primary's lease yet, so that a failover
 // without this one would need an operator.
-func (k *decider) isLastCloser(id string) bool {
+func (k standbys) isLastCloser(id string) bool {
 	g := k.d.PrimaryGrant()
 	remains := func(closer string) bool { return closer != id && slices.Contains(k.d.Standbys, closer) }
-	isNeeded := k.d.Copies > 1 && slices.Contains(k.fitGrantors(), id)
+	isNeeded := k.d.Copies > 1 && slices.Contains(k.grants().fitGrantors(), id)
 	return isNeeded && slices.Contains(g.GetClosers(), id) && !slices.ContainsFunc(g.Closers, remains)
 }
 
 // endRetirements is the second step. It also forgets machines that are standbys again, or removed.
-func (k *decider) endRetirements() {
+func (k standbys) endRetirements() {
 	k.d.Retiring = slices.DeleteFunc(k.d.Retiring, func(id string) bool {
 		isSpare := k.d.Copies < 2 || slices.Contains(k.current(k.d.Primary).GetOvertaken(), id)
 		return isSpare && !k.d.InElection() || !slices.Contains(k.d.Dropped, id)
@@ -42,7 +42,7 @@ func (k *decider) endRetirements() {
 
 // recallRetiring makes standbys of the retiring machines that have answered in an election. It
 // returns a live machine whose answer is still worth waiting for; empty: there is none.
-func (k *decider) recallRetiring() (awaited string) {
+func (k election) recallRetiring() (awaited string) {
 	for _, id := range k.d.Retiring {
 		switch {
 		case !slices.Contains(k.d.Dropped, id):
@@ -54,10 +54,4 @@ func (k *decider) recallRetiring() (awaited string) {
 		}
 	}
 	return awaited
-}
-
-// enlist makes a machine a standby.
-func (k *decider) enlist(id string) {
-	k.d.Standbys = append(k.d.Standbys, id)
-	k.d.Dropped = without(k.d.Dropped, id)
 }

@@ -9,6 +9,11 @@ import (
 	"github.com/clusterd/clusterd/registry"
 )
 
+// stalls replaces a primary that is alive, but makes no progress.
+type stalls struct{ *decider }
+
+func (k *decider) stalls() stalls { return stalls{k} }
+
 // A live primary that has stalled for 30 s is dismissed, in three steps:
 //
 //  1. An election closes its term, and compares the other copies. Its units run on.
@@ -20,27 +25,10 @@ import (
 // recoveryGap is how much later than its standby a primary may recover from a hang of their shared storage.
 const recoveryGap = 10 * time.Second
 
-// stallOf is what a live machine reports; nil: it makes progress, or its pool is broken.
-func (k *decider) stallOf(id string) *registry.Stall {
-	if !k.Cluster.Machine(id).Ready || k.isBroken(id) {
-		return nil
-	}
-	stall := k.Reports[id].GetStall()
-	if failsRounds(stall) && k.current(id) == nil {
-		return nil
-	}
-	return stall
-}
-
 func failsRounds(s *registry.Stall) bool { return s.GetCause() == registry.StallCause_STALL_ROUNDS }
 
-// isDismissed says that the present election leaves out a live primary.
-func (k *decider) isDismissed(id string) bool {
-	return id == k.d.Primary && k.d.DismissalOf(id) != nil && k.Cluster.Machine(id).Ready
-}
-
 // noteDismissals deletes those that have ended.
-func (k *decider) noteDismissals() {
+func (k stalls) noteDismissals() {
 	maps.DeleteFunc(k.d.Dismissals, func(id string, _ *registry.Dismissal) bool {
 		switch {
 		case k.d.DismissalOf(id) == nil, !slices.Contains(k.d.Machines(), id):
@@ -58,7 +46,7 @@ func (k *decider) noteDismissals() {
 // mayGoOn says that a dismissed primary is to take part in the election after all. A disk or a service
 // has recovered if the primary reports the election's term. Rounds rest in an election, so their
 // primary goes on only if no standby takes over.
-func (k *decider) mayGoOn() bool {
+func (k stalls) mayGoOn() bool {
 	if k.current(k.d.Primary) == nil || k.stallOf(k.d.Primary) != nil {
 		return false
 	}
@@ -69,7 +57,7 @@ func (k *decider) mayGoOn() bool {
 }
 
 // isToDismiss says that the primary has stalled for long enough, and that an election may replace it.
-func (k *decider) isToDismiss() bool {
+func (k stalls) isToDismiss() bool {
 	stall := k.stallOf(k.d.Primary)
 	if stall == nil || k.isDismissed(k.d.Primary) || k.d.Phase == registry.DatasetPhase_DATASET_RECOVERING {
 		return false
@@ -90,44 +78,36 @@ func (k *decider) isToDismiss() bool {
 	return isDue && isReplaceable
 }
 
-func (k *decider) stalled() Condition { return Condition{k.d.Primary, "stalled"} }
-
-// listedStandbys are those that the primary last knew to be current.
-func (k *decider) listedStandbys() []string {
-	if k.d.Confirming != nil {
-		return k.d.Confirming.Standbys
-	}
-	return k.Reports[k.d.Primary].GetInSync()
-}
+func (k stalls) stalled() Condition { return Condition{k.d.Primary, "stalled"} }
 
 // mayTakeOver judges a standby by what is known before an election.
-func (k *decider) mayTakeOver(id string) bool {
+func (k stalls) mayTakeOver(id string) bool {
 	isSound := flawOf(id, Fit{}, k.Reports[id], nil).why == ""
 	return slices.Contains(k.listedStandbys(), id) && k.offersWholeCopy(id) && isSound && k.canRunAfter(id)
 }
 
 // canRunAfter says that the units would run again after a standby's promotion. A standby that is
 // cordoned, or does not fit, passes the dataset on to another machine.
-func (k *decider) canRunAfter(promoted string) bool {
+func (k stalls) canRunAfter(promoted string) bool {
 	fits := func(id string) bool { return refuses(id, k.Reports, k.Cluster) == "" }
 	if failsRounds(k.stallOf(k.d.Primary)) { // such a primary looks sound as a standby, and would get the dataset back
 		return fits(promoted)
 	}
-	return slices.ContainsFunc(k.d.Standbys, fits) || k.nextStandby() != ""
+	return slices.ContainsFunc(k.d.Standbys, fits) || k.standbys().nextStandby() != ""
 }
 
 // dismiss is the first step. An election may be under way, if the primary was lost for a while.
-func (k *decider) dismiss() {
+func (k stalls) dismiss() {
 	stall := k.stallOf(k.d.Primary)
 	lasted := k.age(k.stalled()) + registry.StallReportAfter
 	if !k.d.InElection() {
 		k.begin(registry.DatasetPhase_DATASET_ELECTING)
-		k.carryPromotion()
+		k.election().carryPromotion()
 	}
 	k.addDismissal(k.d.Primary, &registry.Dismissal{Term: k.d.Term, Stall: stall, StalledMs: lasted.Milliseconds()})
 }
 
-func (k *decider) addDismissal(id string, d *registry.Dismissal) {
+func (k stalls) addDismissal(id string, d *registry.Dismissal) {
 	if k.d.Dismissals == nil {
 		k.d.Dismissals = map[string]*registry.Dismissal{}
 	}
@@ -136,7 +116,7 @@ func (k *decider) addDismissal(id string, d *registry.Dismissal) {
 
 // dismissHungSuccessor lets the units return to the primary after a failed hand-over. The successor
 // may be unable to report them as gone. It need not kill them, since they start only on a primary.
-func (k *decider) dismissHungSuccessor() {
+func (k stalls) dismissHungSuccessor() {
 	if !k.d.Stayed || k.d.Phase != registry.DatasetPhase_DATASET_SERVING {
 		return
 	}
@@ -150,7 +130,7 @@ func (k *decider) dismissHungSuccessor() {
 }
 
 // awaitsKill is the second step. It returns false once the best copy may be promoted.
-func (k *decider) awaitsKill() bool {
+func (k stalls) awaitsKill() bool {
 	d := k.d.DismissalOf(k.d.Primary)
 	hasKilled := k.Reports[k.d.Primary].GetKilledIn().Compare(k.d.Term) == 0
 	switch {
@@ -170,13 +150,13 @@ func (k *decider) awaitsKill() bool {
 }
 
 // isPassedOver says that an election need not wait for a stalled standby, which can't store its term.
-func (k *decider) isPassedOver(id string) bool {
+func (k stalls) isPassedOver(id string) bool {
 	hasAnswered := func(other string) bool { return k.machine(other).Ready && k.current(other).HasData() }
 	return k.stallOf(id) != nil && slices.ContainsFunc(k.d.Members(), hasAnswered)
 }
 
 // hungMs is for how long the primary's disk had taken no write when the primary was last heard.
-func (k *decider) hungMs(best string) int64 {
+func (k stalls) hungMs(best string) int64 {
 	hung := k.Reports[best].GetPrimaryHungMs()
 	if d := k.d.DismissalOf(k.d.Primary); d.GetStall().GetCause() == registry.StallCause_STALL_DISK {
 		return max(hung, d.StalledMs)
@@ -185,7 +165,7 @@ func (k *decider) hungMs(best string) int64 {
 }
 
 // describeStall ends a failover's event with its cause, if that is a stall.
-func (k *decider) describeStall(best string) string {
+func (k stalls) describeStall(best string) string {
 	primary := k.machine(k.d.Primary).Name
 	if hung := time.Duration(k.hungMs(best)) * time.Millisecond; hung > 0 {
 		return fmt.Sprintf("; the disk of %s had taken no writes for %d s", primary, hung/time.Second)

@@ -15,7 +15,7 @@ const (
 )
 
 // declineIfStalled ends an operator's move whose successor can't catch up. A slow copy goes on.
-func (k *decider) declineIfStalled() {
+func (k moves) declineIfStalled() {
 	to := k.d.MoveTo
 	report := k.current(k.d.Primary)
 	why := ""
@@ -32,7 +32,7 @@ func (k *decider) declineIfStalled() {
 }
 
 // undoIfStalled gives the primary its units back if a hand-over can't end.
-func (k *decider) undoIfStalled() {
+func (k moves) undoIfStalled() {
 	from := k.machine(k.d.Primary).Name
 	why := k.Cluster.Occupied(k.d.Primary)
 	if why == "" {
@@ -48,10 +48,10 @@ func (k *decider) undoIfStalled() {
 	k.stay()
 }
 
-func (k *decider) timedOut() Condition { return Condition{k.d.Primary, "hand-over timed out"} }
+func (k moves) timedOut() Condition { return Condition{k.d.Primary, "hand-over timed out"} }
 
 // pausesMoves says that only an operator may begin a move now. A new leader tries once more.
-func (k *decider) pausesMoves() bool {
+func (k moves) pausesMoves() bool {
 	since, hasTimedOut := k.Since[k.timedOut()]
 	return hasTimedOut && k.Now.Sub(since) < handOverPause && !k.hasLasted(k.timedOut(), handOverPause)
 }

@@ -6,11 +6,16 @@ import (
 	"time"
 )
 
+// standbys keeps enough standbys ready: it adds new ones, and retires those that are replaced.
+type standbys struct{ *decider }
+
+func (k *decider) standbys() standbys { return standbys{k} }
+
 // goneAfter lets the copy service of a live standby restart before a whole new copy begins.
 const goneAfter = 3 * time.Second
 
 // keepCopies adds and drops standbys.
-func (k *decider) keepCopies() {
+func (k standbys) keepCopies() {
 	wanted := int(k.d.Copies) - 1
 	if k.d.Started { // so no standby has data that the record denies
 		k.addStandbys(wanted)
@@ -23,7 +28,7 @@ func (k *decider) keepCopies() {
 }
 
 // addStandbys adds one for each that is missing, or is to be replaced.
-func (k *decider) addStandbys(wanted int) {
+func (k standbys) addStandbys(wanted int) {
 	// Units that can't run on the primary don't wait for a standby to recover.
 	urgent := k.d.Unready[k.d.Primary] != "" && k.Fits[k.d.Primary].Misfit != "" && k.d.Successor == ""
 	lostLast := k.hasLostLastStandby()
@@ -67,7 +72,7 @@ func (k *decider) addStandbys(wanted int) {
 }
 
 // nextStandby returns the machine for one more copy; empty: none fits.
-func (k *decider) nextStandby() string {
+func (k standbys) nextStandby() string {
 	mayReturn := func(id string) bool {
 		isRetiring := slices.Contains(k.d.Retiring, id) && slices.Contains(k.d.Dropped, id)
 		return isRetiring || k.keepsOnlySnapshots(id)
@@ -77,7 +82,7 @@ func (k *decider) nextStandby() string {
 
 // hasLostLastStandby says that answers wait for the dataset, and that no standby can serve them. A
 // new copy then begins at once, and is dropped if an old standby catches up first.
-func (k *decider) hasLostLastStandby() bool {
+func (k standbys) hasLostLastStandby() bool {
 	remains := func(id string) bool {
 		if k.pausesWrites(id) || k.machine(id).Lost {
 			return false
@@ -87,17 +92,12 @@ func (k *decider) hasLostLastStandby() bool {
 	return len(k.d.ConfirmsFor) > 0 && !slices.ContainsFunc(k.d.Standbys, remains)
 }
 
-// isGone says that a standby takes no snapshots, and that the primary is not to blame.
-func (k *decider) isGone(id string) bool {
-	return k.machine(id).Lost || k.isBroken(id) || slices.Contains(k.current(k.d.Primary).GetFailing(), id)
-}
-
 // pausesWrites says that a standby is about to go down, for which confirm=always needs another.
-func (k *decider) pausesWrites(id string) bool { return k.d.ConfirmsAlways && k.machine(id).Leaving }
+func (k standbys) pausesWrites(id string) bool { return k.d.ConfirmsAlways && k.machine(id).Leaving }
 
 // dropStandbys drops those that others have replaced. A drained one gives way to any whole copy that
 // is in sync, and the rest only to ready ones.
-func (k *decider) dropStandbys(wanted int) {
+func (k standbys) dropStandbys(wanted int) {
 	whole := slices.DeleteFunc(slices.Clone(k.d.Standbys), func(id string) bool {
 		intact := k.Reports[id].HasData() && k.Reports[id].GetDamage() == "" // the primary is late to learn of a lost disk
 		isGoing := k.machine(id).Drained || k.isGone(id) || k.pausesWrites(id)

@@ -8,7 +8,7 @@ import (
 
 // torn says why the units would not find all their volumes, as of one instant, if a standby took
 // over; empty: they would, or an operator has accepted that.
-func (k *decider) torn(best string) string {
+func (k election) torn(best string) string {
 	if k.d.AcceptLoss || k.Reports[best].GetLive() != nil {
 		return ""
 	}
@@ -27,7 +27,7 @@ func (k *decider) torn(best string) string {
 }
 
 // declineIfAnchored refuses a move that would leave plain volumes of the units behind.
-func (k *decider) declineIfAnchored() {
+func (k moves) declineIfAnchored() {
 	if anchors := k.d.Anchors(); len(anchors) > 0 {
 		k.decline("its units also need " + strings.Join(anchors, ", ") + ", which is not replicated with it yet; see clusterctl volume problems")
 	}

@@ -11,7 +11,7 @@ import (
 // confirm=always no other standby takes its place.
 
 // callWitnesses is due when the primary reports another boot.
-func (k *decider) callWitnesses() {
+func (k confirmations) callWitnesses() {
 	if k.d.StretchBoot == "" || len(k.d.Witnesses) > 0 {
 		return
 	}
@@ -24,7 +24,7 @@ func (k *decider) callWitnesses() {
 
 // dismissWitnesses takes the primary's report. Each round begins with a comparison of the copies,
 // for which a standby need not be able to write.
-func (k *decider) dismissWitnesses(primary *registry.DatasetReplica) {
+func (k confirmations) dismissWitnesses(primary *registry.DatasetReplica) {
 	compared := slices.Concat(primary.InSync, primary.Compared)
 	if slices.ContainsFunc(k.d.Witnesses, func(id string) bool { return slices.Contains(compared, id) }) {
 		k.d.Witnesses = nil
@@ -36,11 +36,11 @@ func (k *decider) dismissWitnesses(primary *registry.DatasetReplica) {
 }
 
 // awaitsWitness says that the dataset's machines and its confirming list must stay as they are.
-func (k *decider) awaitsWitness() bool { return k.d.ConfirmsAlways && len(k.d.Witnesses) > 0 }
+func (k confirmations) awaitsWitness() bool { return k.d.ConfirmsAlways && len(k.d.Witnesses) > 0 }
 
 // declineWithoutWitness lets a move wait only for a comparison that is about to happen.
-func (k *decider) declineWithoutWitness() {
-	k.noteUnready()
+func (k confirmations) declineWithoutWitness() {
+	k.standbys().noteUnready()
 	k.d.Successor = ""
 	if !slices.ContainsFunc(k.d.Witnesses, func(id string) bool { return !k.isGone(id) }) {
 		k.decline(k.machine(k.d.Primary).Name + " was not compared with a standby since its reboot; see clusterctl status")
