@@ -265,7 +265,7 @@ lint: format ## all static checks: formatting, density, vet, staticcheck, other 
 
 # All tests of these packages run, because a message that no test asks for is dropped.
 golden: deps ## rewrite the messages that tests expect, after rewording some; then review the diff (root)
-	$(GO) test -vet=off -timeout 20m -p 2 $(addprefix ./,$(sort $(dir $(shell git grep -l --untracked -e '/functional/golden[/"]' -e 'flag.Bool."update"' -- '*_test.go')))) -update
+	$(GO) test -vet=off -timeout 20m -p 2 $(addprefix ./,$(sort $(dir $(shell git grep -l --untracked -e '/functional/testutil/golden[/"]' -e 'flag.Bool."update"' -- '*_test.go')))) -update
 
 # Programs that tests run on lab machines. A compiler beside the labs would starve them.
 lab-helpers: PACKAGES += musl-tools

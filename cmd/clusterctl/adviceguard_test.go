@@ -45,7 +45,7 @@ type adviceSite struct{ function, command string }
 func TestAllAdviceHasACase(t *testing.T) {
 	sites, followed := adviceSites(), map[adviceSite]int{}
 	var labs strings.Builder
-	for _, path := range must(filepath.Glob("../../functional/*_test.go")) {
+	for _, path := range must(filepath.Glob("../../functional/e2e/*/*_test.go")) {
 		labs.Write(must(os.ReadFile(path)))
 	}
 	for _, c := range adviceCases() {
@@ -74,7 +74,7 @@ func (c adviceCase) follows(t *testing.T, sites map[adviceSite][]string, labs st
 			unchecked = false
 		case "follow":
 			if unchecked = c.lab == ""; c.lab != "" && !labFollows(labs, c.lab, problem) {
-				t.Errorf("%s: functional lacks %s, or a call of adviceEnds or adviceShows with this problem", c.title, c.lab)
+				t.Errorf("%s: functional lacks %s, or a call of AdviceEnds or AdviceShows with this problem", c.title, c.lab)
 			}
 			for _, args := range nextstep.Commands(rest) {
 				site := closestSite(sites, function, "clusterctl "+strings.Join(args, " "))
@@ -91,7 +91,7 @@ func (c adviceCase) follows(t *testing.T, sites map[adviceSite][]string, labs st
 }
 
 func labFollows(source, test, problem string) bool {
-	call := regexp.MustCompile(`\.advice(Ends|Shows)\(.*` + regexp.QuoteMeta(problem))
+	call := regexp.MustCompile(`diagnosis\.Advice(Ends|Shows)\(.*` + regexp.QuoteMeta(problem))
 	return strings.Contains(source, "func "+test+"(") && call.MatchString(source)
 }
 

@@ -70,7 +70,7 @@ func unmatched(t *testing.T, words []string) string {
 	return ""
 }
 
-// testsIn lists the tests and benchmarks of packages, such as ./functional or ./unit/...
+// testsIn lists the tests and benchmarks of packages, such as ./engine or ./unit/...
 func testsIn(t *testing.T, packages string) []string {
 	dir, below := strings.CutSuffix(packages, "...")
 	dir = filepath.Join(top, dir)

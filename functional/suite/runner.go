@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/clusterd/clusterd/functional/harness/turns"
 	"github.com/clusterd/clusterd/functional/suite/listing"
 	"github.com/clusterd/clusterd/functional/suite/plan"
 	"github.com/clusterd/clusterd/functional/suite/report"
@@ -76,6 +77,7 @@ type invocation struct {
 	goFlags, testFlags, env []string
 	targets, debianPackages []string
 	expectedSkips           string // a pattern for their reasons
+	labs                    int    // how many run at once
 }
 
 func (r *runner) invocationOf(mode plan.Mode) invocation {
@@ -84,7 +86,8 @@ func (r *runner) invocationOf(mode plan.Mode) invocation {
 		expectedSkips: "^$"}
 	if mode.BootsMachines() {
 		// With -p=1, nothing is compiled while labs run.
-		how.goFlags = []string{"-count=1", "-p=1", fmt.Sprint("-parallel=", r.labs)}
+		how.goFlags = []string{"-count=1", "-p=1"}
+		how.labs = r.labs
 		how.expectedSkips = "^needs a second system"
 		// Lab machines see this host's programs, and the tests' scripts use these without asking.
 		how.debianPackages = []string{"debootstrap", "locales", "musl-tools", "openssl", "rpm", "tzdata", "wget"}
@@ -107,7 +110,7 @@ func (r *runner) invocationOf(mode plan.Mode) invocation {
 		how.expectedSkips = "controller, which these machines lack$"
 	case plan.RacedLab:
 		how.targets = []string{"raced-programs"}
-		how.goFlags = append(how.goFlags, fmt.Sprint("-parallel=", min(r.labs, runtime.NumCPU())))
+		how.labs = min(r.labs, runtime.NumCPU())
 		how.env = []string{"CLUSTERD_BIN=" + filepath.Join(top, "bin/raced"), "GORACE=atexit_sleep_ms=0"}
 	}
 	return how
@@ -147,6 +150,20 @@ func (r *runner) call(name string, c *plan.Command, how invocation) {
 	if len(r.testFlags) > 0 { // they can ask for a story, a measurement or any number of faults
 		format = "standard-verbose"
 		how.goFlags = append(how.goFlags, "-timeout=0")
+	}
+	if how.labs > 0 {
+		how.goFlags = append(how.goFlags, fmt.Sprint("-parallel=", how.labs))
+	}
+	if c.TakesTurns() {
+		// All programs start at once, and the queue limits their labs. It opens when the last one is linked.
+		queue, err := turns.Serve(turns.Config{Places: how.labs, Cores: runtime.NumCPU(), Programs: len(c.Packages)})
+		if err != nil {
+			r.fail("%s: %v", name, err)
+			return
+		}
+		defer queue.Close()
+		how.goFlags = append(how.goFlags, fmt.Sprint("-p=", max(len(c.Packages), runtime.NumCPU())))
+		how.testFlags = append(how.testFlags, "-turns="+queue.Address())
 	}
 	cmd := command("bin/gotestsum", slices.Concat(
 		[]string{"--format", format, "--hide-summary=skipped", "--jsonfile", events},

@@ -60,7 +60,7 @@ func takeSettings(verb string) (settings, error) {
 	return s, errors.Join(errs...)
 }
 
-// defaultLabs returns how many labs run at once. Most tests mainly wait (see functional/queue_test.go),
+// defaultLabs returns how many labs run at once. Most tests mainly wait (see package turns),
 // but a campaign keeps its machines busy: three on two cores made a drain outlast the ingress's timeout.
 func defaultLabs(verb string, cores int) int {
 	if verb == "soak" {

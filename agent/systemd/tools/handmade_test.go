@@ -8,7 +8,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// TestConfinedContainerRuns in package functional has the networks.
+// TestConfinedContainerRuns in functional/e2e/containers has the networks.
 func TestWhatIsHandMade(t *testing.T) {
 	dir := store.New(t.TempDir(), t.TempDir())
 	_, err := dir.Volumes().Ensure("dump")

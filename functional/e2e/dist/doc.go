@@ -6,5 +6,5 @@
 //
 //	make test-all TESTS=TestDist
 //
-// Installing the packages is left to the packages functional and functional/e2e/kernel.
+// Installing the packages is left to the packages install and kernel.
 package dist

@@ -98,7 +98,8 @@ pack_overlay() {
   install -D -t "$source/bin" bin/clusterd bin/clusterd-{ingress,notify} bin/clusterctl* bin/nsrun* cmd/clusterd/clusterd*.{service,socket}
   install -D -t "$source/bin/helpers" bin/helpers/caller
   install -D -t "$source/functional/testdata" functional/testdata/clusterctl.conf
-  "${GO:-go}" test -c -vet=off -ldflags '-s -w' -o "$source/functional/" ./functional
+  "${GO:-go}" test -c -vet=off -ldflags '-s -w' -o "$source/functional/" ./functional/e2e/network
+  install -m 644 -t "$source" go.mod # by this file, the test finds the top of the source
   install -D /dev/stdin "$work/stage$script" <<'EOF'
 #!/bin/bash
 exec >/dev/ttyS1 2>&1
@@ -107,7 +108,7 @@ uname -sr
 export HOME=/root
 cd /usr/local/src/functional
 dpkg-deb --extract /var/archive/restic_*.deb /
-./functional.test -test.v -test.run '^TestOverlayNetwork$'
+./network.test -test.v -test.run '^TestOverlayNetwork$'
 echo "exit code $?"
 stty -F /dev/ttyS1 -opost # waits until all output is sent
 EOF

@@ -5,5 +5,5 @@
 // writes and reads through its own client, and a [Ledger] says which writes it must still have.
 // A [Comparison] sets the cluster's verdict against the client's.
 //
-// The steps that the applications go through are in package functional; see README.md.
+// The steps that the applications go through are in functional/e2e/applications; see README.md.
 package apps

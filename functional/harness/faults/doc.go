@@ -5,6 +5,6 @@
 // holds what an operator was promised meanwhile. [Book.Judge] compares that with
 // what each machine's systemd, journal and units say; it never asks clusterd.
 //
-// The package touches no machine: the tests in package functional do, and
+// The package touches no machine: the tests in functional/e2e do, and
 // `make soak` runs them for as long as one likes.
 package faults

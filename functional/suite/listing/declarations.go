@@ -163,6 +163,13 @@ func (all declarations) findNeeds(t *Test) {
 	t.IsSimulation = used[symbol{seeds, "Each"}] || used[symbol{seeds, "Simulation"}] && !choosesOwnSeeds
 }
 
+// takesTurns reports whether the TestMain of a package calls cluster.Main.
+func (all declarations) takesTurns(dir string) bool {
+	return slices.ContainsFunc(all[symbol{dir, "TestMain"}], func(d *declaration) bool {
+		return slices.Contains(d.uses, symbol{"functional/harness/cluster", "Main"})
+	})
+}
+
 // Set returns the words of all lists, sorted and each once.
 func Set(lists ...[]string) []string {
 	words := slices.Concat(lists...)

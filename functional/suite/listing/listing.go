@@ -23,6 +23,7 @@ type Test struct {
 	Marks
 
 	IsSimulation   bool     // it takes the flags of package seeds
+	TakesTurns     bool     // its package runs under cluster.Main, and so takes the flags of that function
 	Targets        []string // of the Makefile, sorted
 	DebianPackages []string // sorted
 }
@@ -59,6 +60,7 @@ func Read(tree fs.FS) ([]Test, error) {
 			return nil, fmt.Errorf("%s %s: the marks %v are for lab tests only", t.Package, t.Name, labMarks)
 		}
 		s.declared.findNeeds(t)
+		t.TakesTurns = s.declared.takesTurns(t.Package)
 	}
 	return s.tests, nil
 }

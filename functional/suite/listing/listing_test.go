@@ -10,6 +10,7 @@ import (
 const imports = `import (
 	"github.com/clusterd/clusterd/engine/sim/seeds"
 	"github.com/clusterd/clusterd/functional/testutil/needs"
+	"github.com/clusterd/clusterd/functional/harness/cluster"
 	"github.com/clusterd/clusterd/functional/harness/pebble"
 )
 `
@@ -25,15 +26,16 @@ func TestRead(t *testing.T) {
 			`func TestA() { x.run(); _ = a{} }; func (*a) run() { needs.Built(t, p, "a") }; func (b) run() { needs.Built(t, p, "b") }`,
 			"TestA [a] []",
 		},
+		{"a subject", "", "func TestMain() { cluster.Main(m) }; func TestA() {}", "TestA [] [] turns"},
 		{"a simulation", "", "func TestA() { story().Run(t) }; func story() seeds.Simulation {}", "TestA [] [] simulation"},
 		{"a test with its own seed", "", "func TestA() { seeds.Simulation{}.Tell(t, 1) }", "TestA [] []"},
 		{"a mark of the package", "//test:slow why\n", "func TestA() {}", "TestA [] [] slow"},
 		{"a mark of a test", "", "//test:slow why\nfunc TestA() {}\nfunc TestB() {}", "TestA [] [] slow TestB [] []"},
 		{"a test behind a tag", "//go:build machine\n\n//test:inside TestB\n", "func TestA() {}", "TestA [] []"},
-		{"an unknown mark", "", "//test:long why\nfunc TestA() {}", "error: a/a_test.go:7:1: write //test:MARK"},
-		{"a mark without a reason", "", "//test:slow\nfunc TestA() {}", "error: a/a_test.go:7:1: write //test:MARK"},
-		{"a mark after a blank", "", "// test:slow why\nfunc TestA() {}", "error: a/a_test.go:7:1: write //test:MARK"},
-		{"a stray mark", "", "//test:slow why\n\nfunc TestA() {}", "error: a/a_test.go:7:1: put the mark"},
+		{"an unknown mark", "", "//test:long why\nfunc TestA() {}", "error: a/a_test.go:8:1: write //test:MARK"},
+		{"a mark without a reason", "", "//test:slow\nfunc TestA() {}", "error: a/a_test.go:8:1: write //test:MARK"},
+		{"a mark after a blank", "", "// test:slow why\nfunc TestA() {}", "error: a/a_test.go:8:1: write //test:MARK"},
+		{"a stray mark", "", "//test:slow why\n\nfunc TestA() {}", "error: a/a_test.go:8:1: put the mark"},
 		{"a promise without a lab", "", "//test:promise why\nfunc TestA() {}", "error: a TestA: the marks"},
 	} {
 		tests, err := Read(fstest.MapFS{
@@ -52,6 +54,9 @@ func TestRead(t *testing.T) {
 			words = append(words, test.Name, fmt.Sprint(test.Targets, test.DebianPackages))
 			if test.IsSimulation {
 				words = append(words, "simulation")
+			}
+			if test.TakesTurns {
+				words = append(words, "turns")
 			}
 			if test.Has(Slow) {
 				words = append(words, "slow")

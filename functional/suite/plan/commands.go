@@ -17,7 +17,8 @@ type Command struct {
 }
 
 // Commands groups jobs into few calls. One call has one pattern for all its packages, so two
-// packages part if they have a test of the same name that only one of them is to run.
+// packages part if they have a test of the same name that only one of them is to run. Packages
+// whose tests take turns run side by side, so they part from the other packages, too.
 func Commands(all []Job, tests []listing.Test) (commands []*Command) {
 	for _, mode := range Modes {
 		byPackage := map[string][]Job{}
@@ -61,8 +62,11 @@ func (c *Command) agreesWith(other *Command) bool {
 			return false
 		}
 	}
-	return c.Mode == other.Mode
+	return c.Mode == other.Mode && c.TakesTurns() == other.TakesTurns()
 }
+
+// TakesTurns reports whether the tests of c wait for their labs in a queue of package turns.
+func (c *Command) TakesTurns() bool { return c.Jobs[0].TakesTurns }
 
 // Filter returns the flags that select the jobs, and the given subtests of them. It names the
 // tests to skip where those are fewer, since an argument can have only 128 KiB.

@@ -85,7 +85,7 @@ func InMode(all []Job, mode Mode) (changed []Job) {
 		case Caught, Seeds:
 			fits = j.IsSimulation
 		case SystemLab:
-			fits = j.Package == "functional" // only its tests take -system
+			fits = j.TakesTurns // only these tests take -system
 		case RacedLab:
 			fits = fits && !j.Has(listing.Heavy)
 		}

@@ -53,6 +53,23 @@ func TestSelectionBecomesCommands(t *testing.T) {
 	}
 }
 
+func TestSubjectsShareOneCommand(t *testing.T) {
+	boots := listing.Marks{listing.Lab: "why"}
+	tests := []listing.Test{
+		{Package: "backups", Name: "TestA", Marks: boots, TakesTurns: true},
+		{Package: "lab", Name: "TestB", Marks: boots},
+		{Package: "units", Name: "TestC", Marks: boots, TakesTurns: true},
+		{Package: "web", Name: "TestD", Marks: boots, TakesTurns: true},
+	}
+	var got string
+	for _, c := range Commands(All(tests)[:3], tests) {
+		got += fmt.Sprint(c.Packages, c.TakesTurns(), "; ")
+	}
+	if want := "[backups units] true; [lab] false; "; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestRowsSelectBenchmarks(t *testing.T) {
 	for list, want := range map[string]string{
 		"":              "[] BenchmarkScaleWeb BenchmarkPeers",

@@ -48,10 +48,17 @@ func pieces(all []Job, times Times) (list []Shard) {
 		}
 		return nil
 	}
+	// A subject links in seconds, so its tests stand with those of other subjects that need the same builds.
+	group := func(j Job) string {
+		if j.TakesTurns {
+			return "functional"
+		}
+		return j.Package
+	}
 	sorted := slices.SortedStableFunc(slices.Values(all), func(a, b Job) int {
 		return cmp.Or(
 			slices.Index(Modes, a.Mode)-slices.Index(Modes, b.Mode),
-			cmp.Compare(a.Package, b.Package),
+			cmp.Compare(group(a), group(b)),
 			slices.Compare(labTargets(a), labTargets(b)))
 	})
 	var previous string

@@ -76,7 +76,7 @@ func (t Times) cost(j Job) float64 {
 		return measuredOr(30)
 	case !j.Mode.BootsMachines():
 		return buildSeconds + measuredOr(3)/packagesAtOnce
-	case j.Package == "functional":
+	case j.TakesTurns:
 		return measuredOr(60) / labsAtOnce
 	}
 	return measuredOr(20)

@@ -1,0 +1,12 @@
+//test:lab its tests boot machines
+//test:benchtime 1x
+package bench
+
+import (
+	"os"
+	"testing"
+
+	"github.com/clusterd/clusterd/functional/harness/cluster"
+)
+
+func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }

@@ -1,0 +1,2 @@
+// Package backups tests the backups of volumes and applications, their repositories, and restores.
+package backups

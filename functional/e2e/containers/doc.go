@@ -1,0 +1,3 @@
+// Package containers tests containers as units: Quadlet files, units written for Docker,
+// confinement, health checks, output and exec.
+package containers

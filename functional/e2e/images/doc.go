@@ -1,0 +1,3 @@
+// Package images tests how images get to machines: pulls, pushes, builds, credentials and
+// signatures.
+package images

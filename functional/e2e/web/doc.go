@@ -1,0 +1,2 @@
+// Package web tests the web page in a real browser.
+package web

@@ -1,0 +1,3 @@
+// Package freshlab boots servers without clusterd, as a provider delivers them, and a laptop from
+// which a user installs it over SSH.
+package freshlab
