@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/unitcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/builder"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/imagetags"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/workflow"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 )
@@ -95,7 +95,7 @@ No service changes until the next up.`,
 		for _, b := range builds {
 			b.Options = o
 		}
-		return unitcmd.Build(cmd.Context(), c.p, client, set, builds)
+		return workflow.Build(cmd.Context(), c.p, client, set, builds)
 	})
 	return cmd
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/remote"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/unitcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/workflow"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
@@ -43,7 +43,7 @@ func (c *command) runOneOff(ctx context.Context, pr *project, o runOptions) erro
 		return err
 	}
 	pr.request.Services, pr.RemoveOrphans = slices.Concat(pr.request.Services, d.services()), false // the same conversion as in up
-	copied, err := unitcmd.NewOneOff(ctx, &p, client, pr.request, o.copied)
+	copied, err := workflow.NewOneOff(ctx, &p, client, pr.request, o.copied)
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (c *command) runOneOff(ctx context.Context, pr *project, o runOptions) erro
 		return err
 	}
 	if copied.Project.AsksDeployed { // the copy may have to follow a service that was just started
-		if copied, err = unitcmd.NewOneOff(ctx, &p, client, pr.request, o.copied); err != nil {
+		if copied, err = workflow.NewOneOff(ctx, &p, client, pr.request, o.copied); err != nil {
 			return err
 		}
 	}
@@ -163,7 +163,7 @@ func (c *command) startLacking(ctx context.Context, client *api.Client, pr *proj
 			waited = true
 			backoff.Sleep(ctx, time.Second) // the next call returns an interruption
 		default:
-			if err := c.up(ctx, pr, services); err != nil {
+			if err := c.up(ctx, pr, services, workflow.Options{Wait: &await.Flags{}}); err != nil {
 				return nil, err
 			}
 			started = true

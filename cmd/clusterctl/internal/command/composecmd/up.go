@@ -3,7 +3,7 @@ package composecmd
 import (
 	"context"
 	"errors"
-	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -13,9 +13,14 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/unitcmd"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitreport"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/workflow"
 	"github.com/clusterd/clusterd/registry/api"
 )
+
+// waitSecondsMax is the longest --wait-timeout that fits into a time.Duration.
+const waitSecondsMax = math.MaxInt64 / uint64(time.Second)
 
 type upOptions struct {
 	detach, wait, noDeps, build, recreate, removeOrphans, dryRun, noPrecheck bool
@@ -68,6 +73,9 @@ Without -d, it then prints their output until all have ended. Ctrl-C ends only t
 		if !slices.Contains([]string{"always", "policy", "missing"}, o.pull) {
 			return cli.UsageError("compose up: --pull %s is not supported; write always, or set the service's pull_policy", o.pull)
 		}
+		if uint64(o.waitSeconds) > waitSecondsMax {
+			return cli.UsageError("compose up: --wait-timeout %d is too long; give 0 for no limit", o.waitSeconds)
+		}
 		pr, err := c.open(cmd, args...)
 		if err != nil {
 			return err
@@ -77,21 +85,18 @@ Without -d, it then prints their output until all have ended. Ctrl-C ends only t
 	return cmd
 }
 
-func (o *upOptions) applyFlags() []string {
-	flags := []string{fmt.Sprint("--rebuild=", o.build), fmt.Sprint("--dry-run=", o.dryRun), fmt.Sprintf("--timeout=%ds", o.waitSeconds), "--message=" + o.why}
-	if o.allowsStatusChange != nil && *o.allowsStatusChange {
-		flags = append(flags, "--allow-status-change")
+// deployment returns the flags as options of the workflow.
+func (o *upOptions) deployment() workflow.Options {
+	return workflow.Options{
+		Why:               o.why,
+		DryRun:            o.dryRun,
+		Rebuild:           o.build,
+		Pull:              o.pull == "always",
+		NoPrecheck:        o.noPrecheck,
+		AllowStatusChange: o.allowsStatusChange != nil && *o.allowsStatusChange,
+		Interrupt:         o.interrupt != nil && *o.interrupt,
+		Wait:              &await.Flags{Timeout: time.Duration(o.waitSeconds) * time.Second},
 	}
-	if o.interrupt != nil && *o.interrupt {
-		flags = append(flags, "--interrupt")
-	}
-	if o.noPrecheck {
-		flags = append(flags, "--no-precheck")
-	}
-	if o.pull == "always" {
-		flags = append(flags, "--pull")
-	}
-	return flags
 }
 
 func (c *command) bringUp(ctx context.Context, pr *project, o *upOptions) error {
@@ -109,7 +114,7 @@ func (c *command) bringUp(ctx context.Context, pr *project, o *upOptions) error 
 	if err != nil {
 		return err
 	}
-	if err := c.up(ctx, pr, services, o.applyFlags()...); err != nil || o.dryRun {
+	if err := c.up(ctx, pr, services, o.deployment()); err != nil || o.dryRun {
 		return err
 	}
 	now, err := c.readDeployed(ctx, pr)
@@ -148,8 +153,9 @@ func unchanged(before, now []api.Unit) []api.Unit {
 	return slices.DeleteFunc(now, func(u api.Unit) bool { return generations[string(u.Name)] != u.Generation })
 }
 
-// up applies these services, with the project's networks and volumes.
-func (c *command) up(ctx context.Context, pr *project, services []string, applyFlags ...string) error {
+// up applies these services, with the project's networks and volumes. It asks no question. o has only
+// what the user can choose with flags.
+func (c *command) up(ctx context.Context, pr *project, services []string, o workflow.Options) error {
 	d, err := c.readDeployed(ctx, pr)
 	if err != nil {
 		return err
@@ -157,9 +163,11 @@ func (c *command) up(ctx context.Context, pr *project, services []string, applyF
 	if err := d.followSeparateCopy(ctx); err != nil {
 		return err
 	}
-	s := &unitcmd.Selection{Request: pr.request, Services: map[string]bool{}, RemoveOrphans: pr.RemoveOrphans, WatchStarts: pr.watchStarts}
+	s := &workflow.Selection{Services: map[string]bool{}, RemoveOrphans: pr.RemoveOrphans, WatchStarts: pr.watchStarts}
 	// A running service of another profile still decides what shares a machine, and what a path becomes.
-	s.Request.Services, s.Request.Only = slices.Concat(pr.request.Services, d.services()), services
+	request := pr.request
+	request.Services = slices.Concat(pr.request.Services, d.services())
+	request.Only = services
 	for _, service := range pr.Services {
 		s.Services[service.Name] = false
 	}
@@ -167,7 +175,16 @@ func (c *command) up(ctx context.Context, pr *project, services []string, applyF
 		s.Services[name] = true
 	}
 	c.warnOfOrphans(d)
-	return pr.inComposeTerms(c.call(ctx, s.NewApply, slices.Concat(applyFlags, []string{"--yes", "--"}, pr.Files)...))
+	o.Args = pr.Files
+	o.Env = &unitfile.Environment{Compose: unitfile.Compose{Request: request, Only: s.Services}}
+	o.Selection = s
+	o.Yes = true
+	o.JobTimeout = api.JobTimeout
+	client, err := c.p.Client()
+	if err == nil {
+		err = workflow.Apply(ctx, c.p, client, o)
+	}
+	return pr.inComposeTerms(err)
 }
 
 func (c *command) warnOfOrphans(d *deployed) {

@@ -13,27 +13,12 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/ineffective"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 	"github.com/clusterd/clusterd/unit/volume/imagemount"
 )
 
 // This file has the warnings of input that a command accepts, but that has no effect.
-
-func (a *application) warnOfIneffective(ctx context.Context) {
-	var sent []deploy.File
-	var given []unit.Name
-	for _, s := range a.plan {
-		if s.Change.File != "" {
-			sent = append(sent, s.File)
-		}
-		if s.Action != deploy.Remove {
-			given = append(given, s.Name)
-		}
-	}
-	ineffective.Warn(ctx, a.p, a.client, sent, given)
-}
 
 // verifyEffects adds the lines without effect to the results of verify.
 func verifyEffects(ctx context.Context, p *cli.Program, offline bool, sources []unitfile.Source, results []*verified) {
@@ -52,16 +37,6 @@ func verifyEffects(ctx context.Context, p *cli.Program, offline bool, sources []
 
 func namesOf(sources []unitfile.Source) []unit.Name {
 	return output.Map(sources, func(d unitfile.Source) unit.Name { return d.Name })
-}
-
-// warnOfSurplus names the instances that run beyond their template's Instances=. They are in no set, as
-// after scale, so apply must not remove them.
-func (a *application) warnOfSurplus() {
-	for _, s := range a.surplus {
-		const format = "%s has Instances=%d, but these were started outside the application, and keep running: %s; raise the number, or remove them: clusterctl scale %s %[2]d"
-		template := phrase.ShellWord(string(s.Template.Name))
-		a.p.Warn(fmt.Sprintf(format, s.Template.Path, s.Wanted, phrase.SomeOf(s.Instances), template))
-	}
 }
 
 // warnOfEditedFiles names the local files that differ from the texts that their units restart with.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/imagevolumes"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/provision"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
@@ -315,4 +316,17 @@ func showVerified(p *cli.Program, results []*verified, asJSON bool) error {
 		return cli.ExitStatus(exit)
 	}
 	return nil
+}
+
+// coverToVerify is [imagevolumes.Cover] for verify, whose later calls report a cluster that does not answer.
+func coverToVerify(ctx context.Context, p *cli.Program, set string, files []unitfile.Source) []unitfile.Source {
+	client, err := p.Client()
+	if err != nil {
+		return files
+	}
+	covered, err := imagevolumes.Cover(ctx, imagevolumes.Cluster{Client: client, Set: set}, files)
+	if err != nil {
+		return files
+	}
+	return covered
 }

@@ -1,6 +1,7 @@
 package webcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,9 +9,13 @@ import (
 	"path/filepath"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/workflow"
 	"github.com/clusterd/clusterd/cmd/clusterctl/web"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/calls/accesscalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
@@ -58,7 +63,7 @@ UpdateSettle=1s
 }
 
 // publish applies the page's set, as an operator could by hand.
-func publish(ctx context.Context, p *cli.Program, client *api.Client, name string, run web.Run) error {
+func publish(ctx context.Context, p *cli.Program, client *api.Client, name string) error {
 	host, err := route.ParseHost(name)
 	if err == nil && host.IsWildcard() {
 		err = errors.New("the page has one host name, not a wildcard")
@@ -86,7 +91,7 @@ func publish(ctx context.Context, p *cli.Program, client *api.Client, name strin
 			return err
 		}
 	}
-	if err := runAside(ctx, p, client, run, "apply", "--yes", "--set="+accesscalls.WebSet, dir); err != nil {
+	if err := applyAside(ctx, p, client, dir); err != nil {
 		return err
 	}
 	p.Report.Changed(cli.Change{Kind: "web-page", Name: string(host), Action: "publish"})
@@ -108,6 +113,21 @@ func unpublish(ctx context.Context, p *cli.Program, client *api.Client, run web.
 	p.Report.Changed(cli.Change{Kind: "web-page", Action: "unpublish"})
 	p.Note("The page is no longer published, and its sessions have ended.")
 	return nil
+}
+
+// applyAside deploys the page's directory. The results are only notes here: standard output is for the link.
+func applyAside(ctx context.Context, p *cli.Program, client *api.Client, dir string) error {
+	aside := cli.NewWithClient(client, nil, p.Stderr)
+	aside.Quiet = p.Quiet
+	err := workflow.Apply(ctx, aside, client, workflow.Options{
+		Args:       []string{dir},
+		Env:        &unitfile.Environment{},
+		Target:     deploy.Set{Name: accesscalls.WebSet, Named: true},
+		Yes:        true,
+		JobTimeout: api.JobTimeout,
+		Wait:       &await.Flags{},
+	})
+	return cmp.Or(err, aside.LateFailure)
 }
 
 // runAside runs a command whose results are only notes here: standard output is for the link.

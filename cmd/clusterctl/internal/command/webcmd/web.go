@@ -56,7 +56,7 @@ See clusterctl help dashboard.`,
 		case *remove:
 			err = unpublish(ctx, p, client, run)
 		case publishes:
-			if err = publish(ctx, p, client, *host, run); err == nil {
+			if err = publish(ctx, p, client, *host); err == nil {
 				err = linkToPublished(ctx, p, client, !*noOpen)
 			}
 		case here:

@@ -1,25 +1,26 @@
-package unitcmd
+package workflow
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 )
 
 // composeFile is what a release records of the arguments; empty for unit files.
-func (a *application) composeFile() string {
-	if !a.env.Compose.IsFound() {
+func composeFile(env *unitfile.Environment) string {
+	if !env.Compose.IsFound() {
 		return ""
 	}
-	return compose.Identity(a.env.Compose.Request.Files[0])
+	return compose.Identity(env.Compose.Request.Files[0])
 }
 
 // checkOrigin refuses a plan that would replace a compose project by mistake.
-func (a *application) checkOrigin(set deploy.Set, members []api.Unit, args []string) error {
+func (a *attempt) checkOrigin(set deploy.Set, members []api.Unit, args []string) error {
 	if !a.env.Compose.IsFound() {
 		return checkUnreadProject(set, members, compose.Beside(args))
 	}
@@ -30,7 +31,7 @@ func (a *application) checkOrigin(set deploy.Set, members []api.Unit, args []str
 	if a.set != nil {
 		releases = a.set.Begun().Releases
 	}
-	return checkSameFile(set.Name, a.composeFile(), releases, a.plan)
+	return checkSameFile(set.Name, composeFile(a.env), releases, a.plan)
 }
 
 // checkSameFile refuses a second compose file for a project. All files of a directory have its name

@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"context"
@@ -10,13 +10,13 @@ import (
 
 // checkArchitectures warns of images for other processors, and refuses those that no machine of their
 // unit can run.
-func (a *application) checkArchitectures(ctx context.Context) error {
+func (a *attempt) checkArchitectures(ctx context.Context) error {
 	pulled := map[string]string{}
-	for _, t := range a.pulled {
+	for _, t := range a.pulls.pulled {
 		pulled[t.Name] = t.Digest
 	}
 	var refusals []error
-	for _, m := range imagevolumes.Misfits(ctx, a.imageCluster, a.plan, pulled) {
+	for _, m := range imagevolumes.Misfits(ctx, a.volumes.cluster, a.plan, pulled) {
 		if m.IsTotal {
 			refusals = append(refusals, api.Refused("apply: %s; %s", m.What, m.Fix))
 		} else {

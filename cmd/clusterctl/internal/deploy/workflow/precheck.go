@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"context"
@@ -10,15 +10,15 @@ import (
 )
 
 // precheck refuses a release that would run a migration, and then fail for lack of an image or of room.
-func (a *application) precheck(ctx context.Context) error {
-	if a.set == nil || a.noPrecheck {
+func (a *attempt) precheck(ctx context.Context) error {
+	if a.set == nil || a.options.NoPrecheck {
 		return nil
 	}
 	job, migrates := precheck.Migration(a.plan)
 	if !migrates {
 		return nil
 	}
-	problems, warnings := precheck.Images(ctx, a.client, a.set.Name, a.plan, a.imageCluster.IsBuilt)
+	problems, warnings := precheck.Images(ctx, a.client, a.set.Name, a.plan, a.volumes.cluster.IsBuilt)
 	exit := api.ExitUnplaced
 	if len(problems) > 0 {
 		exit = api.ExitFailed

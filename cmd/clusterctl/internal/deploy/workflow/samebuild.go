@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"context"
@@ -15,9 +15,9 @@ import (
 // as compose.yaml. The plan is shown before the build, so it can't know whether the image will change.
 
 // explain puts a step's effect into words, with its condition if it depends on a build.
-func (a *application) explain(s deploy.Step) string {
+func (ib *imageBuilds) explain(s deploy.Step) string {
 	var built []string
-	for _, b := range a.due {
+	for _, b := range ib.due {
 		built = append(append(built, b.Tag), b.Aliases...)
 	}
 	if !onlyGets(s, built) {
@@ -44,11 +44,17 @@ func isSameImage(a, b string) bool {
 }
 
 // whyReplan says how the images that were just built or pulled outdate the plan; empty if they don't.
-func (a *application) whyReplan(ctx context.Context) (string, error) {
-	if outdated, err := a.reviewBuilds(ctx); outdated || err != nil {
+func (a *attempt) whyReplan(ctx context.Context) (string, error) {
+	if len(a.builds.due)+len(a.pulls.pulled) == 0 {
+		return "", nil
+	}
+	if outdated, err := a.volumes.review(ctx, a.p); outdated || err != nil {
 		return "a new image declares a VOLUME", err
 	}
-	same, err := a.unchangedImages(ctx)
+	if len(a.members) == 0 { // a new application has no image yet
+		return "", nil
+	}
+	same, err := a.builds.unchangedImages(ctx)
 	if err != nil || len(same) == 0 {
 		return "", err
 	}
@@ -59,20 +65,20 @@ func (a *application) whyReplan(ctx context.Context) (string, error) {
 	if slices.ContainsFunc(a.plan, remains) { // the cluster leaves out the other steps
 		return "", nil
 	}
-	a.awaitCopies(ctx, copiesTimeout) // now, so that the command ends like any other without a change
+	a.builds.awaitCopies(ctx, copiesTimeout) // now, so that the command ends like any other without a change
 	return "no image has changed", nil
 }
 
 // unchangedImages returns the built images that all their units have already.
-func (a *application) unchangedImages(ctx context.Context) (same []string, _ error) {
-	if len(a.due) == 0 || len(a.members) == 0 {
+func (ib *imageBuilds) unchangedImages(ctx context.Context) (same []string, _ error) {
+	if len(ib.due) == 0 {
 		return nil, nil
 	}
-	present, err := api.ReleaseUnitsCall.At(a.setName).At("0").Do(ctx, a.client, api.None{})
+	present, err := api.ReleaseUnitsCall.At(ib.setName).At("0").Do(ctx, ib.client, api.None{})
 	if err != nil {
 		return nil, fmt.Errorf("apply: %w; no unit was changed", err)
 	}
-	for _, b := range a.due {
+	for _, b := range ib.due {
 		for _, t := range b.tags {
 			if t.Digest != "" && len(t.Behind(present.Units)) == 0 {
 				same = append(same, t.Name)

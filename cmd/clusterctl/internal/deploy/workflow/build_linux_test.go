@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"context"
@@ -90,7 +90,7 @@ func must(t *testing.T, err error) {
 }
 
 // applyOfBuilds returns an apply with one image for each of some settings. Its docker builds with a script.
-func applyOfBuilds(t *testing.T, out io.Writer, second api.ImagePlace, script string, settings ...string) *application {
+func applyOfBuilds(t *testing.T, out io.Writer, second api.ImagePlace, script string, settings ...string) *attempt {
 	dir, err := os.MkdirTemp("", "clusterctl") // a socket's path must be short
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
@@ -110,9 +110,10 @@ func applyOfBuilds(t *testing.T, out io.Writer, second api.ImagePlace, script st
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(func() { server.Close() })
 	env := map[string]string{"HOME": t.TempDir(), "CLUSTERCTL_ENDPOINT": "unix://" + dir + "/s"}
-	a := &application{p: &cli.Program{Stdout: out, Stderr: out, Getenv: func(name string) string { return env[name] }}}
-	a.client, err = a.p.Client()
+	p := &cli.Program{Stdout: out, Stderr: out, Getenv: func(name string) string { return env[name] }}
+	client, err := p.Client()
 	must(t, err)
+	a := newAttempt(p, client, Options{Env: &unitfile.Environment{}})
 	t.Cleanup(func() { a.client.Close() })
 	set, builds := deploy.Set{Name: "shop"}, []*builder.Build{}
 	for i, text := range settings {
@@ -121,7 +122,7 @@ func applyOfBuilds(t *testing.T, out io.Writer, second api.ImagePlace, script st
 		must(t, err)
 		builds, set.Files = append(builds, b), append(set.Files, deploy.NewFile(unit.Name(tag+".service"), tag, []byte("[Container]\nImage="+tag+"\n")))
 	}
-	must(t, a.planBuilds(t.Context(), builds, set, deploy.Cluster{}))
+	must(t, a.builds.plan(t.Context(), builds, set, deploy.Cluster{}))
 	return a
 }
 
@@ -133,7 +134,7 @@ func TestEqualBuildsRunOnce(t *testing.T) {
 	} {
 		var out strings.Builder
 		a := applyOfBuilds(t, &out, api.ImagePlace{Has: true}, `echo "building $*"`, "", other, "")
-		if err := a.build(t.Context()); err != nil || strings.Count(out.String(), "building") != want {
+		if err := a.builds.run(t.Context()); err != nil || strings.Count(out.String(), "building") != want {
 			t.Errorf("%q: %v; want %d builds:\n%s", other, err, want, &out)
 		}
 		for _, tag := range []string{"a", "b", "c"} {
@@ -159,9 +160,9 @@ func TestBuildIsForItsUnitsArchitecture(t *testing.T) {
 	} {
 		var out strings.Builder
 		a := applyOfBuilds(t, &out, api.ImagePlace{}, `echo "${2#--platform=linux/} ${3#--tag=}"`, "")
-		first := a.due[0].Build
+		first := a.builds.due[0].Build
 		second := *first
-		second.Tag, a.due, a.p.Stdout = "b", nil, io.Discard
+		second.Tag, a.builds.due, a.p.Stdout = "b", nil, io.Discard
 		set := deploy.Set{Name: "shop"}
 		for i, word := range strings.Fields(tt.units) {
 			tag, asks, _ := strings.Cut(word, ":")
@@ -172,9 +173,9 @@ func TestBuildIsForItsUnitsArchitecture(t *testing.T) {
 		if strings.Contains(tt.units, "b:") {
 			builds = append(builds, &second)
 		}
-		err := a.planBuilds(t.Context(), builds, set, deploy.Cluster{})
+		err := a.builds.plan(t.Context(), builds, set, deploy.Cluster{})
 		if err == nil {
-			err = a.build(t.Context())
+			err = a.builds.run(t.Context())
 		}
 		if refused := err != nil && strings.Contains(err.Error(), tt.want); !refused && (err != nil || out.String() != tt.want) {
 			t.Errorf("%s: got %q, %v; want %q", tt.name, &out, err, tt.want)
@@ -184,28 +185,29 @@ func TestBuildIsForItsUnitsArchitecture(t *testing.T) {
 
 func TestLostImageIsBuiltAgain(t *testing.T) {
 	a := applyOfBuilds(t, io.Discard, api.ImagePlace{Has: true}, ":", "")
-	builds := []*builder.Build{a.due[0].Build}
+	builds := []*builder.Build{a.builds.due[0].Build}
 	set := deploy.Set{Name: "shop", Files: []deploy.File{deploy.NewFile("a.service", "a", []byte("[Container]\nImage=a\n"))}}
-	if err := a.build(t.Context()); err != nil {
+	if err := a.builds.run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	a.due = nil
-	if err := a.planBuilds(t.Context(), builds, set, deploy.Cluster{}); err != nil || len(a.due) != 0 {
-		t.Fatalf("with its keepers, %d builds are due: %v", len(a.due), err)
+	a.builds.due = nil
+	if err := a.builds.plan(t.Context(), builds, set, deploy.Cluster{}); err != nil || len(a.builds.due) != 0 {
+		t.Fatalf("with its keepers, %d builds are due: %v", len(a.builds.due), err)
 	}
 	if _, err := rpc.Do(t.Context(), a.client, rpc.Call[api.None, api.None]{Method: "POST", Path: "/lose"},
 		api.None{}); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.planBuilds(t.Context(), builds, set, deploy.Cluster{}); err != nil || len(a.due) != 1 {
-		t.Errorf("without them, %d builds are due: %v", len(a.due), err)
+	if err := a.builds.plan(t.Context(), builds, set, deploy.Cluster{}); err != nil || len(a.builds.due) != 1 {
+		t.Errorf("without them, %d builds are due: %v", len(a.builds.due), err)
 	}
 }
 
 // It would be kept under the hash of the wanted one, and never be built again.
 func TestBuildOfAnotherArchitectureIsRefused(t *testing.T) {
 	a := applyOfBuilds(t, io.Discard, api.ImagePlace{Has: true}, ":", "SetWorkingDirectory=sub")
-	builds, text := []*builder.Build{a.due[0].Build}, "[Container]\nImage=a\n[X-Cluster]\nMachineMetadata=arch=arm64\n"
+	builds := []*builder.Build{a.builds.due[0].Build}
+	text := "[Container]\nImage=a\n[X-Cluster]\nMachineMetadata=arch=arm64\n"
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{OS: "linux", Architecture: "amd64", RootFS: v1.RootFS{Type: "layers"}})
 	must(t, err)
 	layer, err := random.Layer(100, types.DockerLayer)
@@ -213,9 +215,9 @@ func TestBuildOfAnotherArchitectureIsRefused(t *testing.T) {
 	image, err = mutate.AppendLayers(image, layer)
 	must(t, err)
 	must(t, tarball.WriteToFile(filepath.Join(filepath.Dir(builds[0].Path), "image"), name.MustParseReference("localhost/built:1"), image))
-	a.due = nil
-	must(t, a.planBuilds(t.Context(), builds, deploy.Set{Name: "shop", Files: []deploy.File{deploy.NewFile("a.service", "a", []byte(text))}}, deploy.Cluster{}))
-	if err := a.build(t.Context()); err == nil || !strings.Contains(err.Error(), "is for amd64, but its units need arm64") {
+	a.builds.due = nil
+	must(t, a.builds.plan(t.Context(), builds, deploy.Set{Name: "shop", Files: []deploy.File{deploy.NewFile("a.service", "a", []byte(text))}}, deploy.Cluster{}))
+	if err := a.builds.run(t.Context()); err == nil || !strings.Contains(err.Error(), "is for amd64, but its units need arm64") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -238,11 +240,14 @@ func TestUnitsChangeWhileImagesAreCopied(t *testing.T) {
 	} {
 		var out strings.Builder
 		a := applyOfBuilds(t, escape.To(&out), tt.second, "echo noise", "")
-		a.request, a.plan, a.p.Quiet, a.env = oneChange(), tt.plan, true, &unitfile.Environment{}
-		if err := a.build(t.Context()); err != nil {
+		a.request = oneChange()
+		a.plan = tt.plan
+		a.p.Quiet = true
+		a.options.Wait = &await.Flags{NoBlock: true, Timeout: time.Nanosecond}
+		if err := a.builds.run(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		err := a.sendWhileCopying(t.Context(), &await.Flags{NoBlock: true, Timeout: time.Nanosecond})
+		err := a.sendWhileCopying(t.Context())
 		if got := out.String(); err != nil || !strings.Contains(got, tt.want) || strings.Contains(got, "noise") {
 			t.Errorf("%s: %v\n%s", name, err, got)
 		}
@@ -263,7 +268,7 @@ func TestBuildOnATerminal(t *testing.T) {
 			ctx, interrupt := context.WithCancel(t.Context())
 			defer interrupt()
 			ended := make(chan error, 1)
-			go func() { ended <- a.build(ctx) }()
+			go func() { ended <- a.builds.run(ctx) }()
 			screen.Await("s  building STEP 2/3: RUN make\n  cc  [2Ja.c")
 			if end == "Ctrl-C" {
 				interrupt()
@@ -276,4 +281,10 @@ func TestBuildOnATerminal(t *testing.T) {
 			screen.Want(want...)
 		})
 	}
+}
+
+func oneChange() api.Apply {
+	text := []byte("[Service]\nExecStart=/bin/true\n")
+	hash := unit.HashOf(text)
+	return api.Apply{Files: map[unit.Hash][]byte{hash: text}, Changes: []api.Change{{Name: "a.service", File: hash}}}
 }

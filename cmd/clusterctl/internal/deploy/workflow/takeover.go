@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/apporigin"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
 	"github.com/clusterd/clusterd/cmd/internal/unitdir"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
@@ -20,12 +21,14 @@ import (
 
 // checkTakeover stops a plan that changes a set from another origin, and chooses the
 // origin that the release records. A set keeps its origin until the user names the set.
-func (a *application) checkTakeover(ctx context.Context, set deploy.Set, args []string) error {
+func (a *attempt) checkTakeover(ctx context.Context) error {
 	if a.set == nil || !a.hasWork() {
 		return nil
 	}
+	set := a.target
+	args := a.options.Args
 	var here apporigin.Checkout
-	if dir := a.originDirectory(args); dir != "" {
+	if dir := originDirectory(a.env, args); dir != "" {
 		here = apporigin.Find(ctx, dir)
 	}
 	recorded := apporigin.Recorded(*a.set)
@@ -35,7 +38,7 @@ func (a *application) checkTakeover(ctx context.Context, set deploy.Set, args []
 	case isEmpty:
 		a.origin = &here.Origin
 		return a.checkRenamedSet(ctx, set, here)
-	case set.Named && here.Origin.Path == "" && a.hasOnlyUnitFiles(args): // the set's directory has not moved
+	case set.Named && here.Origin.Path == "" && hasOnlyUnitFiles(a.env, args): // the set's directory has not moved
 		a.origin = &recorded
 		return nil
 	case set.Named:
@@ -50,9 +53,9 @@ func (a *application) checkTakeover(ctx context.Context, set deploy.Set, args []
 	}
 	difference := fmt.Sprintf("the application %s came from %s, but these files come from %s",
 		set.Name, apporigin.Describe(recorded), apporigin.Describe(here.Origin))
-	if removed := a.unitsWith(deploy.Remove); len(removed) > 0 {
+	if removed := unitsWith(a.plan, deploy.Remove); len(removed) > 0 {
 		difference += ", and would remove " + phrase.SomeOf(removed)
-	} else if replaced := a.unitsWith(deploy.Replace); len(replaced) > 0 {
+	} else if replaced := unitsWith(a.plan, deploy.Replace); len(replaced) > 0 {
 		difference += ", and would replace " + phrase.SomeOf(replaced)
 	}
 	const format = "apply: %s; nothing was changed; give them an application of their own: %s; to replace that application: %s"
@@ -61,7 +64,7 @@ func (a *application) checkTakeover(ctx context.Context, set deploy.Set, args []
 
 // adviseOnSet adds to a refusal for lost protections that the files may be meant for another set. Its own
 // advice, --unprotect, would then destroy the other application.
-func (a *application) adviseOnSet(err error) error {
+func (a *attempt) adviseOnSet(err error) error {
 	if a.otherSetFlag == "" || api.IDOf(err) != api.Unprotects {
 		return err
 	}
@@ -70,10 +73,10 @@ func (a *application) adviseOnSet(err error) error {
 }
 
 // setAdvice returns the flags that choose another set, and those that name this one.
-func (a *application) setAdvice(set deploy.Set) (other, same string) {
+func (a *attempt) setAdvice(set deploy.Set) (other, same string) {
 	name := phrase.ShellWord(set.Name)
 	switch {
-	case a.selection != nil:
+	case a.options.Selection != nil:
 		return "-p NAME", "-p " + name
 	case set.Renamed:
 		return "--as NAME", "--as " + name + " --set " + name
@@ -82,13 +85,13 @@ func (a *application) setAdvice(set deploy.Set) (other, same string) {
 }
 
 // originDirectory returns the directory that is the origin; empty for standard input.
-func (a *application) originDirectory(args []string) string {
-	if a.env.Compose.IsFound() {
-		args = a.env.Compose.Request.Files[:1]
+func originDirectory(env *unitfile.Environment, args []string) string {
+	if env.Compose.IsFound() {
+		args = env.Compose.Request.Files[:1]
 	}
 	directories := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !unitdir.IsDirectory(arg) })
 	switch {
-	case len(directories) > 0 && a.env.As != "": // the others are overlays
+	case len(directories) > 0 && env.As != "": // the others are overlays
 		return directories[0]
 	case len(directories) > 0: // their order has no meaning
 		return slices.Min(directories)
@@ -98,42 +101,15 @@ func (a *application) originDirectory(args []string) string {
 	return filepath.Dir(args[0])
 }
 
-func (a *application) hasOnlyUnitFiles(args []string) bool {
-	return !a.env.Compose.IsFound() && !slices.ContainsFunc(args, unitdir.IsDirectory)
+func hasOnlyUnitFiles(env *unitfile.Environment, args []string) bool {
+	return !env.Compose.IsFound() && !slices.ContainsFunc(args, unitdir.IsDirectory)
 }
 
-func (a *application) unitsWith(action deploy.Action) (names []unit.Name) {
-	for _, s := range a.plan {
+func unitsWith(plan deploy.Plan, action deploy.Action) (names []unit.Name) {
+	for _, s := range plan {
 		if s.Action == action {
 			names = append(names, s.Name)
 		}
 	}
 	return names
-}
-
-// warnOfRemovals warns if the plan removes at least half of the set. A template and its instances
-// count once, so fewer instances are no reason.
-func (a *application) warnOfRemovals() {
-	removed := a.unitsWith(deploy.Remove)
-	goes := make(map[unit.Name]bool, len(removed))
-	for _, name := range removed {
-		goes[name] = true
-	}
-	families := map[unit.Name]bool{}
-	staying := map[unit.Name]bool{}
-	for _, u := range a.members {
-		family := u.Name
-		if template, isInstance := u.Name.Template(); isInstance {
-			family = template
-		}
-		families[family] = true
-		if !goes[u.Name] {
-			staying[family] = true
-		}
-	}
-	if len(removed) == 0 || 2*len(staying) > len(families) {
-		return
-	}
-	const format = "this removes %d of the %d units of the application %s: %s; check that these are the files of that application"
-	a.p.Warn(fmt.Sprintf(format, len(removed), len(a.members), a.members[0].Set, phrase.SomeOf(removed)))
 }

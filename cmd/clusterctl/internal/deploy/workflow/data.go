@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 )
 
 // foreseeEffects asks the cluster what the plan does to data and routes. texts are those that it replaces.
-func (a *application) foreseeEffects(ctx context.Context, texts map[unit.Hash][]byte) {
+func (a *attempt) foreseeEffects(ctx context.Context, texts map[unit.Hash][]byte) {
 	seen := map[[2]unit.Hash]bool{}
 	mayHaveEffects := func(s deploy.Step) bool {
 		if s.Action == deploy.Keep || s.Action == deploy.Remove || s.Name.IsTemplate() {
@@ -44,8 +44,8 @@ func (a *application) foreseeEffects(ctx context.Context, texts map[unit.Hash][]
 
 // agreeToLosses settles the end of protections before a build or a secret has changed anything. Without
 // a terminal and --yes, the plan is refused anyway.
-func (a *application) agreeToLosses(ctx context.Context, yes, dry bool) error {
-	mayGoOn := !dry && (yes || output.IsTerminal(os.Stdin))
+func (a *attempt) agreeToLosses(ctx context.Context) error {
+	mayGoOn := !a.options.DryRun && (a.options.Yes || output.IsTerminal(os.Stdin))
 	if !mayGoOn || a.checked == nil || a.checked.Joins {
 		return nil
 	}
@@ -55,7 +55,7 @@ func (a *application) agreeToLosses(ctx context.Context, yes, dry bool) error {
 	return nil
 }
 
-func (a *application) droppedGuards() []api.DroppedGuard {
+func (a *attempt) droppedGuards() []api.DroppedGuard {
 	if a.env.Compose.Project == nil {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (a *application) droppedGuards() []api.DroppedGuard {
 }
 
 // dataEffects are those that the cluster has foreseen. It doesn't know that a seed fills a new volume.
-func (a *application) dataEffects() []api.DataEffect {
+func (a *attempt) dataEffects() []api.DataEffect {
 	if a.checked == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"testing"

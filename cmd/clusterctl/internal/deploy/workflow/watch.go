@@ -1,12 +1,12 @@
-package unitcmd
+package workflow
 
 import (
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/update"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
@@ -21,24 +21,24 @@ import (
 const crashRecent = time.Minute
 
 // watchStarts returns the watches of the services that the request starts, and asks for their checks.
-func (a *application) watchStarts() await.Watches {
+func watchStarts(plan deploy.Plan, units map[unit.Name]api.Unit, changes []api.Change) await.Watches {
 	watches := await.Watches{}
-	for _, s := range a.plan {
+	for _, s := range plan {
 		options, isService := serviceOptions(s)
 		if !isService || s.Change.Target != api.TargetLaunched || options.UpdateSettle == 0 {
 			continue
 		}
 		w := &await.Watch{Length: registry.StartWatch}
-		if hasFailed := a.units[s.Name].Target == api.TargetLaunched; hasFailed || s.Runs().SetsUpdateSettle() {
+		if hasFailed := units[s.Name].Target == api.TargetLaunched; hasFailed || s.Runs().SetsUpdateSettle() {
 			w.Length = options.UpdateSettle
 		}
 		if s.Action == deploy.Start {
-			excuseEarlierCrashes(w, a.units[s.Name])
+			excuseEarlierCrashes(w, units[s.Name])
 		}
 		watches[s.Name] = w
 	}
-	for i, change := range a.request.Changes {
-		a.request.Changes[i].Watch = watches[change.Name] != nil
+	for i, change := range changes {
+		changes[i].Watch = watches[change.Name] != nil
 	}
 	return watches
 }
@@ -58,13 +58,15 @@ func excuseEarlierCrashes(w *await.Watch, u api.Unit) {
 }
 
 // watchSuspects returns the goals and watches of a plan that changes nothing.
-func (a *application) watchSuspects(now time.Time) ([]deploy.Goal, await.Watches) {
-	goals := a.plan.Awaited()
+func watchSuspects(
+	p *cli.Program, plan deploy.Plan, units map[unit.Name]api.Unit, now time.Time,
+) ([]deploy.Goal, await.Watches) {
+	goals := plan.Awaited()
 	watches := await.Watches{}
-	for _, s := range a.plan {
-		u := a.units[s.Name]
-		a.warnOfSlowLoop(u, now)
-		a.warnOfClosedPort(u)
+	for _, s := range plan {
+		u := units[s.Name]
+		warnOfSlowLoop(p, u, now)
+		warnOfClosedPort(p, u)
 		isSuspect := slices.ContainsFunc(u.States, func(c api.UnitState) bool { return hasCrashed(c, now) || isUnwell(c) })
 		if u.Target != api.TargetLaunched || !isSuspect {
 			continue
@@ -102,41 +104,19 @@ func untilNextCrash(c api.UnitState, now time.Time) time.Duration {
 }
 
 // warnOfSlowLoop names a unit whose crashes are too far apart to wait for the next one.
-func (a *application) warnOfSlowLoop(u api.Unit, now time.Time) {
+func warnOfSlowLoop(p *cli.Program, u api.Unit, now time.Time) {
 	isSlow := slices.ContainsFunc(u.States, func(c api.UnitState) bool { return c.PreviousRun > crashRecent })
-	if p, has := attention.OfUnit(u, now); has && p.IsAboutRun() && isSlow {
-		a.p.Note("clusterctl: warning: %s %s; see %s", p.About, p.What, p.Next)
+	if problem, has := attention.OfUnit(u, now); has && problem.IsAboutRun() && isSlow {
+		p.Note("clusterctl: warning: %s %s; see %s", problem.About, problem.What, problem.Next)
 	}
 }
 
 // warnOfClosedPort names a unit that runs, but not for visitors. Its report does not tell whether that will last.
-func (a *application) warnOfClosedPort(u api.Unit) {
+func warnOfClosedPort(p *cli.Program, u api.Unit) {
 	isClosed := func(c api.UnitState) bool { return c.Ingress != "" && !c.Withdrawn && c.Watch == "" }
 	if i := slices.IndexFunc(u.States, isClosed); i >= 0 {
 		c := u.States[i]
-		a.p.Note("clusterctl: warning: %s runs on %s, but gets no requests: %s", u.Name, c.Hostname, c.Ingress)
-	}
-}
-
-// warnOfRootlessChecks names the changed units whose checks the cluster never sees: nsrun-health.service
-// knows only the containers of root.
-func (a *application) warnOfRootlessChecks() {
-	for _, s := range a.plan {
-		_, isInstance := s.Name.Template() // its template gets the warning
-		if s.Text == nil || s.Action == deploy.Keep || isInstance {
-			continue
-		}
-		user, _ := s.Runs().Last("Service", "User")
-		if slices.Contains([]string{"", "root", "0"}, user.Text) {
-			continue
-		}
-		options, _ := s.Runs().Options(s.Name) // a wrong one is refused
-		if _, isChecked := options.HealthCheck(); isChecked {
-			continue
-		}
-		if slices.ContainsFunc(s.Runs().RunFlags("health-cmd"), func(command string) bool { return command != "none" }) {
-			a.p.Note("clusterctl: warning: %s: with User= in [Service], the container's own health check is not run after its start; write the check as HealthCheck= in [X-Cluster]", s.Name)
-		}
+		p.Note("clusterctl: warning: %s runs on %s, but gets no requests: %s", u.Name, c.Hostname, c.Ingress)
 	}
 }
 
@@ -153,37 +133,4 @@ func serviceOptions(s deploy.Step) (unit.Options, bool) {
 	f := s.Runs()
 	options, err := f.Options(s.Name)
 	return options, err == nil && !f.IsOneshot() && !f.IsOverlay(s.Name)
-}
-
-// routedUnits returns the changed units that may have a route; all such units, if the plan changes nothing.
-// A one-off command has none: it may be the repair of a site that is down.
-func (a *application) routedUnits() (names []unit.Name) {
-	if a.selection != nil && !a.selection.WatchStarts {
-		return nil
-	}
-	for _, s := range a.plan {
-		counts := s.Action != deploy.Keep || len(a.request.Changes) == 0
-		if counts && s.Text != nil && update.MayHaveRoute(s.Text.Bytes) {
-			names = append(names, s.Name)
-		}
-	}
-	return names
-}
-
-// confirmingUnits returns the units whose routes may wait for a standby. The unchanged ones count too, since
-// another unit's new volume pauses their writes.
-func (a *application) confirmingUnits() (names []unit.Name) {
-	if a.selection != nil && !a.selection.WatchStarts {
-		return nil
-	}
-	mayPause := func(s deploy.Step) bool { return s.Text != nil && update.MayPauseWrites(s.Text.Bytes) }
-	if !slices.ContainsFunc(a.plan, mayPause) {
-		return nil
-	}
-	for _, s := range a.plan {
-		if s.Text != nil && update.MayHaveRoute(s.Text.Bytes) {
-			names = append(names, s.Name)
-		}
-	}
-	return names
 }

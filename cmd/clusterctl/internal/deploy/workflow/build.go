@@ -1,7 +1,6 @@
-package unitcmd
+package workflow
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -10,11 +9,9 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/builder"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/imagepush"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/imagetags"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/precheck"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
@@ -24,12 +21,15 @@ import (
 // copiesTimeout is how long a deployment waits for the further copies of all its images.
 const copiesTimeout = 30 * time.Second
 
-// building is the part of an apply that builds the images of .build files.
-type building struct {
-	rebuild bool
+// imageBuilds builds the images of .build files, pushes them, and waits for their replicas.
+type imageBuilds struct {
+	p       *cli.Program
+	client  *api.Client
+	rebuild bool // also if the cluster has an image from the same files
+
 	setName string
 	due     []dueBuild
-	pushed  []api.Image // whose further copies were not yet waited for
+	pushed  []api.Image // whose further replicas were not yet waited for
 }
 
 // dueBuild is a build whose result the cluster lacks.
@@ -40,18 +40,20 @@ type dueBuild struct {
 	tags         []*imagetags.Tag // the names by which units use its image
 }
 
-// planBuilds finds the builds that are due, and notes in cluster which units will lack their images.
-func (a *application) planBuilds(ctx context.Context, builds []*builder.Build, set deploy.Set, cluster deploy.Cluster) (err error) {
+// plan finds the builds that are due, and notes in cluster which units will lack their images.
+func (ib *imageBuilds) plan(
+	ctx context.Context, builds []*builder.Build, set deploy.Set, cluster deploy.Cluster,
+) (err error) {
 	if len(builds) == 0 {
 		return nil
 	}
-	if a.setName = set.Name; set.Name == "" || len(set.Files) == 0 {
+	if ib.setName = set.Name; set.Name == "" || len(set.Files) == 0 {
 		return cli.UsageError("apply %s: its image is built for the units of an application; apply a directory that has it and these units", builds[0].Path)
 	}
-	has, err := api.ImagesCall.Do(ctx, a.client, api.None{})
+	has, err := api.ImagesCall.Do(ctx, ib.client, api.None{})
 	var usual string
 	if err == nil {
-		usual, err = imagepush.Architecture(ctx, a.client)
+		usual, err = imagepush.Architecture(ctx, ib.client)
 	}
 	if err != nil {
 		return fmt.Errorf("apply %s: %w", builds[0].Path, err)
@@ -64,7 +66,7 @@ func (a *application) planBuilds(ctx context.Context, builds []*builder.Build, s
 			maps.Copy(users, t.Users)
 		}
 		if len(users) == 0 {
-			a.p.Note("clusterctl: note: %s is not built: no unit has its image in Image= or Mount=, or only with Pull=never", b.Path)
+			ib.p.Note("clusterctl: note: %s is not built: no unit has its image in Image= or Mount=, or only with Pull=never", b.Path)
 			continue
 		}
 		architecture, err := architectureOf(set.Files, users, usual)
@@ -79,23 +81,23 @@ func (a *application) planBuilds(ctx context.Context, builds []*builder.Build, s
 			}
 			hashes[recipe] = hash
 		}
-		if !a.rebuild && slices.ContainsFunc(has.Images, func(i api.Image) bool {
+		if !ib.rebuild && slices.ContainsFunc(has.Images, func(i api.Image) bool {
 			isResult := i.Origin == api.ImagePushed && i.Set == set.Name && i.Build == hash
 			return isResult && b.Makes(i.Name) && i.Reachable() > 0
 		}) {
 			continue
 		}
 		cluster.Outdate(b.Tag, users)
-		if i := slices.IndexFunc(a.due, func(d dueBuild) bool { return d.architecture == architecture && d.Recipe() == b.Recipe() }); i >= 0 {
-			a.due[i].Aliases = append(a.due[i].Aliases, b.Tag)
-			a.due[i].tags = append(a.due[i].tags, made...)
+		if i := slices.IndexFunc(ib.due, func(d dueBuild) bool { return d.architecture == architecture && d.Recipe() == b.Recipe() }); i >= 0 {
+			ib.due[i].Aliases = append(ib.due[i].Aliases, b.Tag)
+			ib.due[i].tags = append(ib.due[i].tags, made...)
 			continue
 		}
 		tool, err := b.Builder(ctx)
 		if err != nil {
 			return fmt.Errorf("build %w", err)
 		}
-		a.due = append(a.due, dueBuild{tool, architecture, hash, made})
+		ib.due = append(ib.due, dueBuild{tool, architecture, hash, made})
 	}
 	return nil
 }
@@ -141,14 +143,14 @@ func neededArchitecture(f deploy.File, usual string) (string, error) {
 
 // Build builds images of a set's units, even if their files are unchanged, and pushes them. It changes no unit.
 func Build(ctx context.Context, p *cli.Program, client *api.Client, set deploy.Set, builds []*builder.Build) error {
-	a := application{p: p, client: client, building: building{rebuild: true}}
-	if err := a.planBuilds(ctx, builds, set, deploy.Cluster{}); err != nil {
+	ib := imageBuilds{p: p, client: client, rebuild: true}
+	if err := ib.plan(ctx, builds, set, deploy.Cluster{}); err != nil {
 		return err
 	}
-	if err := a.build(ctx); err != nil {
+	if err := ib.run(ctx); err != nil {
 		return err
 	}
-	for _, image := range a.pushed {
+	for _, image := range ib.pushed {
 		if err := imagepush.AwaitCopies(ctx, p, client, image, imagepush.CopiesTimeout); err != nil {
 			return fmt.Errorf("build %s: %w", image.Name, err)
 		}
@@ -156,19 +158,19 @@ func Build(ctx context.Context, p *cli.Program, client *api.Client, set deploy.S
 	return nil
 }
 
-// build builds and pushes the images that are due. The cluster makes their further copies meanwhile.
-func (a *application) build(ctx context.Context) error {
-	for _, b := range a.due {
+// run builds and pushes the images that are due. The cluster makes their further copies meanwhile.
+func (ib *imageBuilds) run(ctx context.Context) error {
+	for _, b := range ib.due {
 		var pushed []api.Image
-		archive, err := a.runBuilder(ctx, b)
+		archive, err := ib.runBuilder(ctx, b)
 		if err == nil {
-			pushed, err = imagepush.Push{Program: a.p, Client: a.client, Name: b.Tag, Aliases: b.Aliases, Set: a.setName, Build: b.hash, Architecture: b.architecture,
+			pushed, err = imagepush.Push{Program: ib.p, Client: ib.client, Name: b.Tag, Aliases: b.Aliases, Set: ib.setName, Build: b.hash, Architecture: b.architecture,
 				Copies: api.ImageCopiesDefault, Keep: api.ImageKeepDefault, Timeout: imagepush.CopiesTimeout}.File(ctx, archive)
 		}
 		if err != nil {
 			return fmt.Errorf("build %s: %w; no unit was changed", b.Path, err)
 		}
-		a.pushed = append(a.pushed, pushed...)
+		ib.pushed = append(ib.pushed, pushed...)
 		for _, t := range b.tags {
 			t.Digest = pushed[0].Digest // one image, under each of its names
 		}
@@ -177,53 +179,33 @@ func (a *application) build(ctx context.Context) error {
 }
 
 // runBuilder passes the builder's output on. On a terminal, and with --quiet, it does so only after a failure.
-func (a *application) runBuilder(ctx context.Context, b dueBuild) (*os.File, error) {
-	live := a.p.Live()
-	if !live.Terminal() && !a.p.Quiet {
-		return b.Run(ctx, b.architecture, b.hash, a.p.Stderr)
+func (ib *imageBuilds) runBuilder(ctx context.Context, b dueBuild) (*os.File, error) {
+	live := ib.p.Live()
+	if !live.Terminal() && !ib.p.Quiet {
+		return b.Run(ctx, b.architecture, b.hash, ib.p.Stderr)
 	}
 	var log builder.Log
 	hide := live.Follow(b.Tag, log.Progress)
 	archive, err := b.Run(ctx, b.architecture, b.hash, &log)
 	hide()
 	if err != nil && ctx.Err() == nil {
-		fmt.Fprint(a.p.Stderr, log.String())
+		fmt.Fprint(ib.p.Stderr, log.String())
 		return nil, err
 	}
 	for _, line := range log.Warnings() {
-		a.p.Note("%s: %s", b.Tag, line)
+		ib.p.Note("%s: %s", b.Tag, line)
 	}
 	return archive, err
 }
 
-// sendWhileCopying sends the plan while the new images get their further copies. If the only copy is lost
-// meanwhile, the release is rolled back. A migration can't be, so the copies come before it.
-func (a *application) sendWhileCopying(ctx context.Context, wait *await.Flags) error {
-	if len(a.pushed) == 0 {
-		return a.send(ctx, wait)
-	}
-	timeout := min(copiesTimeout, cmp.Or(wait.Timeout, copiesTimeout))
-	if _, migrates := precheck.Migration(a.plan); migrates {
-		a.awaitCopies(ctx, timeout)
-	}
-	if err := a.send(ctx, wait); err != nil {
-		if cli.ExitCode(err) == api.ExitTimeout { // the release goes on
-			a.awaitCopies(ctx, 0)
-		}
-		return err
-	}
-	a.awaitCopies(ctx, timeout)
-	return ctx.Err()
-}
-
 // awaitCopies warns of each pushed image that still lacks copies after some time.
-func (a *application) awaitCopies(ctx context.Context, timeout time.Duration) {
+func (ib *imageBuilds) awaitCopies(ctx context.Context, timeout time.Duration) {
 	end := time.Now().Add(timeout)
-	for _, image := range a.pushed {
-		err := imagepush.AwaitCopies(ctx, a.p, a.client, image, max(0, time.Until(end).Round(time.Second)))
+	for _, image := range ib.pushed {
+		err := imagepush.AwaitCopies(ctx, ib.p, ib.client, image, max(0, time.Until(end).Round(time.Second)))
 		if err != nil && ctx.Err() == nil { // also with --quiet
-			fmt.Fprintf(a.p.Stderr, "clusterctl: warning: image %s may not survive the loss of a machine yet: %v\n", image.Name, err)
+			fmt.Fprintf(ib.p.Stderr, "clusterctl: warning: image %s may not survive the loss of a machine yet: %v\n", image.Name, err)
 		}
 	}
-	a.pushed = nil
+	ib.pushed = nil
 }

@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"context"
@@ -11,14 +11,15 @@ import (
 
 // planProvision finds the secrets and networks that the cluster lacks, and notes in cluster which
 // units will lack the values.
-func (a *application) planProvision(ctx context.Context, set deploy.Set, cluster deploy.Cluster) (err error) {
+func (a *attempt) planProvision(ctx context.Context, set deploy.Set, cluster deploy.Cluster) (err error) {
 	switch {
 	case a.env.Needs.IsEmpty():
 		return nil
 	case a.set == nil:
 		return cli.UsageError("apply: these files bring secrets, data or networks, which need an application; name one with --set NAME")
 	}
-	if a.provision, err = provision.NewPlan(ctx, a.client, a.env.Needs, set, cluster); err != nil {
+	a.provision, err = provision.NewPlan(ctx, a.client, a.env.Needs, set, cluster)
+	if err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}
 	a.request.AssumeSecrets = a.provision.Secrets()
@@ -26,7 +27,7 @@ func (a *application) planProvision(ctx context.Context, set deploy.Set, cluster
 }
 
 // planSeeds finds the volumes to fill, and their machines, which follow from the plan of the units.
-func (a *application) planSeeds(ctx context.Context, cluster deploy.Cluster) error {
+func (a *attempt) planSeeds(ctx context.Context, cluster deploy.Cluster) error {
 	if err := a.provision.AddSeeds(ctx, a.env.Needs.Seeds, a.plan, cluster); err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}
@@ -34,8 +35,8 @@ func (a *application) planSeeds(ctx context.Context, cluster deploy.Cluster) err
 }
 
 // provide gives the cluster what the release needs.
-func (a *application) provide(ctx context.Context) error {
-	if err := a.provision.Do(ctx, a.request.Why, a.p.Stdout); err != nil {
+func (a *attempt) provide(ctx context.Context) error {
+	if err := a.provision.Do(ctx, a.options.Why, a.p.Stdout); err != nil {
 		return fmt.Errorf("apply: %w; no unit of the application was changed", err)
 	}
 	a.p.TryRepositories(ctx, a.client, a.provision.Repositories)
@@ -43,7 +44,7 @@ func (a *application) provide(ctx context.Context) error {
 }
 
 // lookUpProvided returns the cluster's inventory, with the secrets that this apply sets.
-func (a *application) lookUpProvided(ctx context.Context) (provision.Inventory, error) {
+func (a *attempt) lookUpProvided(ctx context.Context) (provision.Inventory, error) {
 	n, err := provision.ReadInventory(ctx, a.client)
 	for _, name := range a.provision.Secrets() {
 		n.AssumeSecret(name)

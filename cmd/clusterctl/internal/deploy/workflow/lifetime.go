@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"context"
@@ -6,14 +6,10 @@ import (
 	"io"
 	"time"
 
-	"github.com/spf13/cobra"
-
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/appcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
-	"github.com/clusterd/clusterd/unit"
 )
 
 // lifetimePlan is what an apply does to its set's lifetime.
@@ -24,25 +20,6 @@ type lifetimePlan struct {
 	line     string // of the plan
 	differs  bool   // it is more than a renewal
 	external appcalls.Declaration
-}
-
-// parseLifetime reads --lifetime. as is the value of --as.
-func parseLifetime(cmd *cobra.Command, text, as string) (asked appcalls.LifetimeChange, _ error) {
-	if !cmd.Flags().Changed("lifetime") {
-		return asked, nil
-	}
-	if as == "" {
-		return asked, cli.UsageError("apply: --lifetime is only for a separate copy; add --as NAME")
-	}
-	if text == "none" {
-		return appcalls.LifetimeChange{Remove: true}, nil
-	}
-	length, isSpan := unit.ParseSpan(text, 0) // a number without a unit is refused
-	if !isSpan || length < appcalls.LifetimeMin || length > appcalls.LifetimeMax {
-		return asked, cli.UsageError("apply: --lifetime %q is not a time from 1s to %dd; write for example 72h or 7d, or none",
-			text, appcalls.LifetimeDaysMax)
-	}
-	return appcalls.LifetimeChange{Length: length}, nil
 }
 
 // decide fills in the plan. isCopy says that the files are applied as a separate copy.
@@ -89,11 +66,11 @@ func (l lifetimePlan) print(out io.Writer) {
 }
 
 // planLifetime also stops an apply of a set that is being purged, before it stores anything for that set.
-func (a *application) planLifetime(ctx context.Context) error {
+func (a *attempt) planLifetime(ctx context.Context) error {
 	if a.set == nil {
 		return nil
 	}
-	a.lifetime.decide(*a.set, a.env.As != "" || a.selection != nil, time.Now())
+	a.lifetime.decide(*a.set, a.env.As != "" || a.options.Selection != nil, time.Now())
 	a.lifetime.external = a.externalData()
 	a.lifetime.change.ExternalVolumes = a.lifetime.external.ExternalVolumes
 	if a.lifetime.action == "" && a.set.Purge == nil {
@@ -107,11 +84,11 @@ func (a *application) planLifetime(ctx context.Context) error {
 }
 
 // sendLifetime comes before all other changes, so that an interrupted apply leaves nothing without an end.
-func (a *application) sendLifetime(ctx context.Context) error {
+func (a *attempt) sendLifetime(ctx context.Context) error {
 	if a.lifetime.action == "" {
 		return nil
 	}
-	ctx = api.WithReason(ctx, a.request.Why)
+	ctx = api.WithReason(ctx, a.options.Why)
 	if err := rpc.Send(ctx, a.client, rpc.At(appcalls.LifetimeCall, a.set.Name), a.lifetime.change); err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}

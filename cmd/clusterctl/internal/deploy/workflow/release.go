@@ -1,9 +1,8 @@
-package unitcmd
+package workflow
 
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/await"
@@ -12,26 +11,11 @@ import (
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 )
 
-// releaser is the part of an apply that makes a release of a set.
-type releaser struct {
-	set        *api.Set // nil: the files belong to no set
-	jobTimeout time.Duration
-	basis      string         // of the plan, once the user has confirmed it
-	origin     *api.SetOrigin // that the release records
-	isSetNamed bool           // by --set
-
-	otherSetFlag string // that chooses another set, if the origin can't show whether this one is meant
-
-	interrupt     bool
-	needsSnapshot bool
-	checked       *api.DryRun // nil: the cluster was not asked about data, or refuses the plan
-}
-
 // readSet asks for the set's releases. It comes before the units are read, so that a release which
 // begins in between is not taken for one that has ended.
-func (a *application) readSet(ctx context.Context, name string) error {
-	if a.jobTimeout <= 0 {
-		return cli.UsageError("apply: --job-timeout %v leaves a job no time; give a time such as 2h", a.jobTimeout)
+func (a *attempt) readSet(ctx context.Context, name string) error {
+	if a.options.JobTimeout <= 0 {
+		return cli.UsageError("apply: --job-timeout %v leaves a job no time; give a time such as 2h", a.options.JobTimeout)
 	}
 	if name == "" {
 		return nil
@@ -45,15 +29,18 @@ func (a *application) readSet(ctx context.Context, name string) error {
 }
 
 // hasWork says that the plan changes something, or may do so after a release under way.
-func (a *application) hasWork() bool {
-	return len(a.request.Changes) > 0 || a.set != nil && (a.set.Latest().UnderWay() || a.interrupt && a.plan.AwaitsRun())
+func (a *attempt) hasWork() bool {
+	if len(a.request.Changes) > 0 {
+		return true
+	}
+	return a.set != nil && (a.set.Latest().UnderWay() || a.options.Interrupt && a.plan.AwaitsRun())
 }
 
 // noteRelease says what is unusual about the way in which the plan would be carried out.
-func (a *application) noteRelease() {
+func (a *attempt) noteRelease() {
 	switch {
 	case a.set == nil || !a.set.Latest().UnderWay():
-	case a.interrupt:
+	case a.options.Interrupt:
 		a.p.Note("clusterctl: note: this interrupts %s", await.Ahead(*a.set, 0))
 	default:
 		a.p.Note("clusterctl: note: this plan waits for %s; it is checked again then, or joins a release with the same files", await.Ahead(*a.set, 0))
@@ -61,7 +48,7 @@ func (a *application) noteRelease() {
 }
 
 // pin makes the state from which the plan was made a condition of its request.
-func (a *application) pin() {
+func (a *attempt) pin() {
 	if a.set != nil {
 		a.basis = a.plan.Basis(a.set.Latest().ID)
 	} else {
@@ -69,16 +56,29 @@ func (a *application) pin() {
 	}
 }
 
-func (a *application) releaseRequest() api.ReleaseRequest {
-	return api.ReleaseRequest{Units: a.releaseUnits(), Files: a.request.Files, Why: a.request.Why, AllowUnknown: a.request.AllowUnknown, LeftOut: a.env.LeftOut,
-		Images: a.images, JobTimeout: a.jobTimeout, Basis: a.basis, AssumeSecrets: a.request.AssumeSecrets,
-		NeedsSnapshot: a.needsSnapshot, Interrupt: a.interrupt, Shown: a.shown(), Origin: a.origin,
-		DroppedGuards: a.droppedGuards(), AllowStatusChange: a.request.AllowStatusChange}
+func (a *attempt) releaseRequest() api.ReleaseRequest {
+	return api.ReleaseRequest{
+		Units:             a.releaseUnits(),
+		Files:             a.request.Files,
+		Why:               a.options.Why,
+		AllowUnknown:      a.options.AllowUnknown,
+		AllowStatusChange: a.options.AllowStatusChange,
+		JobTimeout:        a.options.JobTimeout,
+		NeedsSnapshot:     !a.options.AllowNoSnapshot,
+		Interrupt:         a.options.Interrupt,
+		LeftOut:           a.env.LeftOut,
+		Images:            a.env.Images,
+		Basis:             a.basis,
+		AssumeSecrets:     a.request.AssumeSecrets,
+		Shown:             a.shown(),
+		Origin:            a.origin,
+		DroppedGuards:     a.droppedGuards(),
+	}
 }
 
 // shown returns the limits for a second plan, which the cluster makes if the release has to wait.
-func (a *application) shown() *api.ShownPlan {
-	shown := &api.ShownPlan{KeepsOthers: a.selection != nil}
+func (a *attempt) shown() *api.ShownPlan {
+	shown := &api.ShownPlan{KeepsOthers: a.options.Selection != nil}
 	for _, s := range a.plan {
 		if s.Action == deploy.Remove {
 			shown.Removes = append(shown.Removes, s.Name)
@@ -93,7 +93,7 @@ func (a *application) shown() *api.ShownPlan {
 
 // joins reports whether the release that is under way is the plan's own, so that there is nothing
 // to confirm. The request is then refused if it would do anything else.
-func (a *application) joins(ctx context.Context) bool {
+func (a *attempt) joins(ctx context.Context) bool {
 	if a.set == nil || !a.set.Latest().UnderWay() {
 		return false
 	}
@@ -105,7 +105,7 @@ func (a *application) joins(ctx context.Context) bool {
 }
 
 // check has the cluster make its checks of the plan, and returns its notes.
-func (a *application) check(ctx context.Context) (api.DryRun, error) {
+func (a *attempt) check(ctx context.Context) (api.DryRun, error) {
 	if a.checked != nil {
 		return *a.checked, nil
 	}
@@ -118,22 +118,4 @@ func (a *application) check(ctx context.Context) (api.DryRun, error) {
 		return result, fmt.Errorf("apply: %w", update.ExplainVersionSkew(ctx, a.client, err))
 	}
 	return result, nil
-}
-
-// release begins the set's next release, and waits for its end.
-func (a *application) release(ctx context.Context, wait *await.Flags) error {
-	request := a.releaseRequest()
-	request.ComposeFile = a.composeFile()
-	hasBegun := false
-	u := a.update(wait)
-	u.Accepted = func(applied api.Applied) []deploy.Goal {
-		hasBegun = true
-		a.noteUnplanned(applied)
-		return a.plan.Awaited()
-	}
-	err := u.Release(ctx, request, await.Release{Set: a.set.Name})
-	if exit := cli.ExitCode(err); hasBegun && (exit == api.ExitFailed || exit == api.ExitWentBack) {
-		a.noteKeptPulls(ctx, exit == api.ExitWentBack)
-	}
-	return err
 }

@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"bytes"
@@ -9,7 +9,7 @@ import (
 
 // convertForPrevious turns a compose project's ExternalVolume= into a comment for a control machine of
 // 0.5, which would refuse the key.
-func (a *application) convertForPrevious() {
+func (a *attempt) convertForPrevious() {
 	project := a.env.Compose.Project
 	if project == nil || a.set == nil || a.set.ReadsExternalVolume {
 		return
@@ -21,7 +21,7 @@ func (a *application) convertForPrevious() {
 }
 
 // toleratesUndeclared lets an apply go on through a control machine of 0.5, which can't record a set's data.
-func (a *application) toleratesUndeclared(err error) bool {
+func (a *attempt) toleratesUndeclared(err error) bool {
 	if !cli.IsUnknownCall(err) {
 		return false
 	}

@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 
 // planRepair finds the rollbacks whose result the files match. The plan changes nothing there, so
 // the cluster would not learn that the failed version is no longer wanted.
-func (a *application) planRepair(cluster deploy.Cluster) (repair monitorcalls.Repair) {
+func (a *attempt) planRepair(cluster deploy.Cluster) (repair monitorcalls.Repair) {
 	if a.env.Compose.Request.OneOff != nil {
 		return repair
 	}
@@ -49,17 +49,18 @@ func (a *application) planRepair(cluster deploy.Cluster) (repair monitorcalls.Re
 }
 
 // covers is false if the unit may belong to a service that this apply leaves out.
-func (a *application) covers(name unit.Name) bool {
-	isPartial := a.selection != nil && slices.Contains(slices.Collect(maps.Values(a.selection.Services)), false)
+func (a *attempt) covers(name unit.Name) bool {
+	selection := a.options.Selection
+	isPartial := selection != nil && slices.Contains(slices.Collect(maps.Values(selection.Services)), false)
 	return !isPartial || slices.ContainsFunc(a.plan, func(s deploy.Step) bool { return s.Name == name })
 }
 
 // recordRepair only warns of an error: the units are as the files say in any case.
-func (a *application) recordRepair(ctx context.Context) {
+func (a *attempt) recordRepair(ctx context.Context) {
 	if a.repair.Release == "" && len(a.repair.Units) == 0 {
 		return
 	}
-	if err := rpc.Send(api.WithReason(ctx, a.request.Why), a.client, monitorcalls.RepairCall, a.repair); err != nil {
+	if err := rpc.Send(api.WithReason(ctx, a.options.Why), a.client, monitorcalls.RepairCall, a.repair); err != nil {
 		a.p.Warn("the earlier rollback stays a problem: " + err.Error())
 	}
 }

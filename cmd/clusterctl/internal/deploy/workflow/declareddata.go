@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"bytes"
@@ -15,7 +15,7 @@ import (
 )
 
 // externalData returns the volumes and secrets that the files call external. Unit files have no key for secrets.
-func (a *application) externalData() (external appcalls.Declaration) {
+func (a *attempt) externalData() (external appcalls.Declaration) {
 	var volumes []string
 	if project := a.env.Compose.Project; project != nil {
 		volumes = slices.Clone(project.ExternalVolumes)
@@ -52,7 +52,7 @@ func externalVolumesIn(name unit.Name, text []byte) (volumes []string) {
 
 // declareData tells the cluster which data the files name, so that a purge knows what it may delete. It
 // does so even if no unit changes: an earlier release may have stored the units.
-func (a *application) declareData(ctx context.Context) error {
+func (a *attempt) declareData(ctx context.Context) error {
 	if a.set == nil {
 		return nil
 	}

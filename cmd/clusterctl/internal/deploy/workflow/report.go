@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
@@ -24,7 +24,7 @@ var reportedEffects = map[deploy.Effect]unitreport.Effect{
 }
 
 // reportPlan puts the plan into the report, in place of one that a build has outdated.
-func (a *application) reportPlan(set string) {
+func (a *attempt) reportPlan(set string) {
 	plan := unitreport.PlanOf(a.p)
 	*plan = unitreport.Plan{Set: set, Units: []unitreport.Step{}, Data: a.dataEffects()}
 	if a.checked != nil {
@@ -36,10 +36,10 @@ func (a *application) reportPlan(set string) {
 	if a.lifetime.action != "" {
 		plan.Prepares = append(plan.Prepares, cli.Change{Kind: "lifetime", Name: set, Action: a.lifetime.action})
 	}
-	for _, b := range a.due {
+	for _, b := range a.builds.due {
 		plan.Prepares = append(plan.Prepares, cli.Change{Kind: "image", Name: b.Tag, Action: "build"})
 	}
-	for _, t := range a.pulled {
+	for _, t := range a.pulls.pulled {
 		plan.Prepares = append(plan.Prepares, cli.Change{Kind: "image", Name: t.Name, Action: "pull"})
 	}
 	a.provision.Each(func(kind, name, action string) {
@@ -62,7 +62,7 @@ func (a *application) reportPlan(set string) {
 }
 
 // recordPrepared adds the work before the units to the changes of the report.
-func (a *application) recordPrepared() {
+func (a *attempt) recordPrepared() {
 	for _, change := range unitreport.PlanOf(a.p).Prepares {
 		a.p.Report.Changed(change)
 	}

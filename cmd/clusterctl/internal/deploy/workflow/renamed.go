@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/apporigin"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/deploy/unitfile"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 	"github.com/clusterd/clusterd/registry/volume/forecast"
@@ -15,12 +16,12 @@ import (
 
 // checkRenamedSet stops a new set that gets new volumes while a set from the same files has data.
 // Volumes are named after their compose project, so another name: leaves the data behind.
-func (a *application) checkRenamedSet(ctx context.Context, set deploy.Set, here apporigin.Checkout) error {
+func (a *attempt) checkRenamedSet(ctx context.Context, set deploy.Set, here apporigin.Checkout) error {
 	isMeant := set.Named || set.Renamed
 	if isMeant || here.Origin.Path == "" || !a.createsVolumes() {
 		return nil
 	}
-	former, volumes, err := a.findFormerSet(ctx, here)
+	former, volumes, err := findFormerSet(ctx, a.client, a.env, here)
 	if err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}
@@ -34,23 +35,25 @@ func (a *application) checkRenamedSet(ctx context.Context, set deploy.Set, here 
 }
 
 // createsVolumes also counts a volume that a seed fills, since that lacks all later writes.
-func (a *application) createsVolumes() bool {
+func (a *attempt) createsVolumes() bool {
 	isNew := func(e api.DataEffect) bool { return e.Kind == forecast.Empty }
 	return a.checked != nil && slices.ContainsFunc(a.checked.Data, isNew)
 }
 
 // findFormerSet returns a set that came from the same files and has volumes; empty if there is none.
-func (a *application) findFormerSet(ctx context.Context, here apporigin.Checkout) (string, []string, error) {
-	list, err := api.SetsCall.Do(ctx, a.client, api.None{})
+func findFormerSet(
+	ctx context.Context, client *api.Client, env *unitfile.Environment, here apporigin.Checkout,
+) (string, []string, error) {
+	list, err := api.SetsCall.Do(ctx, client, api.None{})
 	if err != nil {
 		return "", nil, err
 	}
 	for _, set := range list.Sets {
-		if set.Units == 0 || set.Latest().ComposeFile != a.composeFile() {
+		if set.Units == 0 || set.Latest().ComposeFile != composeFile(env) {
 			continue
 		}
 		if apporigin.Recorded(set).Path == "" { // the list has only the latest release, which may have failed
-			set, err = api.SetCall.At(set.Name).Do(ctx, a.client, api.None{})
+			set, err = api.SetCall.At(set.Name).Do(ctx, client, api.None{})
 			if err != nil {
 				return "", nil, err
 			}
@@ -58,7 +61,7 @@ func (a *application) findFormerSet(ctx context.Context, here apporigin.Checkout
 		if recorded := apporigin.Recorded(set); recorded.Path == "" || here.Differs(ctx, set.Name, recorded) {
 			continue
 		}
-		volumes, err := volumesOfOriginal(ctx, a.client, set.Name)
+		volumes, err := volumesOfOriginal(ctx, client, set.Name)
 		if err != nil || len(volumes) > 0 {
 			return set.Name, volumes, err
 		}

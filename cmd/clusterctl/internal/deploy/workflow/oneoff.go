@@ -1,4 +1,4 @@
-package unitcmd
+package workflow
 
 import (
 	"context"
@@ -20,24 +20,30 @@ type OneOff struct {
 	Project   *compose.Project // the whole one
 	Unit      unit.Name        // of the copy
 	Variables []string         // for its exec request
-	a         application
+	a         *attempt
 }
 
 // NewOneOff converts a project, and checks that it can have the copy. It changes nothing.
 func NewOneOff(ctx context.Context, p *cli.Program, client *api.Client, r compose.Request, copied compose.OneOff) (*OneOff, error) {
 	silent := *p // up has the warnings about the project
 	silent.Stderr = io.Discard
-	o := &OneOff{a: application{p: &silent, client: client, env: &unitfile.Environment{Compose: unitfile.Compose{Request: r}}}}
-	if _, err := o.a.readProject(ctx); err != nil {
+	o := &OneOff{a: newAttempt(p, client, Options{
+		Env:             &unitfile.Environment{Compose: unitfile.Compose{Request: r}},
+		Why:             "compose run " + copied.Service,
+		JobTimeout:      api.JobTimeout,
+		AllowNoSnapshot: true, // it makes no release
+	})}
+	if _, err := o.a.readProject(ctx, &silent); err != nil {
 		return nil, err
 	}
-	o.Project, o.a.p = o.a.env.Compose.Project, p
+	o.Project = o.a.env.Compose.Project
 	if err := o.convert(ctx, copied); err != nil {
 		return nil, err
 	}
 	made := o.a.env.Compose.Project
 	name, err := unitdir.UnitOf(made.Units[len(made.Units)-1].File)
-	o.Unit, o.Variables = name, made.Variables
+	o.Unit = name
+	o.Variables = made.Variables
 	return o, err
 }
 
@@ -54,13 +60,13 @@ func (o *OneOff) convert(ctx context.Context, copied compose.OneOff) error {
 
 // Provide builds and stores what the copy needs, and returns the request that starts its unit.
 func (o *OneOff) Provide(ctx context.Context, copied compose.OneOff, pull bool) (api.Apply, error) {
-	a, set := &o.a, deploy.Set{Name: o.Project.Name}
-	a.request, a.jobTimeout = api.Apply{Files: map[unit.Hash][]byte{}, Why: "compose run " + copied.Service}, api.JobTimeout
-	a.pull = pull
-	if err := errors.Join(o.convert(ctx, copied), a.readSet(ctx, set.Name)); err != nil {
+	a := o.a
+	a.target = deploy.Set{Name: o.Project.Name}
+	a.pulls.all = pull
+	if err := errors.Join(o.convert(ctx, copied), a.readSet(ctx, a.target.Name)); err != nil {
 		return api.Apply{}, err
 	}
-	if err := a.prepare(ctx, set, nil, ""); err != nil {
+	if err := a.makePlan(ctx); err != nil {
 		return api.Apply{}, err
 	}
 	// If it waited for room, a replicated volume could be moved for its sake.
@@ -75,11 +81,11 @@ func (o *OneOff) Provide(ctx context.Context, copied compose.OneOff, pull bool) 
 	a.env.Compose.PrintDecisions(a.p, a.p.Stdout)
 	a.provision.Print(a.p.Stdout)
 	a.p.NoteAll(a.provision.Notes)
-	if err := a.build(ctx); err != nil {
+	if err := a.builds.run(ctx); err != nil {
 		return api.Apply{}, err
 	}
-	a.awaitCopies(ctx, copiesTimeout) // the command may be a migration
-	if err := a.recordPulls(ctx, set.Name); err != nil {
+	a.builds.awaitCopies(ctx, copiesTimeout) // the command may be a migration
+	if err := a.pulls.record(ctx, a.target.Name); err != nil {
 		return api.Apply{}, err
 	}
 	a.request.AssumeSecrets = nil
