@@ -112,7 +112,7 @@ func (d *dataset) reportAge(r *registry.DatasetReplica) {
 	if len(r.InSync) == 0 {
 		return
 	}
-	slowest := d.standbys[slices.MinFunc(r.InSync, func(a, b string) int { return d.standbys[a].has.Compare(d.standbys[b].has) })]
+	slowest := d.sender.standbys[slices.MinFunc(r.InSync, func(a, b string) int { return d.sender.standbys[a].has.Compare(d.sender.standbys[b].has) })]
 	newTerm := slowest.has.Term().Compare(d.age.floor.Term()) != 0
 	if newTerm || slowest.has == d.age.floor || time.Since(d.age.floorAt) >= d.order.inSyncLag() {
 		d.age.floor, d.age.floorAt = slowest.has, slowest.currentAt
@@ -127,7 +127,7 @@ func (d *dataset) inSyncUntil(inSync []string) time.Time {
 	}
 	var lag time.Duration
 	for _, id := range inSync {
-		lag = max(lag, time.Since(d.standbys[id].currentAt))
+		lag = max(lag, time.Since(d.sender.standbys[id].currentAt))
 	}
 	until := time.Now().Add(d.order.maxLoss() - lag).Truncate(time.Second)
 	if until.Before(d.age.until) || time.Until(d.age.until) < d.order.maxLoss()/2 {

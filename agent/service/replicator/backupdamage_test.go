@@ -42,14 +42,15 @@ func TestRepositoryThatIsDamagedFailsBackupsUntilItIsRepaired(t *testing.T) {
 		var good string
 		backUp := func() error {
 			repos := map[string]*restic.Repository{"backup": repo}
-			made, _, err := d.sendBackups(r.a.ctx, o, repos, []string{"wal"}, d.partAlone(api.BackupRequest{}))
+			made, _, err := d.backups.sendBackups(r.a.ctx, o, repos, []string{"wal"}, d.backups.partAlone(api.BackupRequest{}))
 			if err == nil {
 				good = made.Backups[0].ID
 			}
 			return err
 		}
 		restore := func() error {
-			return d.unpack(r.a.ctx, repo, volumecalls.Backup{Volume: "wal", Of: "wal", ID: good}, r.TempDir(), func(int64) {})
+			return d.backups.unpack(r.a.ctx, repo, volumecalls.Backup{Volume: "wal", Of: "wal", ID: good}, r.TempDir(),
+				func(int64) {})
 		}
 		namesDamage := func(step string, err error) {
 			r.Logf("%s: %v", step, err)

@@ -56,44 +56,43 @@ func (e *expiry) noteAttempt(now time.Time, err error, jitter time.Duration) (fa
 }
 
 // tendExpiry begins to delete old backups if that is due. The lock is held, and there is no job.
-func (d *dataset) tendExpiry(ctx context.Context) {
-	b := &d.backups
-	if len(d.order.Backup.Keep) == 0 {
+func (b *backups) tendExpiry(ctx context.Context) {
+	if len(b.dataset.appliedOrder().Backup.Keep) == 0 {
 		b.expiry, b.state.ExpiryFailure = expiry{}, ""
 	}
-	if !d.newestSecretTime().Equal(b.triedWith) {
+	if !b.newestSecretTime().Equal(b.triedWith) {
 		b.expiry.retryAt = time.Time{}
 	}
 	if b.expiry.dueSince.IsZero() || time.Now().Before(b.expiry.retryAt) {
 		return
 	}
-	ctx, job := d.beginBackupJob(ctx)
+	ctx, job := b.beginBackupJob(ctx)
 	job.givesWay = true
 	unfinished := b.expiry.unfinished
-	d.replicator.workers.Go(func() {
-		defer d.finishBackupJob(job)
-		err := d.withCurrentSecrets(ctx, job.order, func(ctx context.Context) error {
-			err := d.expireBackups(ctx, job.order, unfinished)
+	b.replicator.workers.Go(func() {
+		defer b.finishBackupJob(job)
+		err := b.secrets.withCurrentSecrets(ctx, job.order, func(ctx context.Context) error {
+			err := b.expireBackups(ctx, job.order, unfinished)
 			unfinished = true // for a second attempt
 			return err
 		})
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		failure := b.expiry.noteAttempt(time.Now(), err, time.Duration(d.random()%uint64(backupRetryMin)))
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		failure := b.expiry.noteAttempt(time.Now(), err, time.Duration(b.random()%uint64(backupRetryMin)))
 		if isJobResult(ctx) && b.state != nil {
 			b.state.ExpiryFailure = failure
-			d.saveBackupState()
+			b.saveBackupState()
 		}
 	})
 }
 
-func (d *dataset) expireBackups(ctx context.Context, o order, unfinished bool) error {
-	volumes := slices.DeleteFunc(slices.Clone(o.Volumes), func(v string) bool { return o.Backup.Keep[v] == nil || !d.needsBackups(v) })
-	repos, failed := d.openRepositories(ctx, o, volumes, api.BackupRequest{})
+func (b *backups) expireBackups(ctx context.Context, o order, unfinished bool) error {
+	volumes := slices.DeleteFunc(slices.Clone(o.Volumes), func(v string) bool { return o.Backup.Keep[v] == nil || !b.needsBackups(v) })
+	repos, failed := b.openRepositories(ctx, o, volumes, api.BackupRequest{})
 	expired := map[*restic.Repository][]string{}
 	for _, volume := range volumes {
 		if repo := repos[o.Backup.For(volume).Secret]; repo != nil {
-			ids, err := d.expiredBackups(ctx, o, repo, volume)
+			ids, err := b.expiredBackups(ctx, o, repo, volume)
 			expired[repo], failed = append(expired[repo], ids...), errors.Join(failed, err)
 		}
 	}
@@ -105,14 +104,14 @@ func (d *dataset) expireBackups(ctx context.Context, o order, unfinished bool) e
 			failed = errors.Join(failed, err)
 			continue
 		}
-		d.replicator.log.Info("old backups deleted", "dataset", d.name, "count", len(ids))
+		b.replicator.log.Info("old backups deleted", "dataset", b.name, "count", len(ids))
 	}
 	return failed
 }
 
 // expiredBackups are only ever the volume's own, and none once another has taken over its name.
-func (d *dataset) expiredBackups(ctx context.Context, o order, repo *restic.Repository, volume string) ([]string, error) {
-	own, err := d.backupLabels(o, volume)
+func (b *backups) expiredBackups(ctx context.Context, o order, repo *restic.Repository, volume string) ([]string, error) {
+	own, err := b.backupLabels(o, volume)
 	if err != nil {
 		return nil, err
 	}
@@ -122,12 +121,12 @@ func (d *dataset) expiredBackups(ctx context.Context, o order, repo *restic.Repo
 	}
 	series, keep := slices.DeleteFunc(all, func(s restic.Snapshot) bool { return !own.Owns(s) }), o.Backup.Keep[volume]
 	periods := unit.BackupKeep{Daily: keep.Daily, Weekly: keep.Weekly, Monthly: keep.Monthly}
-	return d.expiredInSet(ctx, o, series, periods)
+	return b.expiredInSet(ctx, o, series, periods)
 }
 
 // expiredInSet also applies keep to the complete backups of the volume's set, as a series of their own. So
 // the backups that follow while another volume is away don't displace them.
-func (d *dataset) expiredInSet(
+func (b *backups) expiredInSet(
 	ctx context.Context, o order, series []restic.Snapshot, keep unit.BackupKeep,
 ) ([]string, error) {
 	expired := restic.Expired(series, keep, time.Now())
@@ -138,7 +137,7 @@ func (d *dataset) expiredInSet(
 	if !slices.ContainsFunc(series, concernsOthers) {
 		return expired, nil
 	}
-	complete, err := d.replicator.completeBackups(ctx, series[0].Volume())
+	complete, err := b.replicator.completeBackups(ctx, series[0].Volume())
 	if err != nil {
 		return nil, err
 	}

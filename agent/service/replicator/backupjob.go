@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -32,8 +32,26 @@ const (
 	backupOrderWait = 10 * time.Second
 )
 
-// backups is the schedule of a dataset's backups. The dataset's lock guards it.
+// backups sends a dataset's volumes to their restic repositories, and deletes old backups there. It runs
+// one job at a time, on the primary.
 type backups struct {
+	*datasetEnv
+	layout
+	dataset    backupSource
+	limit      *quota
+	secrets    *backupSecrets
+	setBackups *setBackups
+
+	backingUp slowCall[api.VolumeBackups]
+	sending   atomic.Pointer[api.BackupProgress] // nil: no backup is being sent
+
+	// The dataset's lock guards these.
+	backupSchedule
+	longPaths []string // that the last backup lacks
+}
+
+// backupSchedule is when a dataset's next backup is due, and how the last one has ended.
+type backupSchedule struct {
 	state   *registry.BackupState // nil until this machine has held the dataset with Backup=
 	planned []string              // the calendars from which the due time was computed
 	tidy    bool                  // what a crash may have left is gone
@@ -64,95 +82,47 @@ func (b *backups) report(o order) *registry.BackupState {
 	return proto.CloneOf(b.state)
 }
 
-func (k *disk) backupPath(name string) string { return filepath.Join(k.dir, "backup", name) }
-
-func (d *dataset) isPrimary(o order) bool {
-	return o.GetPrimary() == d.replicator.machine && !o.InElection() && !o.Removed
-}
-
-// checkWritable returns an error unless what is written now stays in the dataset. The lock is held.
-func (d *dataset) checkWritable() error {
-	if !d.serves || !d.isPrimary(*d.next.Load()) || d.order.Phase != registry.DatasetPhase_DATASET_SERVING {
-		return api.Conflict("this machine does not hold the volume now, or is handing it over; try again")
-	}
-	return nil
-}
-
-func (d *dataset) secretFile(o order) string {
-	return filepath.Join(d.replicator.secrets, o.Backup.GetUnit(), o.Backup.GetSecret())
-}
-
-// secretTime is zero if the secret is not here.
-func (d *dataset) secretTime(o order) (at time.Time) {
-	if info, err := os.Stat(d.secretFile(o)); err == nil {
-		return info.ModTime()
-	}
-	return at
-}
+func (k *layout) backupPath(name string) string { return filepath.Join(k.dir, "backup", name) }
 
 // lacksSecret says that the secret of a volume's repository is not here. The lock is held.
-func (d *dataset) lacksSecret() bool {
-	return slices.ContainsFunc(d.order.Volumes, func(v string) bool { return !exists(d.secretFile(d.order.backupOf(v))) })
-}
-
-func (d *dataset) readSecret(o order) ([]byte, error) {
-	name := o.Backup.Secret
-	if text, wasSent := o.sentSecrets[name]; wasSent && len(text) == 0 {
-		return nil, fmt.Errorf("the secret %s is not set; set it: clusterctl secret set %[1]s", name)
-	} else if wasSent {
-		return text, nil
-	}
-	text, err := os.ReadFile(d.secretFile(o))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("the secret %s is not set, or has not arrived with %s; set it: clusterctl secret set %[1]s", name, o.Backup.Unit)
-	}
-	return text, err
-}
-
-func (d *dataset) repository(o order) (*restic.Repository, error) {
-	name := o.Backup.Secret
-	text, err := d.readSecret(o)
-	if err != nil {
-		return nil, err
-	}
-	repo, err := restic.Parse(text)
-	if err != nil {
-		return nil, fmt.Errorf("secret %s: %w", name, err)
-	}
-	repo.CacheDir = d.backupPath("cache")
-	return repo, nil
+func (b *backups) lacksSecret() bool {
+	o := b.dataset.appliedOrder()
+	return slices.ContainsFunc(o.Volumes, func(v string) bool {
+		return !exists(b.secrets.secretFile(o.backupOf(v)))
+	})
 }
 
 // tendBackups begins a backup if one is due. Only run calls it.
-func (d *dataset) tendBackups(ctx context.Context) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	b := &d.backups
+func (b *backups) tendBackups(ctx context.Context) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	o := b.dataset.appliedOrder()
 	waitsUntil := b.waitsUntil
 	b.waitsUntil = time.Time{}
-	set := &d.setBackups
+	set := b.setBackups
 	isBusy := b.job != nil || set.asking || len(set.unsent()) > 0
-	if isBusy || !d.loaded {
+	if isBusy || !b.dataset.isLoaded() {
 		return
 	}
 	if !b.tidy {
-		err := errors.Join(d.removeBackupLeftovers(), d.removeSentParts(), pool.RemoveAbandonedExports(d.dir))
+		err := errors.Join(b.removeBackupLeftovers(), b.setBackups.removeSentParts(), pool.RemoveAbandonedExports(b.dir))
 		if err != nil {
-			d.replicator.log.Warn("rest of an interrupted backup or restore not removed", "dataset", d.name, "error", err)
+			b.replicator.log.Warn("rest of an interrupted backup or restore not removed", "dataset", b.name, "error", err)
 		}
 	}
-	if b.tidy = true; d.order.GetBackup() == nil || d.checkWritable() != nil {
+	b.tidy = true
+	if o.GetBackup() == nil || b.dataset.checkWritable() != nil {
 		return
 	}
-	d.planBackup(ctx)
+	b.planBackup(ctx)
 	now := time.Now()
 	due := b.state.DueUnixMs != 0 && now.UnixMilli() >= b.state.DueUnixMs || b.state.Failure != ""
 	set.actAlone = set.actAlone && due
-	if !d.order.inUse || d.mayBeDeposed() || repository.IsDrill(d.order.clusterID) {
+	if !o.inUse || b.dataset.mayBeDeposed() || repository.IsDrill(o.clusterID) {
 		return
 	}
 	// The secret arrives with the unit, and a new one may be the remedy.
-	if due && now.Before(b.retryAt) && d.newestSecretTime().Equal(b.triedWith) {
+	if due && now.Before(b.retryAt) && b.newestSecretTime().Equal(b.triedWith) {
 		return
 	}
 	asksAgain := set.owed && !now.Before(set.askAt)
@@ -160,90 +130,79 @@ func (d *dataset) tendBackups(ctx context.Context) {
 	if !due && !asksAgain && !mayExpire {
 		return
 	}
-	if d.isLockedByOperation() {
+	if b.isLockedByOperation() {
 		return
 	}
 	if !due && asksAgain {
-		d.askForRound(ctx, false)
+		b.setBackups.askForRound(ctx, false)
 		return
 	}
 	if !due {
-		d.tendExpiry(ctx)
+		b.tendExpiry(ctx)
 		return
 	}
 	// On a new primary, the order can be here before the unit's secrets.
-	if end := cmp.Or(waitsUntil, now.Add(backupOrderWait)); now.Before(end) && !set.actAlone && d.lacksSecret() {
+	if end := cmp.Or(waitsUntil, now.Add(backupOrderWait)); now.Before(end) && !set.actAlone && b.lacksSecret() {
 		b.waitsUntil = end
 		return
 	}
-	d.beginDueBackup(ctx)
+	b.beginDueBackup(ctx)
 }
 
 // beginDueBackup leaves the backup to a round of the set, if it can. The lock is held.
-func (d *dataset) beginDueBackup(ctx context.Context) {
-	set := &d.setBackups
+func (b *backups) beginDueBackup(ctx context.Context) {
+	set := b.setBackups
 	// Retries are made alone, or a wrong password would cause hourly backups of the whole set.
-	isRetry := d.backups.state.Failure != ""
+	isRetry := b.state.Failure != ""
 	if !isRetry && !set.actAlone {
 		if !time.Now().Before(set.askAt) {
-			d.askForRound(ctx, true)
+			b.setBackups.askForRound(ctx, true)
 		}
 		return
 	}
 	if isRetry {
-		d.forgetOutdatedFailure()
+		b.forgetOutdatedFailure()
 	}
 	set.actAlone = false
 	set.owed = set.owed || isRetry
-	ctx, job := d.beginBackupJob(ctx)
-	d.replicator.workers.Go(func() {
-		defer d.finishBackupJob(job)
-		_, _ = d.backUp(ctx, job.order, d.partAlone(api.BackupRequest{})) // the result is in the report
+	ctx, job := b.beginBackupJob(ctx)
+	b.replicator.workers.Go(func() {
+		defer b.finishBackupJob(job)
+		_, _ = b.backUp(ctx, job.order, b.partAlone(api.BackupRequest{})) // the result is in the report
 	})
 }
 
 // isLockedByOperation holds backups back: between the steps of a restore, the present data would become
 // the next volume's latest backup. The lock is held.
-func (d *dataset) isLockedByOperation() bool {
-	locks := d.replicator.store.VolumeLocks()
-	return slices.ContainsFunc(d.order.Volumes, func(v string) bool { return locks.CheckUnlocked(v) != nil })
-}
-
-// mayBeDeposed says that the machine has fenced itself, and that no standby still takes it for the
-// primary. Its old data must not become the latest backup. The lock is held.
-func (d *dataset) mayBeDeposed() bool {
-	for _, s := range d.standbys {
-		if s.problem == nil {
-			return false
-		}
-	}
-	return len(d.standbys) > 0 && (exists(d.replicator.fenceEnded) || d.order.PrimaryGrant().GetOpen() && !d.hasLease())
+func (b *backups) isLockedByOperation() bool {
+	return slices.ContainsFunc(b.dataset.appliedOrder().Volumes, func(v string) bool {
+		return b.replicator.store.VolumeLocks().CheckUnlocked(v) != nil
+	})
 }
 
 // planBackup keeps the due time current. A machine that has made no backup makes one at once,
 // also after a move. The lock is held.
-func (d *dataset) planBackup(ctx context.Context) {
-	b := &d.backups
+func (b *backups) planBackup(ctx context.Context) {
 	if b.state == nil {
 		b.state = &registry.BackupState{}
-		if text, err := os.ReadFile(d.backupPath(stateFile)); err != nil || proto.Unmarshal(text, b.state) != nil {
+		if text, err := os.ReadFile(b.backupPath(stateFile)); err != nil || proto.Unmarshal(text, b.state) != nil {
 			b.state.Reset() // a backup is then due
 		}
 	}
 	if now := time.Now().UnixMilli(); b.state.LastUnixMs > now { // the clock was set back
 		b.state.LastUnixMs, b.planned = now, nil
 	}
-	switch calendars := d.order.Backup.Calendars; {
-	case !slices.ContainsFunc(d.order.Volumes, d.needsBackups):
+	switch calendars := b.dataset.appliedOrder().Backup.Calendars; {
+	case !slices.ContainsFunc(b.dataset.appliedOrder().Volumes, b.needsBackups):
 		// A file that came and went, as at a program's start, leaves nothing due, and nothing to retry.
 		b.state.DueUnixMs = 0
 		b.state.Failure = ""
 		b.planned = nil
-		d.setBackups.owed = false
+		b.setBackups.owed = false
 	case b.state.LastUnixMs == 0:
 		if b.state.DueUnixMs == 0 {
 			b.state.DueUnixMs = time.Now().UnixMilli()
-			d.saveBackupState()
+			b.saveBackupState()
 		}
 	case !slices.Equal(b.planned, calendars):
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerMax)
@@ -254,10 +213,10 @@ func (d *dataset) planBackup(ctx context.Context) {
 		} else {
 			b.state.DueUnixMs = next.UnixMilli()
 		}
-		d.saveBackupState()
+		b.saveBackupState()
 	}
 	if now := time.Now(); b.state.DueUnixMs > now.UnixMilli() && now.After(b.searchAt) {
-		if slices.ContainsFunc(d.order.Volumes, d.lacksFirstBackup) {
+		if slices.ContainsFunc(b.dataset.appliedOrder().Volumes, b.lacksFirstBackup) {
 			b.state.DueUnixMs = now.UnixMilli()
 		}
 		b.searchAt = now.Add(1000 * time.Since(now)) // a volume may have many empty directories
@@ -266,13 +225,13 @@ func (d *dataset) planBackup(ctx context.Context) {
 
 // lacksFirstBackup says that a volume has got its files since the last backup. It says so once,
 // because files that come and go may be in no snapshot. The lock is held.
-func (d *dataset) lacksFirstBackup(volume string) bool {
-	if slices.Contains(d.backups.state.Volumes, volume) || slices.Contains(d.backups.hastened, volume) || !d.needsBackups(volume) {
+func (b *backups) lacksFirstBackup(volume string) bool {
+	if slices.Contains(b.state.Volumes, volume) || slices.Contains(b.hastened, volume) || !b.needsBackups(volume) {
 		return false
 	}
-	has, _ := restic.HasFiles(filepath.Join(d.live(), volume)) // the next scheduled backup reports an error
+	has, _ := restic.HasFiles(filepath.Join(b.live(), volume)) // the next scheduled backup reports an error
 	if has {
-		d.backups.hastened = append(d.backups.hastened, volume)
+		b.hastened = append(b.hastened, volume)
 	}
 	return has
 }
@@ -292,23 +251,22 @@ func isJobResult(ctx context.Context) bool {
 }
 
 // noteBackup records the result of an attempt.
-func (d *dataset) noteBackup(r backupResult) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	b := &d.backups
+func (b *backups) noteBackup(r backupResult) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	b.state.Next = ""
 	if refused := new(refusedBackup); errors.As(r.err, &refused) {
 		b.state.Next = refused.command
 	}
 	if err := r.err; err == nil {
-		d.replicator.log.Info("backup made", "dataset", d.name)
+		b.replicator.log.Info("backup made", "dataset", b.name)
 		b.state.Volumes, b.state.Warning, b.state.Identified = r.filled, r.warning, true
 		b.state.Partial = nil
 		b.expiry.noteBackup(time.Now(), r.requested)
 		b.state.LastUnixMs, b.state.Failure, b.state.FailedUnixMs = r.began.UnixMilli(), "", 0
 		b.state.DueUnixMs, b.planned, b.retryAt, b.retryAfter = time.Now().UnixMilli(), nil, time.Time{}, 0
 	} else {
-		d.replicator.log.Warn("backup failed", "dataset", d.name, "error", err)
+		b.replicator.log.Warn("backup failed", "dataset", b.name, "error", err)
 		b.state.Failure, b.state.FailedUnixMs = oneLine(err), time.Now().UnixMilli()
 		if b.state.Partial == nil {
 			b.state.Partial = map[string]int64{}
@@ -319,69 +277,69 @@ func (d *dataset) noteBackup(r backupResult) {
 		b.retryAfter = backoff.Double(b.retryAfter, backupRetryMin, backupRetryMax)
 		b.retryAt = time.Now().Add(b.retryAfter)
 	}
-	d.saveBackupState()
+	b.saveBackupState()
 }
 
 // saveBackupState only logs an error: a state that is lost costs one backup too many.
-func (d *dataset) saveBackupState() {
-	text, err := proto.Marshal(d.backups.state)
-	if err = errors.Join(err, os.MkdirAll(d.backupPath(""), 0o700)); err == nil {
-		err = d.host.WriteSync(d.backupPath(""), d.backupPath(stateFile), text)
+func (b *backups) saveBackupState() {
+	text, err := proto.Marshal(b.state)
+	if err = errors.Join(err, os.MkdirAll(b.backupPath(""), 0o700)); err == nil {
+		err = b.host.WriteSync(b.backupPath(""), b.backupPath(stateFile), text)
 	}
 	if err != nil {
-		d.replicator.log.Warn("state of backups not saved", "dataset", d.name, "error", err)
+		b.replicator.log.Warn("state of backups not saved", "dataset", b.name, "error", err)
 	}
 }
 
 // beginBackupJob needs the lock, and that there is no job. finishBackupJob must follow.
-func (d *dataset) beginBackupJob(ctx context.Context) (context.Context, *backupJob) {
+func (b *backups) beginBackupJob(ctx context.Context) (context.Context, *backupJob) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	limit := time.AfterFunc(backupJobMax, func() { cancel(errBackupTooLong) })
-	d.backups.triedWith = d.newestSecretTime()
-	d.backups.job = &backupJob{order: d.order, done: make(chan struct{}), cancel: func(cause error) {
+	b.triedWith = b.newestSecretTime()
+	b.job = &backupJob{order: b.dataset.appliedOrder(), done: make(chan struct{}), cancel: func(cause error) {
 		limit.Stop()
 		cancel(cause)
 	}}
-	return ctx, d.backups.job
+	return ctx, b.job
 }
 
 var errBackupTooLong = fmt.Errorf("restic did not finish in %v", backupJobMax)
 
 // awaitBackupJob begins a job for a call about a volume, once the present one has ended.
-func (d *dataset) awaitBackupJob(ctx context.Context, volume string) (context.Context, *backupJob, error) {
-	return d.awaitJob(ctx, func() (isReady bool, _ error) {
-		if d.order.Backup == nil || !slices.Contains(d.order.Volumes, volume) {
+func (b *backups) awaitBackupJob(ctx context.Context, volume string) (context.Context, *backupJob, error) {
+	return b.awaitJob(ctx, func() (isReady bool, _ error) {
+		if b.dataset.appliedOrder().Backup == nil || !slices.Contains(b.dataset.appliedOrder().Volumes, volume) {
 			return false, api.Conflict("this machine has no order to back up volume %s; try again", volume)
 		}
-		return d.order.inUse && !d.lacksSecret(), nil
+		return b.dataset.appliedOrder().inUse && !b.lacksSecret(), nil
 	})
 }
 
 // awaitJob begins a job once the present one has ended. It calls check with the lock held, and waits
 // up to backupOrderWait for its error to pass, and for it to be ready.
-func (d *dataset) awaitJob(
+func (b *backups) awaitJob(
 	ctx context.Context, check func() (isReady bool, _ error),
 ) (context.Context, *backupJob, error) {
 	for end := time.Now().Add(backupOrderWait); ; {
-		d.mu.Lock()
+		b.mu.Lock()
 		isReady := false
-		err := d.checkWritable()
+		err := b.dataset.checkWritable()
 		if err == nil {
 			isReady, err = check()
 		}
-		if job := d.backups.job; job != nil && job.givesWay {
+		if job := b.job; job != nil && job.givesWay {
 			job.cancel(errExpiryGivesWay)
 		}
-		mayBegin := err == nil && d.backups.job == nil
+		mayBegin := err == nil && b.job == nil
 		if mayBegin && (isReady || time.Now().After(end)) {
-			defer d.mu.Unlock()
-			if d.order.Backup != nil {
-				d.planBackup(ctx)
+			defer b.mu.Unlock()
+			if b.dataset.appliedOrder().Backup != nil {
+				b.planBackup(ctx)
 			}
-			ctx, job := d.beginBackupJob(ctx)
+			ctx, job := b.beginBackupJob(ctx)
 			return ctx, job, nil
 		}
-		d.mu.Unlock()
+		b.mu.Unlock()
 		if err != nil && time.Now().After(end) {
 			return nil, nil, err
 		}
@@ -391,25 +349,25 @@ func (d *dataset) awaitJob(
 	}
 }
 
-func (d *dataset) finishBackupJob(job *backupJob) {
+func (b *backups) finishBackupJob(job *backupJob) {
 	job.cancel(nil)
-	err := d.removeBackupLeftovers()
-	d.mu.Lock()
-	d.backups.job = nil
-	d.backups.tidy = d.backups.tidy && err == nil // else tendBackups tries again, and logs
-	d.mu.Unlock()
+	err := b.removeBackupLeftovers()
+	b.mu.Lock()
+	b.job = nil
+	b.tidy = b.tidy && err == nil // else tendBackups tries again, and logs
+	b.mu.Unlock()
 	close(job.done)
-	hook.Signal(d.wake)
+	hook.Signal(b.wake)
 }
 
 var errBackupInterrupted = errors.New("the machine stops, or no longer holds the volume")
 
 // endBackupJob interrupts the job, if any, and the parts that wait for it. It returns at their end.
-func (d *dataset) endBackupJob() {
-	d.mu.Lock()
-	job := d.backups.job
-	parts := d.setBackups.unsent()
-	d.mu.Unlock()
+func (b *backups) endBackupJob() {
+	b.mu.Lock()
+	job := b.job
+	parts := b.setBackups.unsent()
+	b.mu.Unlock()
 	for _, part := range parts {
 		part.cancel(errBackupInterrupted)
 	}
@@ -423,18 +381,19 @@ func (d *dataset) endBackupJob() {
 }
 
 // removeBackupLeftovers deletes the temporary snapshot and the staging directory.
-func (k *disk) removeBackupLeftovers() (err error) {
-	if snapshot := k.backupPath("snapshot"); exists(snapshot) {
-		err = k.host.Delete(snapshot)
+func (b *backups) removeBackupLeftovers() (err error) {
+	if snapshot := b.backupPath("snapshot"); exists(snapshot) {
+		err = b.host.Delete(snapshot)
 	}
-	return errors.Join(err, os.RemoveAll(k.restoreDir()))
+	return errors.Join(err, os.RemoveAll(b.restoreDir()))
 }
 
 // eraseBackupDir forgets this machine's backups; the repository keeps them. The lock is held.
-func (d *dataset) eraseBackupDir() error {
-	if err := errors.Join(d.removeBackupLeftovers(), d.removeSentParts(), pool.RemoveExports(d.dir)); err != nil {
+func (b *backups) eraseBackupDir() error {
+	err := errors.Join(b.removeBackupLeftovers(), b.setBackups.removeSentParts(), pool.RemoveExports(b.dir))
+	if err != nil {
 		return err
 	}
-	d.backups = backups{job: d.backups.job}
-	return os.RemoveAll(d.backupPath(""))
+	b.backupSchedule = backupSchedule{job: b.job}
+	return os.RemoveAll(b.backupPath(""))
 }

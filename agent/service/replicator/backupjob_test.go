@@ -49,10 +49,10 @@ func TestACallWaitsForTheBackupSecret(t *testing.T) {
 	withRig(t, func(r *rig) {
 		defer time.AfterFunc(backupOrderWait/2, failOverBeforeSecrets(r)).Stop()
 		d := r.b.replicator.find("data")
-		_, job, err := d.awaitBackupJob(r.b.ctx, "data")
+		_, job, err := d.backups.awaitBackupJob(r.b.ctx, "data")
 		must(r.T, err)
-		defer d.finishBackupJob(job)
-		if !exists(d.secretFile(job.order)) {
+		defer d.backups.finishBackupJob(job)
+		if !exists(d.backups.secrets.secretFile(job.order)) {
 			r.Error("the job began without its secret")
 		}
 	})
@@ -89,7 +89,7 @@ func TestADrillOpensNoRepositoryToWrite(t *testing.T) {
 		if state := r.b.report("data").Backup; state.GetDueUnixMs() == 0 || state.Failure != "" {
 			r.Errorf("want a first backup that is due and not tried, got %v", state)
 		}
-		_, err := r.b.replicator.find("data").backUpNow(r.b.ctx, api.BackupRequest{Volume: "data", TakeOver: true})
+		_, err := r.b.replicator.find("data").backups.backUpNow(r.b.ctx, api.BackupRequest{Volume: "data", TakeOver: true})
 		if err == nil || !strings.Contains(err.Error(), "is a drill") {
 			r.Errorf("a take-over: %v", err)
 		}

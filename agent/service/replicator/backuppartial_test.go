@@ -17,11 +17,11 @@ func TestFailedBackupReportsTheVolumesThatItSaved(t *testing.T) {
 		d.mu.Lock()
 		d.backups.state = state
 		d.mu.Unlock()
-		d.noteBackup(backupResult{began: time.UnixMilli(7), filled: []string{"wal"}, err: errors.New("refused")})
+		d.backups.noteBackup(backupResult{began: time.UnixMilli(7), filled: []string{"wal"}, err: errors.New("refused")})
 		if !maps.Equal(state.Partial, map[string]int64{"wal": 7}) || state.LastUnixMs != 0 {
 			r.Errorf("after a failure: %v", state)
 		}
-		d.noteBackup(backupResult{began: time.UnixMilli(8), filled: []string{"data", "wal"}})
+		d.backups.noteBackup(backupResult{began: time.UnixMilli(8), filled: []string{"data", "wal"}})
 		if len(state.Partial) > 0 {
 			r.Errorf("after a complete backup: %v", state)
 		}

@@ -17,22 +17,22 @@ import (
 )
 
 // openRepository returns a volume's repository, ready to be written to.
-func (d *dataset) openRepository(ctx context.Context, o order, volume string, replace bool) (*restic.Repository, error) {
+func (b *backups) openRepository(ctx context.Context, o order, volume string, replace bool) (*restic.Repository, error) {
 	if err := repository.CheckWriter(o.clusterID); err != nil {
 		return nil, err
 	}
-	repo, err := d.repository(o.backupOf(volume))
+	repo, err := b.secrets.repository(o.backupOf(volume))
 	if err != nil {
 		return nil, err
 	}
-	d.mu.Lock()
+	b.mu.Lock()
 	// Backups were made, but the cluster has not recorded their repository. It must exist all the same.
-	hasUnrecordedBackups := d.backups.state.GetLastUnixMs() != 0 && !d.backups.state.Identified
-	d.mu.Unlock()
+	hasUnrecordedBackups := b.state.GetLastUnixMs() != 0 && !b.state.Identified
+	b.mu.Unlock()
 	err = repo.Open(ctx, restic.Opening{
-		Machine: d.replicator.machine, Program: fmt.Sprintf("%x", sha256.Sum256([]byte(d.name))),
-		Replace: replace, Expected: hasUnrecordedBackups && exists(d.historyFile(volume)),
-		Ask: d.replicator.reportSighting,
+		Machine: b.replicator.machine, Program: fmt.Sprintf("%x", sha256.Sum256([]byte(b.name))),
+		Replace: replace, Expected: hasUnrecordedBackups && exists(b.historyFile(volume)),
+		Ask: b.replicator.reportSighting,
 	})
 	if errors.Is(err, repository.ErrUnknown) {
 		return nil, &refusedBackup{fmt.Sprintf("secret %s: %v; or go on without the earlier backups", o.Backup.For(volume).Secret, err),
@@ -113,16 +113,16 @@ func checkSeries(volume string, own restic.Labels, latest restic.Snapshot, in ap
 }
 
 // backupLabels are those of a volume's next backup, without the instant.
-func (d *dataset) backupLabels(o order, volume string) (restic.Labels, error) {
-	history, err := d.backupHistory(volume)
-	d.replicator.mu.Lock()
-	defer d.replicator.mu.Unlock()
-	term := restic.Term{Dataset: d.name, Epoch: o.GetTerm().GetEpoch(), Count: o.GetTerm().GetCount()}
-	return restic.Labels{History: history, Cluster: d.replicator.cluster, Term: term}, err
+func (b *backups) backupLabels(o order, volume string) (restic.Labels, error) {
+	history, err := b.backupHistory(volume)
+	b.replicator.mu.Lock()
+	defer b.replicator.mu.Unlock()
+	term := restic.Term{Dataset: b.name, Epoch: o.GetTerm().GetEpoch(), Count: o.GetTerm().GetCount()}
+	return restic.Labels{History: history, Cluster: b.replicator.cluster, Term: term}, err
 }
 
 // historyAfterRestore lets later backups follow the latest one, unless that is another cluster's.
-func (d *dataset) historyAfterRestore(volume string, latest restic.Snapshot) string {
-	own, _ := d.backupLabels(*d.next.Load(), volume) // a history that can't be read gives no right
-	return own.HistoryAfterRestore(latest, d.newHistory())
+func (b *backups) historyAfterRestore(volume string, latest restic.Snapshot) string {
+	own, _ := b.backupLabels(*b.next.Load(), volume) // a history that can't be read gives no right
+	return own.HistoryAfterRestore(latest, b.newHistory())
 }

@@ -3,10 +3,14 @@ package replicator
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
@@ -15,14 +19,61 @@ const secretsReadEvery = 500 * time.Millisecond
 
 var errSecretChanged = errors.New("the repository's secret has changed meanwhile; try again")
 
+// backupSecrets reads the secrets that have the addresses and passwords of a dataset's repositories.
+// They are files that arrive with the units, and may change at any time.
+type backupSecrets struct {
+	*datasetEnv
+	layout
+}
+
+func (s *backupSecrets) secretFile(o order) string {
+	return filepath.Join(s.replicator.secrets, o.Backup.GetUnit(), o.Backup.GetSecret())
+}
+
+// secretTime is zero if the secret is not here.
+func (s *backupSecrets) secretTime(o order) (at time.Time) {
+	if info, err := os.Stat(s.secretFile(o)); err == nil {
+		return info.ModTime()
+	}
+	return at
+}
+
+func (s *backupSecrets) readSecret(o order) ([]byte, error) {
+	name := o.Backup.Secret
+	if text, wasSent := o.sentSecrets[name]; wasSent && len(text) == 0 {
+		return nil, fmt.Errorf("the secret %s is not set; set it: clusterctl secret set %[1]s", name)
+	} else if wasSent {
+		return text, nil
+	}
+	text, err := os.ReadFile(s.secretFile(o))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("the secret %s is not set, or has not arrived with %s; set it: clusterctl secret set %[1]s", name, o.Backup.Unit)
+	}
+	return text, err
+}
+
+func (s *backupSecrets) repository(o order) (*restic.Repository, error) {
+	name := o.Backup.Secret
+	text, err := s.readSecret(o)
+	if err != nil {
+		return nil, err
+	}
+	repo, err := restic.Parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("secret %s: %w", name, err)
+	}
+	repo.CacheDir = s.backupPath("cache")
+	return repo, nil
+}
+
 // secretValues are the texts of secrets by their files.
 type secretValues map[string]string
 
 // readSecrets returns the secrets of all the repositories in an order.
-func (d *dataset) readSecrets(o order) secretValues {
-	values := secretValues{d.secretFile(o): ""}
+func (s *backupSecrets) readSecrets(o order) secretValues {
+	values := secretValues{s.secretFile(o): ""}
 	for _, volume := range o.Volumes {
-		values[d.secretFile(o.backupOf(volume))] = ""
+		values[s.secretFile(o.backupOf(volume))] = ""
 	}
 	for file := range values {
 		text, _ := os.ReadFile(file) // the attempt reports an error
@@ -42,10 +93,11 @@ func (v secretValues) areOutdated() bool {
 }
 
 // newestSecretTime is the latest secretTime of the dataset's repositories. The lock is held.
-func (d *dataset) newestSecretTime() time.Time {
-	newest := d.secretTime(d.order)
-	for _, volume := range d.order.Volumes {
-		if at := d.secretTime(d.order.backupOf(volume)); at.After(newest) {
+func (b *backups) newestSecretTime() time.Time {
+	o := b.dataset.appliedOrder()
+	newest := b.secrets.secretTime(o)
+	for _, volume := range o.Volumes {
+		if at := b.secrets.secretTime(o.backupOf(volume)); at.After(newest) {
 			newest = at
 		}
 	}
@@ -56,9 +108,8 @@ func (d *dataset) newestSecretTime() time.Time {
 const failedWithEarlierSecret = "that was with an earlier secret; it is being tried with the new one"
 
 // forgetOutdatedFailure is for the start of a retry, which may take hours. The lock is held.
-func (d *dataset) forgetOutdatedFailure() {
-	b := &d.backups
-	if !b.triedWith.IsZero() && d.newestSecretTime().After(b.triedWith) {
+func (b *backups) forgetOutdatedFailure() {
+	if !b.triedWith.IsZero() && b.newestSecretTime().After(b.triedWith) {
 		b.state.Failure = failedWithEarlierSecret
 		b.state.Next = ""
 	}
@@ -66,8 +117,8 @@ func (d *dataset) forgetOutdatedFailure() {
 
 // untilSecretChanges interrupts an attempt when one of the order's secrets gets another value. Any
 // failure with an outdated value becomes errSecretChanged.
-func (d *dataset) untilSecretChanges(ctx context.Context, o order, attempt func(context.Context) error) error {
-	values := d.readSecrets(o)
+func (s *backupSecrets) untilSecretChanges(ctx context.Context, o order, attempt func(context.Context) error) error {
+	values := s.readSecrets(o)
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -87,9 +138,9 @@ func (d *dataset) untilSecretChanges(ctx context.Context, o order, attempt func(
 }
 
 // withCurrentSecrets is untilSecretChanges, but begins the attempt again with each new value.
-func (d *dataset) withCurrentSecrets(ctx context.Context, o order, attempt func(context.Context) error) error {
+func (s *backupSecrets) withCurrentSecrets(ctx context.Context, o order, attempt func(context.Context) error) error {
 	for {
-		err := d.untilSecretChanges(ctx, o, attempt)
+		err := s.untilSecretChanges(ctx, o, attempt)
 		if !errors.Is(err, errSecretChanged) || ctx.Err() != nil {
 			return err
 		}

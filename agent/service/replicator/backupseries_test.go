@@ -41,10 +41,10 @@ func TestRepositoryTakesNothingFromAFormerPrimaryOrADrill(t *testing.T) {
 			d.replicator.mu.Lock()
 			d.replicator.cluster = step.cluster
 			d.replicator.mu.Unlock()
-			must(r.T, d.setHistory("wal", step.history))
+			must(r.T, d.backups.setHistory("wal", step.history))
 			repos := map[string]*restic.Repository{"backup": repo}
-			part := d.partAlone(api.BackupRequest{TakeOver: step.takeOver})
-			made, _, err := d.sendBackups(r.a.ctx, o, repos, strings.Fields(step.volumes), part)
+			part := d.backups.partAlone(api.BackupRequest{TakeOver: step.takeOver})
+			made, _, err := d.backups.sendBackups(r.a.ctx, o, repos, strings.Fields(step.volumes), part)
 			if refused := strings.HasSuffix(fmt.Sprint(err), "--take-over"); len(made.Backups) != step.want || refused != (step.want == 0) {
 				r.Errorf("%s: made %v, with %v", step.name, made.Backups, err)
 			}

@@ -16,49 +16,49 @@ type barriers struct {
 }
 
 // tendBarrier serves the order's barriers. All that are asked for during one share the next.
-func (d *dataset) tendBarrier() {
-	if !d.advanceBarrier() {
+func (cf *confirmer) tendBarrier() {
+	if !cf.advanceBarrier() {
 		return
 	}
-	err := d.host.SyncFS(d.dir) // btrfs counts a buffered write as a change only now
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	err := cf.host.SyncFS(cf.dir) // btrfs counts a buffered write as a change only now
+	cf.mu.Lock()
+	defer cf.mu.Unlock()
 	if err != nil {
-		d.barriers.failed = fmt.Errorf("make its writes durable: %w", err)
+		cf.barriers.failed = fmt.Errorf("make its writes durable: %w", err)
 		return
 	}
-	isCurrent := !d.needsSnapshot()
-	d.barriers.Begin(d.order.Dataset, d.newest(), isCurrent, time.Now())
-	d.barriers.failed = nil
-	d.wakeSenders()
-	d.passBarrier()
+	isCurrent := !cf.sender.needsSnapshot()
+	cf.barriers.Begin(cf.dataset.order.Dataset, cf.dataset.newest(), isCurrent, time.Now())
+	cf.barriers.failed = nil
+	cf.sender.wakeSenders()
+	cf.passBarrier()
 }
 
 // advanceBarrier says whether the next barrier is to begin.
-func (d *dataset) advanceBarrier() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	isReset := d.barriers.Follow(d.order.Dataset, d.serves)
+func (cf *confirmer) advanceBarrier() bool {
+	cf.mu.Lock()
+	defer cf.mu.Unlock()
+	isReset := cf.barriers.Follow(cf.dataset.order.Dataset, cf.dataset.serves)
 	if isReset {
-		d.barriers.failed = nil
+		cf.barriers.failed = nil
 	}
-	d.passBarrier()
-	return d.serves && d.barriers.IsDue(d.order.Dataset)
+	cf.passBarrier()
+	return cf.dataset.serves && cf.barriers.IsDue(cf.dataset.order.Dataset)
 }
 
 // passBarrier ends the pending barrier, unless a standby holds it up. The lock is held.
-func (d *dataset) passBarrier() {
-	if d.barriers.IsPending() {
-		d.barriers.Pass(d.order.Dataset, d.allProgress(), time.Now())
+func (cf *confirmer) passBarrier() {
+	if cf.barriers.IsPending() {
+		cf.barriers.Pass(cf.dataset.order.Dataset, cf.sender.allProgress(), time.Now())
 	}
 }
 
 // reportBarrier also takes the standbys that were left out off the list of those in sync, so that the
 // registry learns both with one write. The lock is held.
-func (d *dataset) reportBarrier(r *registry.DatasetReplica) {
-	b := &d.barriers
+func (cf *confirmer) reportBarrier(r *registry.DatasetReplica) {
+	b := &cf.barriers
 	r.BarrierPassed = b.Passed()
-	r.InSync = slices.DeleteFunc(r.InSync, func(id string) bool { return b.HasMissed(d.progressOf(id)) })
+	r.InSync = slices.DeleteFunc(r.InSync, func(id string) bool { return b.HasMissed(cf.sender.progressOf(id)) })
 	if b.failed != nil && r.Problem == "" {
 		r.Problem = b.failed.Error()
 	}

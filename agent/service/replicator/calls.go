@@ -7,9 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"time"
 
-	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/backupcalls"
@@ -30,24 +28,45 @@ func (k *replicator) serveCalls(ctx context.Context, l net.Listener) {
 
 func (k *replicator) callRoutes() http.Handler {
 	routes := http.NewServeMux()
-	handle(k, routes, calls.LocalVolumeLagCall, (*dataset).lag)
-	handle(k, routes, calls.LocalSnapshotsCall, (*dataset).listHistory)
-	handle(k, routes, calls.LocalSizesCall, (*dataset).sizesForCaller)
-	handle(k, routes, calls.LocalTakeSnapshotCall, (*dataset).takeForCaller)
-	handle(k, routes, calls.LocalDeleteSnapshotCall, (*dataset).deleteForCaller)
-	handle(k, routes, calls.LocalRestoreCall, (*dataset).restoreForCaller)
-	handle(k, routes, calls.LocalDeleteKeptCall, (*dataset).deleteKept)
-	handle(k, routes, calls.LocalScrubCall, (*dataset).scrubForCaller)
-	handle(k, routes, volumecalls.LocalRevertCall, (*dataset).revertForCaller)
-	handle(k, routes, volumecalls.LocalDownloadCall, (*dataset).downloadForCaller)
-	handle(k, routes, volumecalls.LocalSwapCall, (*dataset).swapForCaller)
-	handle(k, routes, calls.LocalBackUpCall, (*dataset).backUpForCaller)
-	handle(k, routes, calls.LocalRestoreBackupCall, (*dataset).restoreBackupForCaller)
-	handle(k, routes, calls.LocalCheckBackupCall, (*dataset).checkForCaller)
-	handle(k, routes, volumecalls.LocalLastBackupCall, (*dataset).backUpLastForCaller)
-	handle(k, routes, setbackup.LocalOfferCall, (*dataset).offerForSet)
-	handle(k, routes, setbackup.LocalTakeCall, (*dataset).takeForSet)
-	handle(k, routes, setbackup.LocalSendCall, (*dataset).sendForSet)
+
+	whole := func(d *dataset) *dataset { return d }
+	handle(k, routes, calls.LocalSizesCall, whole, (*dataset).sizesForCaller)
+
+	senderOf := func(d *dataset) *sender { return d.sender }
+	handle(k, routes, calls.LocalVolumeLagCall, senderOf, (*sender).lag)
+
+	scrubberOf := func(d *dataset) *scrubber { return d.scrubber }
+	handle(k, routes, calls.LocalScrubCall, scrubberOf, (*scrubber).scrubForCaller)
+
+	historyOf := func(d *dataset) *snapshotHistory { return d.history }
+	handle(k, routes, calls.LocalSnapshotsCall, historyOf, (*snapshotHistory).listHistory)
+	handle(k, routes, calls.LocalTakeSnapshotCall, historyOf, (*snapshotHistory).takeForCaller)
+	handle(k, routes, calls.LocalDeleteSnapshotCall, historyOf, (*snapshotHistory).deleteForCaller)
+	handle(k, routes, calls.LocalDeleteKeptCall, historyOf, (*snapshotHistory).deleteKept)
+
+	restoresOf := func(d *dataset) *restorer { return d.restores }
+	handle(k, routes, calls.LocalRestoreCall, restoresOf, (*restorer).restoreForCaller)
+	handle(k, routes, volumecalls.LocalRevertCall, restoresOf, (*restorer).revertForCaller)
+
+	downloadsOf := func(d *dataset) *downloader { return d.downloads }
+	handle(k, routes, volumecalls.LocalDownloadCall, downloadsOf, (*downloader).downloadForCaller)
+	handle(k, routes, volumecalls.LocalSwapCall, downloadsOf, (*downloader).swapForCaller)
+	handle(k, routes, calls.LocalRestoreBackupCall, downloadsOf, (*downloader).restoreBackupForCaller)
+
+	backupsOf := func(d *dataset) *backups { return d.backups }
+	handle(k, routes, calls.LocalBackUpCall, backupsOf, (*backups).backUpForCaller)
+
+	setBackupsOf := func(d *dataset) *setBackups { return d.setBackups }
+	handle(k, routes, setbackup.LocalOfferCall, setBackupsOf, (*setBackups).offerForSet)
+	handle(k, routes, setbackup.LocalTakeCall, setBackupsOf, (*setBackups).takeForSet)
+	handle(k, routes, setbackup.LocalSendCall, setBackupsOf, (*setBackups).sendForSet)
+
+	lastBackupsOf := func(d *dataset) *lastBackups { return d.lastBackups }
+	handle(k, routes, volumecalls.LocalLastBackupCall, lastBackupsOf, (*lastBackups).backUpLastForCaller)
+
+	backupCheckerOf := func(d *dataset) *backupChecker { return d.backupChecker }
+	handle(k, routes, calls.LocalCheckBackupCall, backupCheckerOf, (*backupChecker).checkForCaller)
+
 	bind(routes, backupcalls.LocalListCall, func(r *http.Request, in backupcalls.Repository) (backupcalls.List, error) {
 		return k.listBackups(r.Context(), in)
 	})
@@ -56,14 +75,18 @@ func (k *replicator) callRoutes() http.Handler {
 	return routes
 }
 
-// handle binds a call about a {dataset} to its handler, which is called without the dataset's lock.
-func handle[In, Out any](k *replicator, routes *http.ServeMux, call rpc.Call[In, Out], answer func(*dataset, context.Context, In) (Out, error)) {
+// handle binds a call about a {dataset} to a method of one of its parts, which is called without the
+// dataset's lock.
+func handle[Part, In, Out any](
+	k *replicator, routes *http.ServeMux, call rpc.Call[In, Out],
+	partOf func(*dataset) Part, answer func(Part, context.Context, In) (Out, error),
+) {
 	bind(routes, call, func(r *http.Request, in In) (out Out, err error) {
 		d := k.find(r.PathValue("dataset"))
 		if d == nil {
 			return out, api.NotFound("this machine has no copy of %s", r.PathValue("dataset"))
 		}
-		return answer(d, r.Context(), in)
+		return answer(partOf(d), r.Context(), in)
 	})
 }
 
@@ -92,19 +115,4 @@ func (k *replicator) find(name string) *dataset {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.datasets[name]
-}
-
-func (d *dataset) lag(context.Context, api.None) (api.VolumeLag, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	lag := api.VolumeLag{Standbys: map[registry.MachineID]time.Duration{}}
-	if d.serves {
-		d.needsSnapshot() // an idle dataset has no lag
-	}
-	for id, s := range d.standbys {
-		if !s.currentAt.IsZero() {
-			lag.Standbys[registry.MachineID(id)] = time.Since(s.currentAt)
-		}
-	}
-	return lag, nil
 }

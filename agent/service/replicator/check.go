@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -19,6 +20,7 @@ import (
 	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/agent/volume/restic"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/volume/isolate"
 )
@@ -29,6 +31,17 @@ const (
 	checkStopMax    = 2 * time.Minute
 )
 
+// backupChecker tests a backup: it restores the backup beside the volume, and starts a second instance of
+// the volume's unit on it.
+type backupChecker struct {
+	*datasetEnv
+	layout
+	backups *backups
+	secrets *backupSecrets
+
+	checking slowCall[api.BackupChecked]
+}
+
 // check is a unit, to be started a second time on restored backups.
 type check struct {
 	unit      unit.Name
@@ -38,17 +51,17 @@ type check struct {
 	volumes   map[string]string // the volume that each name in the unit stands for
 }
 
-func (d *dataset) checkForCaller(ctx context.Context, in api.BackupCheck) (api.BackupChecked, error) {
-	out, done, err := d.checking.await(ctx, d.replicator, in.Attempt,
+func (bc *backupChecker) checkForCaller(ctx context.Context, in api.BackupCheck) (api.BackupChecked, error) {
+	out, done, err := bc.checking.await(ctx, bc.replicator, in.Attempt,
 		func(ctx context.Context) (api.BackupChecked, error) {
-			ctx, job, err := d.awaitBackupJob(ctx, in.Volume)
+			ctx, job, err := bc.backups.awaitBackupJob(ctx, in.Volume)
 			if err != nil {
 				return api.BackupChecked{}, err
 			}
-			defer d.finishBackupJob(job)
+			defer bc.backups.finishBackupJob(job)
 			var checked api.BackupChecked
-			err = d.withCurrentSecrets(ctx, job.order, func(ctx context.Context) (err error) {
-				checked, err = d.checkBackup(ctx, job.order, in)
+			err = bc.secrets.withCurrentSecrets(ctx, job.order, func(ctx context.Context) (err error) {
+				checked, err = bc.checkBackup(ctx, job.order, in)
 				return err
 			})
 			if err != nil {
@@ -61,47 +74,49 @@ func (d *dataset) checkForCaller(ctx context.Context, in api.BackupCheck) (api.B
 }
 
 // checkBackup restores the latest backups of a unit's volumes, and starts the unit on them.
-func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) (out api.BackupChecked, err error) {
-	c, err := d.replicator.findCheck(ctx, in)
+func (bc *backupChecker) checkBackup(
+	ctx context.Context, o order, in api.BackupCheck,
+) (out api.BackupChecked, err error) {
+	c, err := bc.replicator.findCheck(ctx, in)
 	if err != nil {
 		return out, err
 	}
 	defer c.twin.Close()
 	out.Unit = c.unit
 	select { // two checks would count the same free space
-	case d.replicator.checking <- struct{}{}:
-		defer func() { <-d.replicator.checking }()
+	case bc.replicator.checking <- struct{}{}:
+		defer func() { <-bc.replicator.checking }()
 	case <-ctx.Done():
 		return out, context.Cause(ctx)
 	}
-	if err := d.removeBackupLeftovers(); err != nil {
+	if err := bc.backups.removeBackupLeftovers(); err != nil {
 		return out, err
 	}
 	dirs := map[string]string{}
 	for _, written := range slices.Sorted(maps.Keys(c.volumes)) {
 		volume := c.volumes[written]
-		if !slices.Contains(o.Volumes, volume) || volume != in.Volume && !d.hasHadData(volume) {
+		if !slices.Contains(o.Volumes, volume) || volume != in.Volume && !bc.hasHadData(volume) {
 			out.Empty = append(out.Empty, written)
 			continue
 		}
-		from, err := d.unpackLatest(ctx, o, volume, checkSpaceBytes)
+		from, err := bc.unpackLatest(ctx, o, volume, checkSpaceBytes)
 		if err != nil {
 			return out, err
 		}
-		dirs[written] = filepath.Join(d.restoreDir(), volume)
+		dirs[written] = filepath.Join(bc.restoreDir(), volume)
 		out.Backups = append(out.Backups, api.VolumeBackup{Volume: volume, ID: from.ID, Time: from.Time})
 	}
 	// A program that initializes an empty directory would pass, although the backup lacks the data.
-	hasFiles, err := restic.HasFiles(filepath.Join(d.restoreDir(), in.Volume))
-	if err != nil || !hasFiles && d.expectsFiles(in.Volume) {
+	hasFiles, err := restic.HasFiles(filepath.Join(bc.restoreDir(), in.Volume))
+	if err != nil || !hasFiles && bc.expectsFiles(in.Volume) {
 		out.Failure = "the backup of " + in.Volume + " has no files"
 		return out, err
 	}
 	out.NoFiles = !hasFiles
-	name := "cluster-check-" + d.name
+	name := "cluster-check-" + bc.name
 	began := time.Now()
 	out.OnlyStarted = c.plain != nil
-	out.Failure, err = d.startTwin(ctx, c, name, dirs, in.Timeout)
+	out.Failure, err = bc.startTwin(ctx, c, name, dirs, in.Timeout)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkStopMax)
 	defer cancel()
 	err = errors.Join(err, c.twin.Stop(ctx, name+".service"))
@@ -111,12 +126,29 @@ func (d *dataset) checkBackup(ctx context.Context, o order, in api.BackupCheck) 
 	return out, err
 }
 
+// unpackLatest writes a volume's latest backup into restoreDir.
+func (bc *backupChecker) unpackLatest(
+	ctx context.Context, o order, volume string, spareBytes int64,
+) (b volumecalls.Backup, err error) {
+	repo, err := bc.secrets.repository(o.backupOf(volume))
+	if err != nil {
+		return b, err
+	}
+	if b, err = resolveBackup(ctx, repo, volumecalls.Backup{Volume: volume, Of: volume}); err != nil {
+		return b, err
+	}
+	if err := errors.Join(bc.replicator.makeSpace(b.Bytes+spareBytes), os.MkdirAll(bc.restoreDir(), 0o700)); err != nil {
+		return b, err
+	}
+	return b, bc.backups.unpack(ctx, repo, b, bc.restoreDir(), func(int64) {})
+}
+
 // startTwin runs a check on restored directories, and says why it has not passed; empty: it has.
-func (d *dataset) startTwin(
+func (bc *backupChecker) startTwin(
 	ctx context.Context, c *check, name string, dirs map[string]string, timeout time.Duration,
 ) (failure string, _ error) {
 	if c.plain != nil {
-		switch err := c.runPlain(ctx, name+".service", filepath.Join(d.restoreDir(), ".empty"), dirs, timeout); {
+		switch err := c.runPlain(ctx, name+".service", filepath.Join(bc.restoreDir(), ".empty"), dirs, timeout); {
 		case errors.Is(err, systemd.ErrJobFailed):
 			return "the service did not start", nil
 		case errors.Is(err, errEndedEarly):
@@ -134,16 +166,16 @@ func (d *dataset) startTwin(
 	case errors.Is(err, systemd.ErrJobFailed):
 		return "the container ended before it was healthy", nil
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Sprintf("the container was not healthy in %v: %s", timeout, d.replicator.lastHealth(name)), nil
+		return fmt.Sprintf("the container was not healthy in %v: %s", timeout, bc.replicator.lastHealth(name)), nil
 	default:
 		return "", err
 	}
 }
 
 // expectsFiles says whether a volume has files, may have some, or waits for its restore.
-func (d *dataset) expectsFiles(volume string) bool {
-	hasFiles, err := restic.HasFiles(filepath.Join(d.live(), volume))
-	return hasFiles || err != nil || exists(d.holdFile(volume))
+func (bc *backupChecker) expectsFiles(volume string) bool {
+	hasFiles, err := restic.HasFiles(filepath.Join(bc.live(), volume))
+	return hasFiles || err != nil || exists(bc.holdFile(volume))
 }
 
 // socketsBelow returns the sockets at or below a path, relative to it. They lead to live services
@@ -231,6 +263,7 @@ func lastOutput(ctx context.Context, service string, since time.Time) string {
 	// The verdict stands without the output.
 	// The lines only add to an error that is reported anyway.
 	_, _ = tools.Run(ctx, new(strings.Builder), "journalctl", "--sync")
-	_, _ = tools.Run(ctx, &text, "journalctl", "--quiet", "--output=cat", "--lines=10", "--since=@"+strconv.FormatFloat(float64(since.UnixMicro())/1e6, 'f', 6, 64), "_SYSTEMD_UNIT="+service)
+	_, _ = tools.Run(ctx, &text, "journalctl", "--quiet", "--output=cat", "--lines=10",
+		"--since=@"+strconv.FormatFloat(float64(since.UnixMicro())/1e6, 'f', 6, 64), "_SYSTEMD_UNIT="+service)
 	return fmt.Sprintf("%.4000s", text.String())
 }

@@ -1,26 +1,17 @@
 package replicator
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"path/filepath"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/agent/service/replicator/host"
 	"github.com/clusterd/clusterd/agent/service/replicator/protocol"
-	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/volumecalls"
 	"github.com/clusterd/clusterd/unit"
 )
 
@@ -45,53 +36,26 @@ func (o order) isRestored() bool {
 	return o.Dataset != nil && (o.Term.GetEpoch() < o.epoch || o.Phase == registry.DatasetPhase_DATASET_RECOVERING)
 }
 
-// dataset is this machine's copy of one dataset.
+// dataset is this machine's replica of one dataset. It follows the cluster's orders, which make it the
+// primary or a standby, and delegates each further subject to one of its parts.
 type dataset struct {
-	replicator *replicator
-	name       string
-	next       atomic.Pointer[order]
-	wake       chan struct{}
+	datasetEnv
+	parts
 
-	history historyState
-	promise promise // on a standby
-	granted granted // on the primary
-	stall   stallState
+	promise promise // on a standby; it has its own lock
+	granted granted // on the primary; it has its own lock
 
-	mu sync.Mutex
+	// The dataset's lock guards the rest.
 	disk
-	order     order // that was carried out last
-	failed    error // why that is not complete
-	serves    bool  // it is the primary, and all volumes are in place
-	descent   descent
-	age       ageState
-	streams   *streams
-	barriers  barriers
-	joins     joinState
-	backups   backups
-	holds     holds
-	limit     limitState
-	share     shareState
-	flushing  flushState
-	backingUp slowCall[api.VolumeBackups]
-	restoring slowCall[volumecalls.Downloaded]
-	download  *download // the last one; nil: there was none
-	checking  slowCall[api.BackupChecked]
-
-	confirmations confirmations
-	setBackups    setBackups
-	lastBackups   lastBackups
-	sending       atomic.Pointer[api.BackupProgress] // nil: no backup is being sent
-
-	abortReceiving func()    // on a standby, while a stream arrives
-	askedAt        time.Time // on a standby: when the primary last made a request
-
-	standbys  map[string]*standby   // on the primary
-	inherited []registry.SnapshotID // on the primary: those from before, which a standby may have
-	takenAt   time.Time             // when the newest snapshot was last known to be current
-	final     registry.SnapshotID   // the last one before a hand-over
-
-	// lastOffered is the primary's newest snapshot when the standbys last changed. No former standby has a later one.
-	lastOffered registry.SnapshotID
+	order    order // that was carried out last
+	failed   error // why that order is not complete
+	serves   bool  // it is the primary, and all volumes are in place
+	descent  descent
+	age      ageState
+	takenAt  time.Time // when the newest snapshot was last known to be current
+	streams  *streams
+	share    shareState
+	flushing flushState
 }
 
 // streams are the transfers under one order. Another order ends them first.
@@ -101,38 +65,31 @@ type streams struct {
 	ended  sync.WaitGroup
 }
 
-func newDataset(k *replicator, name string) *dataset {
-	d := &dataset{replicator: k, name: name, wake: make(chan struct{}, 1), disk: disk{host: k.host, dir: k.store.Path("pool", name)}}
-	d.next.Store(&order{})
-	d.promise.timer = time.AfterFunc(math.MaxInt64, func() { hook.Signal(d.wake) })
-	return d
-}
-
 // run carries out orders, and reports, until ctx ends or nothing is left of the dataset.
 func (d *dataset) run(ctx context.Context) {
 	defer d.promise.timer.Stop()
 	defer d.endStreams()
-	defer d.endBackupJob()
+	defer d.backups.endBackupJob()
 	for {
 		select {
 		case <-ctx.Done():
-			d.sendLast(ctx)
+			d.sender.sendLast(ctx)
 			return
 		case <-d.wake:
 		case <-time.After(untilRound()):
 		}
 		d.host.Yield(d.name)
 		o := *d.next.Load()
-		d.noteRunningVolumes(o)
+		d.holds.noteRunningVolumes(o)
 		d.follow(ctx, o)
-		d.tendHolds(ctx, o)
-		d.tendBarrier()
+		d.holds.tendHolds(ctx, o)
+		d.confirmer.tendBarrier()
 		d.tendAge()
-		d.tendHistory(time.Now())
-		d.tendFollowers()
-		d.tendScrub(ctx)
-		d.tendBackups(ctx)
-		d.tendLimit(ctx)
+		d.history.tendHistory(time.Now())
+		d.historySender.tendFollowers()
+		d.scrubber.tendScrub(ctx)
+		d.backups.tendBackups(ctx)
+		d.limit.tendLimit(ctx)
 		d.tendShare()
 		if report, empty := d.report(); !d.replicator.publish(d, report, empty) {
 			return
@@ -166,7 +123,7 @@ func (d *dataset) follow(ctx context.Context, o order) {
 	}
 	d.look(ctx, o)
 	if !d.isPrimary(o) {
-		d.endBackupJob()
+		d.backups.endBackupJob()
 	}
 	if !protocol.RoundsGoOn(d.order.Dataset, o.Dataset) {
 		d.endStreams()
@@ -175,19 +132,19 @@ func (d *dataset) follow(ctx context.Context, o order) {
 	defer d.mu.Unlock()
 	was := d.failed
 	d.order = o
-	d.failed = d.despiteLimit(func() error { return d.carryOut(o) })
+	d.failed = d.limit.despiteLimit(func() error { return d.carryOut(o) })
 	if d.failed != nil && (was == nil || was.Error() != d.failed.Error()) {
 		d.replicator.log.Warn("order not carried out", "dataset", d.name, "error", d.failed)
 	}
-	d.regroup(o)
+	d.joins.regroup(o)
 	d.noteStoredTerm()
-	d.followConfirmations()
+	d.confirmer.followConfirmations()
 	if d.streams == nil && d.failed == nil && protocol.AllowsRounds(o.Dataset) {
 		d.streams = &streams{}
 		d.streams.ctx, d.streams.cancel = context.WithCancel(context.WithoutCancel(ctx))
-		d.startSenders()
+		d.sender.startSenders()
 	}
-	d.wakeSenders()
+	d.sender.wakeSenders()
 }
 
 func (d *dataset) endStreams() {
@@ -212,7 +169,7 @@ func (d *dataset) carryOut(o order) error {
 		return err
 	}
 	if o.Term.Compare(d.state.Term) > 0 {
-		d.final = registry.SnapshotID{}
+		d.sender.final = registry.SnapshotID{}
 	}
 	switch d.ownReplica().RoleIn(o.Dataset) {
 	case protocol.Refuse:
@@ -257,7 +214,7 @@ func (d *dataset) hold(o order, p host.Pool) error {
 	case protocol.NewestSnapshot:
 		err = d.host.Clone(d.path(d.newest()), d.live())
 	case protocol.NewVolumes:
-		if err = d.beginWithDownload(o); err == nil {
+		if err = d.downloads.beginWithDownload(o); err == nil {
 			err = d.createLive()
 		}
 	default:
@@ -267,7 +224,7 @@ func (d *dataset) hold(o order, p host.Pool) error {
 		return err
 	}
 	d.hasLive = true
-	if err := d.finishReplacement(); err != nil {
+	if err := d.restores.finishReplacement(); err != nil {
 		return err
 	}
 	if err := d.mark(o); err != nil {
@@ -275,7 +232,7 @@ func (d *dataset) hold(o order, p host.Pool) error {
 	}
 	var plain error
 	for _, volume := range o.Volumes {
-		if err := d.adopt(volume, p); errors.Is(err, errStaysPlain) {
+		if err := d.links.adopt(volume, p); errors.Is(err, errStaysPlain) {
 			plain = fmt.Errorf("volume %s: %w", volume, err)
 		} else if err != nil {
 			return fmt.Errorf("volume %s: %w", volume, err)
@@ -290,7 +247,7 @@ func (d *dataset) standBy(o order) error {
 		return err
 	}
 	for _, volume := range o.Volumes {
-		if err := d.link(volume); err != nil {
+		if err := d.links.link(volume); err != nil {
 			return fmt.Errorf("volume %s: %w", volume, err)
 		}
 	}
@@ -308,6 +265,7 @@ func (d *dataset) demote(o order) error {
 	if err := d.flatten(); err != nil {
 		return err
 	}
+	d.backups.forgetLongPaths()
 	d.leftOut = leftOut{}                        // the last snapshot has the long paths, too
 	if err := d.host.SyncFS(d.dir); err != nil { // or writes in the page cache would not count as changes
 		return err
@@ -345,65 +303,12 @@ func (d *dataset) drop(o order) error {
 		}
 	}
 	for _, volume := range o.Volumes {
-		if err := d.unlink(volume); err != nil {
+		if err := d.links.unlink(volume); err != nil {
 			return err
 		}
 	}
-	if err := d.eraseBackupDir(); err != nil {
+	if err := d.backups.eraseBackupDir(); err != nil {
 		return err
 	}
 	return d.erase(o.Removed, &registry.DatasetReplica{Term: o.Term, Volumes: o.Volumes})
-}
-
-// report describes the copy, and says whether nothing of it is on the disk.
-func (d *dataset) report() (_ replica.Report, empty bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	r := &registry.DatasetReplica{}
-	if d.loaded {
-		r = proto.CloneOf(d.state)
-		r.Complete, r.Kept, r.Newest = len(d.snapshots) > 0, d.keptNow(), ""
-	}
-	if !d.hasLive {
-		r.Live = nil
-	}
-	r.OnlyHistory = !r.HasData() && d.hasHistory()
-	if err := cmp.Or(d.failed, d.replicator.problem(), d.history.problem()); err != nil {
-		r.Problem = err.Error()
-	}
-	if d.order.InElection() {
-		r.Newest = d.newest().String()
-		r.Partial = r.Complete && !d.hasLive && slices.ContainsFunc(d.order.Volumes, func(v string) bool { return !exists(filepath.Join(d.path(d.newest()), v)) })
-	}
-	r.Backup = d.backups.report(d.order)
-	if d.serves {
-		d.reportStandbys(r)
-		d.reportFollowers(r)
-		r.Holds = d.holds.report
-	}
-	d.reportScrub(r)
-	d.reportJoins(r)
-	d.reportBarrier(r)
-	d.reportConfirmations(r)
-	d.reportLine(r)
-	d.reportAge(r)
-	d.reportSpace(r)
-	d.reportShare(r)
-	d.reportFlush(r)
-	d.reportLeftOut(r)
-	d.reportBroken(r)
-	d.reportStall(r)
-	d.reportPromise(r)
-	if d.isPrimary(d.order) {
-		r.GrantNumber = d.granted.publishedNumber()
-	}
-	report := replica.Report{Record: registry.Encode(r), Attempt: d.order.attempt, Serves: d.serves && r.SetBack == nil, InSyncUntil: d.inSyncUntil(r.InSync)}
-	if r.HearsPrimary {
-		report.InSyncUntil = vouchesUntil()
-	}
-	report.CanHold = true
-	report.Starters = d.holds.starters
-	report.Blockers = d.blockers()
-	report.JoinBlockers = d.joins.blockers
-	return report, d.loaded && !r.HasData() && len(r.Kept) == 0 && !r.OnlyHistory
 }

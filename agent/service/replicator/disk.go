@@ -10,16 +10,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	migratedataset "github.com/clusterd/clusterd/agent/migrate/dataset"
-	"github.com/clusterd/clusterd/agent/service/replicator/host"
 	"github.com/clusterd/clusterd/registry"
 )
 
 const stateFile = "state"
 
-// disk is a dataset's directory in the pool.
+// disk is the replicated data in a dataset's directory: the stored term, the writable replica and the
+// snapshots of rounds. The dataset's lock guards it.
 type disk struct {
-	host   *host.Host
-	dir    string
+	layout
 	loaded bool
 	// state has the volumes and terms of a report. Its Live is the last term in which this machine
 	// was the primary. Its BehindMs is the report's. For its Newest and CurrentUnixMs, see [arrival].
@@ -29,21 +28,8 @@ type disk struct {
 	hasLive   bool
 	snapshots []registry.SnapshotID // complete ones, the oldest first
 	kept      []string              // their paths
-	ledger    ledger
-}
 
-func (k *disk) live() string        { return filepath.Join(k.dir, "live") }
-func (k *disk) snapshotDir() string { return filepath.Join(k.dir, "snapshots") }
-func (k *disk) keptDir() string     { return filepath.Join(k.dir, "kept") }
-func (k *disk) path(id registry.SnapshotID) string {
-	return filepath.Join(k.snapshotDir(), id.String())
-}
-
-func (k *disk) random() uint64 { return k.host.Random(filepath.Base(k.dir)) }
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return !errors.Is(err, fs.ErrNotExist)
+	historyStore *historyStore
 }
 
 // load reads the directory, once.
@@ -61,7 +47,7 @@ func (k *disk) load() error {
 	if err != nil {
 		return err
 	}
-	k.loadLedger()
+	k.historyStore.loadLedger()
 	k.hasLive = exists(k.live())
 	if k.hasLive {
 		if err := k.host.CountReplayedWrites(k.live()); err != nil {
@@ -166,7 +152,7 @@ func (k *disk) prune(needed []registry.SnapshotID) error {
 	var rest []registry.SnapshotID
 	var paths []string
 	for _, id := range k.snapshots {
-		if id == k.newest() || slices.Contains(needed, id) || k.isPinned(k.path(id)) {
+		if id == k.newest() || slices.Contains(needed, id) || k.historyStore.isPinned(k.path(id)) {
 			rest = append(rest, id)
 		} else {
 			paths = append(paths, k.path(id))
@@ -217,16 +203,16 @@ func (k *disk) erase(keptToo bool, rest *registry.DatasetReplica) error {
 	paths, err := filepath.Glob(filepath.Join(k.snapshotDir(), "*"))
 	if keptToo {
 		paths = append(paths, k.keptNow()...)
-		err = errors.Join(err, k.eraseHistory())
+		err = errors.Join(err, k.historyStore.eraseHistory())
 	}
-	if err = errors.Join(err, k.clearIncoming(), k.host.Delete(paths...)); err != nil {
+	if err = errors.Join(err, k.historyStore.clearIncoming(), k.host.Delete(paths...)); err != nil {
 		return errors.Join(err, k.scan())
 	}
 	if err := k.forgetArrival(); err != nil {
 		return errors.Join(err, k.scan())
 	}
-	k.ledger.Damage, k.ledger.Complete = "", false
-	k.saveLedger()
+	k.historyStore.ledger.Damage, k.historyStore.ledger.Complete = "", false
+	k.historyStore.saveLedger()
 	if k.snapshots = nil; len(k.keptNow()) > 0 || k.hasHistory() {
 		return k.save(rest)
 	}
@@ -236,6 +222,3 @@ func (k *disk) erase(keptToo bool, rest *registry.DatasetReplica) error {
 	}
 	return errors.Join(os.RemoveAll(k.dir), k.syncPool())
 }
-
-// syncPool is for deletions: btrfs commits a new snapshot at once, but not the end of one.
-func (k *disk) syncPool() error { return k.host.SyncFS(filepath.Dir(k.dir)) }

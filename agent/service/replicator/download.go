@@ -32,7 +32,21 @@ const (
 	progressEvery = 2 * time.Second
 )
 
-func (k *disk) downloadSubvolume() string { return filepath.Join(k.dir, "download") }
+// downloader restores volumes from backups. It unpacks them while the units still run, and then has the
+// restorer put them into place.
+type downloader struct {
+	*datasetEnv
+	layout
+	dataset  datasetView
+	restores *restorer
+	backups  *backups
+	secrets  *backupSecrets
+
+	swapping slowCall[volumecalls.Downloaded]
+	download *download // the last one; nil: there was none. The dataset's lock guards it.
+}
+
+func (dl *downloader) downloadSubvolume() string { return filepath.Join(dl.dir, "download") }
 
 // download is backups that are unpacked beside their volumes. A dataset has one at a time.
 type download struct {
@@ -48,15 +62,6 @@ type download struct {
 	// The dataset's lock guards these.
 	dir  string
 	term *registry.Term // in which dir is in the writable copy; nil: it is outside
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }
 
 func errInterrupted() error { return api.NoAnswer("the download was interrupted; try again") }
@@ -91,11 +96,11 @@ func checkDownload(in volumecalls.Download) error {
 	return nil
 }
 
-func (d *dataset) downloadForCaller(ctx context.Context, in volumecalls.Download) (volumecalls.Downloaded, error) {
+func (dl *downloader) downloadForCaller(ctx context.Context, in volumecalls.Download) (volumecalls.Downloaded, error) {
 	if err := checkDownload(in); err != nil {
 		return volumecalls.Downloaded{}, err
 	}
-	l, out := d.beginDownload(ctx, in), volumecalls.Downloaded{UnderWay: true}
+	l, out := dl.beginDownload(ctx, in), volumecalls.Downloaded{UnderWay: true}
 	select {
 	case <-ctx.Done():
 	case <-time.After(progressEvery):
@@ -111,24 +116,24 @@ func (d *dataset) downloadForCaller(ctx context.Context, in volumecalls.Download
 }
 
 // beginDownload returns the download for a request, which displaces any other.
-func (d *dataset) beginDownload(ctx context.Context, in volumecalls.Download) *download {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	former := d.download
-	if former != nil && former.isFor(in) && former.isIntact(d.order.GetTerm()) {
+func (dl *downloader) beginDownload(ctx context.Context, in volumecalls.Download) *download {
+	dl.mu.Lock()
+	defer dl.mu.Unlock()
+	former := dl.download
+	if former != nil && former.isFor(in) && former.isIntact(dl.dataset.appliedOrder().GetTerm()) {
 		return former
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	l := &download{Download: in, volumes: volumesOf(in), cancel: cancel, canceled: ctx.Done(), unpacked: make(chan struct{}), removed: make(chan struct{})}
-	d.download, l.Backups = l, slices.Clone(in.Backups)
-	d.replicator.workers.Go(func() { d.expireDownload(l) })
-	d.replicator.workers.Go(func() {
+	dl.download, l.Backups = l, slices.Clone(in.Backups)
+	dl.replicator.workers.Go(func() { dl.expireDownload(l) })
+	dl.replicator.workers.Go(func() {
 		defer close(l.removed)
 		if former != nil {
 			former.cancel()
 			<-former.removed
 		}
-		if err := d.unpackAll(ctx, l); ctx.Err() != nil {
+		if err := dl.unpackAll(ctx, l); ctx.Err() != nil {
 			l.err = errInterrupted()
 		} else if err != nil {
 			l.err = api.Conflict("%s", oneLine(err))
@@ -138,55 +143,56 @@ func (d *dataset) beginDownload(ctx context.Context, in volumecalls.Download) *d
 		<-ctx.Done()
 		l.using.Lock()
 		defer l.using.Unlock()
-		if err := d.removeDownload(); err != nil {
-			d.replicator.log.Warn("rest of a restore not removed", "dataset", d.name, "error", err)
+		if err := dl.removeDownload(); err != nil {
+			dl.replicator.log.Warn("rest of a restore not removed", "dataset", dl.name, "error", err)
 		}
 	})
 	return l
 }
 
 // expireDownload cancels a download once its operation has no lock here, however that has ended.
-func (d *dataset) expireDownload(l *download) {
+func (dl *downloader) expireDownload(l *download) {
 	defer l.cancel()
 	operation := operationOf(l.Attempt)
-	locks := d.replicator.store.VolumeLocks()
+	locks := dl.replicator.store.VolumeLocks()
 	for operation == "" || locks.LockedBy(operation, operation) || locks.LockedBy(operation, l.volumes[0]) {
 		select {
 		case <-l.canceled:
 			return
-		case <-d.replicator.stopping:
+		case <-dl.replicator.stopping:
 			return
 		case <-time.After(roundEvery):
 		}
 	}
 }
 
-func (k *disk) removeDownload() (err error) {
-	if exists(k.downloadSubvolume()) {
-		err = k.host.Delete(k.downloadSubvolume())
+func (dl *downloader) removeDownload() (err error) {
+	if exists(dl.downloadSubvolume()) {
+		err = dl.host.Delete(dl.downloadSubvolume())
 	}
-	return errors.Join(err, os.RemoveAll(filepath.Join(k.live(), downloadName)))
+	return errors.Join(err, os.RemoveAll(filepath.Join(dl.live(), downloadName)))
 }
 
 // removeAbandonedDownload deletes what a crash or a former primary has left. The lock is held.
-func (d *dataset) removeAbandonedDownload() error {
-	if d.download != nil && !isClosed(d.download.removed) {
+func (dl *downloader) removeAbandonedDownload() error {
+	if dl.download != nil && !isClosed(dl.download.removed) {
 		return nil
 	}
-	return d.removeDownload()
+	return dl.removeDownload()
 }
 
 // placeDownload makes a download's directory.
-func (d *dataset) placeDownload(l *download) (dir string, err error) {
-	if err := d.removeDownload(); err != nil {
+func (dl *downloader) placeDownload(l *download) (dir string, err error) {
+	if err := dl.removeDownload(); err != nil {
 		return "", err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.checkWritable() == nil && d.order.DataMaxBytes == 0 {
-		l.dir, l.term = filepath.Join(d.live(), downloadName), d.order.Term
+	dl.mu.Lock()
+	defer dl.mu.Unlock()
+	if dl.dataset.checkWritable() == nil && dl.dataset.appliedOrder().DataMaxBytes == 0 {
+		l.dir = filepath.Join(dl.live(), downloadName)
+		l.term = dl.dataset.appliedOrder().Term
 	} else {
-		l.dir, err = filepath.Join(d.downloadSubvolume(), downloadName), d.host.Create(d.downloadSubvolume())
+		l.dir, err = filepath.Join(dl.downloadSubvolume(), downloadName), dl.host.Create(dl.downloadSubvolume())
 	}
 	if err != nil {
 		return "", err
@@ -195,28 +201,28 @@ func (d *dataset) placeDownload(l *download) (dir string, err error) {
 }
 
 // beginWithDownload makes a new writable copy of a complete download's subvolume. The lock is held.
-func (d *dataset) beginWithDownload(o order) error {
-	l := d.download
+func (dl *downloader) beginWithDownload(o order) error {
+	l := dl.download
 	isComplete := l != nil && isClosed(l.unpacked) && l.err == nil
-	if !isComplete || isClosed(l.canceled) || exists(d.live()) {
+	if !isComplete || isClosed(l.canceled) || exists(dl.live()) {
 		return nil
 	}
-	if err := d.host.Clone(d.downloadSubvolume(), d.live()); err != nil {
+	if err := dl.host.Clone(dl.downloadSubvolume(), dl.live()); err != nil {
 		return err
 	}
-	l.dir, l.term = filepath.Join(d.live(), downloadName), o.Term
+	l.dir, l.term = filepath.Join(dl.live(), downloadName), o.Term
 	return nil
 }
 
-func (d *dataset) unpackAll(ctx context.Context, l *download) error {
-	if err := d.checkEmpty(l.Download); err != nil {
+func (dl *downloader) unpackAll(ctx context.Context, l *download) error {
+	if err := dl.checkEmpty(l.Download); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, backupJobMax, errBackupTooLong)
 	defer cancel()
 	select {
-	case d.replicator.downloading <- struct{}{}:
-		defer func() { <-d.replicator.downloading }()
+	case dl.replicator.downloading <- struct{}{}:
+		defer func() { <-dl.replicator.downloading }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -224,7 +230,7 @@ func (d *dataset) unpackAll(ctx context.Context, l *download) error {
 	for i, b := range l.Backups {
 		repo, err := restic.Parse(l.Secrets[b.Volume])
 		if err == nil {
-			repo.CacheDir, repo.Urgent, repos[i] = d.backupPath("cache"), true, repo
+			repo.CacheDir, repo.Urgent, repos[i] = dl.backupPath("cache"), true, repo
 			l.Backups[i], err = resolveBackup(ctx, repo, b)
 		}
 		if err != nil {
@@ -232,30 +238,31 @@ func (d *dataset) unpackAll(ctx context.Context, l *download) error {
 		}
 		l.sizeBytes.Add(l.Backups[i].Bytes)
 	}
-	dir, err := d.placeDownload(l)
+	dir, err := dl.placeDownload(l)
 	if err != nil {
 		return err
 	}
-	return d.unpackInto(ctx, l, repos, dir)
+	return dl.unpackInto(ctx, l, repos, dir)
 }
 
 // unpackInto also counts the space that the machine's other downloads have yet to fill.
-func (d *dataset) unpackInto(ctx context.Context, l *download, repos []*restic.Repository, dir string) error {
-	size, promised := l.sizeBytes.Load(), &d.replicator.promisedBytes
-	if limit := d.next.Load().GetDataMaxBytes(); limit > 0 && size > 2*limit { // sizes count whole blocks, and no compression
+func (dl *downloader) unpackInto(ctx context.Context, l *download, repos []*restic.Repository, dir string) error {
+	size, promised := l.sizeBytes.Load(), &dl.replicator.promisedBytes
+	if limit := dl.next.Load().GetDataMaxBytes(); limit > 0 && size > 2*limit { // sizes count whole blocks, and no compression
 		return fmt.Errorf("the backups take %d MiB, far more than DataMax= allows; raise that first", size>>20)
 	}
 	advance := func(to int64) { promised.Add(l.bytes.Swap(to) - to) }
 	defer advance(size)
-	if err := d.replicator.makeSpace(promised.Add(size)); err != nil {
+	if err := dl.replicator.makeSpace(promised.Add(size)); err != nil {
 		return err
 	}
 	for i, b := range l.Backups {
 		before := l.bytes.Load()
-		if err := d.unpack(ctx, repos[i], b, dir, func(bytes int64) { advance(before + min(bytes, b.Bytes)) }); err != nil {
+		progress := func(bytes int64) { advance(before + min(bytes, b.Bytes)) }
+		if err := dl.backups.unpack(ctx, repos[i], b, dir, progress); err != nil {
 			return err
 		}
 		advance(before + b.Bytes)
 	}
-	return d.host.SyncFS(dir) // now, while the units run; a full disk may only show here
+	return dl.host.SyncFS(dir) // now, while the units run; a full disk may only show here
 }

@@ -28,7 +28,7 @@ func (m *rigMachine) hasDownloaded(in volumecalls.Download) {
 	d, done := m.replicator.find("data"), make(chan struct{})
 	l := &download{Download: in, volumes: volumesOf(in), cancel: cancel, canceled: ctx.Done(), unpacked: done, removed: make(chan struct{})}
 	close(done)
-	dir, err := d.placeDownload(l)
+	dir, err := d.downloads.placeDownload(l)
 	must(m.rig.T, err)
 	for _, volume := range l.volumes {
 		must(m.rig.T, os.Mkdir(filepath.Join(dir, volume), 0o755))
@@ -37,12 +37,12 @@ func (m *rigMachine) hasDownloaded(in volumecalls.Download) {
 	must(m.rig.T, m.Store.VolumeLocks().Lock("op-1", l.volumes))
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.download = l
+	d.downloads.download = l
 }
 
 func (m *rigMachine) swap(in volumecalls.Download) error {
 	defer m.enter()()
-	_, err := m.replicator.find("data").swapForCaller(m.ctx, in)
+	_, err := m.replicator.find("data").downloads.swapForCaller(m.ctx, in)
 	return err
 }
 
@@ -115,7 +115,7 @@ func TestDownloadIsRefused(t *testing.T) {
 			in, d := downloadOf("data"), r.a.replicator.find("data")
 			spoil(&in)
 			must(r.T, r.a.Store.VolumeLocks().Lock("op-1", []string{"op-1"}))
-			if _, err := d.downloadForCaller(r.a.ctx, in); err == nil || !strings.Contains(err.Error(), words) {
+			if _, err := d.downloads.downloadForCaller(r.a.ctx, in); err == nil || !strings.Contains(err.Error(), words) {
 				r.Errorf("got %v, want %q", err, words)
 			}
 			if r.pass(time.Second); exists(filepath.Join(d.live(), downloadName)) || r.a.replicator.promisedBytes.Load() != 0 {
@@ -132,7 +132,7 @@ func TestDownloadEndsWithItsOperation(t *testing.T) {
 			r.a.replicator.downloading <- struct{}{}
 		}
 		must(r.T, r.a.Store.VolumeLocks().Lock("op-1", []string{"op-1"}))
-		l := r.a.replicator.find("data").beginDownload(r.a.ctx, downloadOf("data"))
+		l := r.a.replicator.find("data").downloads.beginDownload(r.a.ctx, downloadOf("data"))
 		if r.pass(time.Minute); isClosed(l.canceled) || r.a.Store.VolumeLocks().CheckUnlocked("data") != nil {
 			r.Fatal("it has ended early, or keeps the unit from restarting")
 		}

@@ -19,21 +19,22 @@ const (
 )
 
 // checkFrees decides what the next round tells a standby. Only its sender calls it.
-func (d *dataset) checkFrees(ctx context.Context, s *standby) {
+func (snd *sender) checkFrees(ctx context.Context, s *standby) {
 	if s.peer.frees = false; !s.peer.isFull.Load() || time.Now().Before(s.peer.measureNext) {
 		return
 	}
-	d.mu.Lock()
+	snd.mu.Lock()
 	parent := s.has
-	if parent.String() == "" && len(d.snapshots) > 0 { // it has been full since this service started
-		parent = d.snapshots[0]
+	if parent.String() == "" && len(snd.dataset.snapshots) > 0 { // it has been full since this service started
+		parent = snd.dataset.snapshots[0]
 	}
-	d.mu.Unlock()
+	snd.mu.Unlock()
 	if parent.String() == "" {
 		return
 	}
 	began := time.Now()
-	if found, err := d.host.Measure(ctx, d.live(), d.path(parent)); err == nil { // else it stays full, and is reported
+	// After an error the standby stays full, which is reported.
+	if found, err := snd.host.Measure(ctx, snd.live(), snd.path(parent)); err == nil {
 		takes, frees := found[0].OwnBytes, found[1].OwnBytes
 		s.peer.frees = takes <= advanceBytes && frees >= takes+space.WorthBytes
 	}

@@ -29,7 +29,7 @@ func (s *site) putBlob(m *machine, name string) []byte {
 }
 
 func (s *site) takeManual(m *machine) string {
-	taken, err := m.find("data").takeForCaller(s.ctx, api.SnapshotRequest{})
+	taken, err := m.find("data").history.takeForCaller(s.ctx, api.SnapshotRequest{})
 	must(s.T, err)
 	return taken.String()
 }
@@ -41,7 +41,8 @@ func (s *site) awaitSnapshots(m *machine, names ...string) {
 		d := m.find("data")
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		has := d.ledger.Damage == "" && len(d.ledger.Unshared) == 0 && d.ledger.Complete
+		has := d.historyStore.ledger.Damage == "" && len(d.historyStore.ledger.Unshared) == 0 &&
+			d.historyStore.ledger.Complete
 		for _, name := range names {
 			has = has && exists(d.pathOf(name))
 		}
@@ -92,7 +93,7 @@ func (s *site) changeBytes(m *machine, blob []byte) {
 
 func (s *site) scrub(m *machine) api.CopyScrub {
 	s.Helper()
-	found, err := m.find("data").scrub(s.ctx, time.Now())
+	found, err := m.find("data").scrubber.scrub(s.ctx, time.Now())
 	must(s.T, err)
 	return found
 }
@@ -140,7 +141,7 @@ func TestChangedBytesInAPoolAreFoundAndRepaired(t *testing.T) {
 		if found := s.scrub(m); found.Damage != "" || len(found.DamagedSnapshots) > 0 {
 			t.Fatalf("found %+v", found)
 		}
-		must(t, m.find("data").verifyData(s.ctx))
+		must(t, m.find("data").scrubber.verifyData(s.ctx))
 		s.storesBlobs(m, 1)
 	}
 	isIntact(standby)
@@ -159,7 +160,7 @@ func TestChangedBytesInAPoolAreFoundAndRepaired(t *testing.T) {
 		d := standby.find("data")
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		return d.history.scrub.renewals
+		return d.scrubber.renewals
 	}
 	before := renewals()
 	s.tell(func(o *registry.Dataset) { o.Term.Count++; o.Successor = standby.id })

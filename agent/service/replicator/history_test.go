@@ -27,19 +27,19 @@ func (m *rigMachine) takeManual(text string) history.Snapshot {
 	m.rig.Helper()
 	m.rig.pass(2 * time.Millisecond)
 	m.write("data", text)
-	s, err := m.data().takeForCaller(m.ctx, api.SnapshotRequest{})
+	s, err := m.data().history.takeForCaller(m.ctx, api.SnapshotRequest{})
 	must(m.rig.T, err)
 	return s
 }
 
 func (m *rigMachine) deleteSnapshot(s history.Snapshot) {
 	m.rig.Helper()
-	_, err := m.data().deleteForCaller(m.ctx, s)
+	_, err := m.data().history.deleteForCaller(m.ctx, s)
 	must(m.rig.T, err)
 }
 
 func (m *rigMachine) listed() api.DatasetSnapshots {
-	list, err := m.data().listHistory(m.ctx, api.None{})
+	list, err := m.data().history.listHistory(m.ctx, api.None{})
 	must(m.rig.T, err)
 	return list
 }
@@ -100,7 +100,7 @@ func TestSnapshotsOfEveryKindSurviveThePrimary(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("zero")
 		first := r.a.takeManual("one")
-		_, err := r.a.data().takeForCaller(r.a.ctx, api.SnapshotRequest{Release: "r1"})
+		_, err := r.a.data().history.takeForCaller(r.a.ctx, api.SnapshotRequest{Release: "r1"})
 		must(t, err)
 		r.replicate("two")
 		r.pass(time.Hour + time.Minute)
@@ -113,7 +113,7 @@ func TestSnapshotsOfEveryKindSurviveThePrimary(t *testing.T) {
 		if len(had) != 4 || !slices.Equal(list.ByVolume["data"], had) || !list.Complete {
 			r.Fatalf("the holder had %v, and its successor has %+v", had, list)
 		}
-		_, err = r.b.data().restoreForCaller(r.b.ctx, api.VolumeRestore{ID: "1", Volumes: []string{"data"}, Snapshot: first.String()})
+		_, err = r.b.data().restores.restoreForCaller(r.b.ctx, api.VolumeRestore{ID: "1", Volumes: []string{"data"}, Snapshot: first.String()})
 		if got := r.b.read("data"); err != nil || got != "one" {
 			r.Errorf("restored %q, %v", got, err)
 		}
@@ -175,7 +175,7 @@ func TestStandbyFollowsExpiry(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.replicate("zero")
 		for _, release := range strings.Fields("a b c d e f g h i j k l") {
-			_, err := r.a.data().takeForCaller(r.a.ctx, api.SnapshotRequest{Release: release})
+			_, err := r.a.data().history.takeForCaller(r.a.ctx, api.SnapshotRequest{Release: release})
 			must(t, err)
 			r.pass(time.Second)
 		}
@@ -320,11 +320,11 @@ func TestKeptWritesAreListedAndDeleted(t *testing.T) {
 			r.Errorf("%s is not among %v", name, kept)
 		}
 		for _, wrong := range []string{"", "kept-", "kept-..", "kept-1", r.a.listed().ByVolume["data"][0].String()} {
-			if _, err := r.a.data().deleteKept(r.a.ctx, calls.SnapshotName{Name: wrong}); err == nil {
+			if _, err := r.a.data().history.deleteKept(r.a.ctx, calls.SnapshotName{Name: wrong}); err == nil {
 				r.Errorf("%q was deleted", wrong)
 			}
 		}
-		_, err := r.a.data().deleteKept(r.a.ctx, calls.SnapshotName{Name: name})
+		_, err := r.a.data().history.deleteKept(r.a.ctx, calls.SnapshotName{Name: name})
 		must(t, err)
 		r.a.PowerCut()
 		r.a.start()

@@ -14,12 +14,13 @@ import (
 	"github.com/clusterd/clusterd/agent/hook"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/volume/history"
+	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
 const offerBytesMax = 1 << 20
 
 // incomingDir confines a stream of the history, so that only whole snapshots appear there.
-func (k *disk) incomingDir() string { return filepath.Join(k.dir, "incoming") }
+func (k *layout) incomingDir() string { return filepath.Join(k.dir, "incoming") }
 
 // takeOffer reads the request before it takes the dataset's lock.
 func (k *replicator) takeOffer(w http.ResponseWriter, r *http.Request) {
@@ -32,100 +33,106 @@ func (k *replicator) takeOffer(w http.ResponseWriter, r *http.Request) {
 	if o.Dropped {
 		role = (*registry.Dataset).GetDropped
 	}
-	k.fromPrimaryTo(role, func(d *dataset, w http.ResponseWriter, _ *http.Request) {
-		answer, err := d.followOffer(o)
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusConflict)
-			return
-		}
-		d.checkAsSuccessor(o.Successor)
-		answer.Damaged = d.ledger.Damage != ""
-		_ = json.NewEncoder(w).Encode(answer) // an error means that the primary is gone
+	k.fromPrimaryTo(role, func(d *dataset) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) { answerOffer(w, o, d.history, d.scrubber) }
 	})(w, r)
 }
 
-func (d *dataset) followOffer(o offer) (answer offerAnswer, err error) {
-	own, err := d.readHistory()
+// answerOffer tells the primary which snapshots this machine wants, and whether its replica is damaged.
+// The lock is held.
+func answerOffer(w http.ResponseWriter, o offer, h *snapshotHistory, s *scrubber) {
+	answer, err := h.followOffer(o)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusConflict)
+		return
+	}
+	s.checkAsSuccessor(o.Successor)
+	answer.Damaged = h.historyStore.ledger.Damage != ""
+	_ = json.NewEncoder(w).Encode(answer) // an error means that the primary is gone
+}
+
+func (h *snapshotHistory) followOffer(o offer) (answer offerAnswer, err error) {
+	own, err := h.readHistory()
 	if err != nil {
 		return answer, err
 	}
 	obsolete := o.Obsolete(own, o.Dropped)
-	if err := d.deleteFromHistory(obsolete...); err != nil {
+	if err := h.historyStore.deleteFromHistory(obsolete...); err != nil {
 		return answer, err
 	}
 	own = slices.DeleteFunc(own, func(s history.Snapshot) bool { return slices.Contains(obsolete, s) })
 	all := o.With(own)
 	// Its own further snapshots may displace some. After a merge, the primary too keeps more than the limits.
 	beyondLimits := history.Expired(o.With(nil), time.Now(), true)
-	expired := slices.DeleteFunc(history.Expired(all, time.Now(), true), func(s history.Snapshot) bool { return slices.Contains(beyondLimits, s) })
+	expired := slices.DeleteFunc(history.Expired(all, time.Now(), true), func(s history.Snapshot) bool {
+		return slices.Contains(beyondLimits, s)
+	})
 	answer.HasMore = len(all) > len(o.Has)
-	d.ledger.Deleted, d.ledger.Complete = o.Deleted, o.Complete
+	h.historyStore.ledger.Deleted = o.Deleted
+	h.historyStore.ledger.Complete = o.Complete
 	for _, name := range o.Has {
 		s, isName := history.Parse(name) // a later release may have further kinds
-		isSound := !slices.Contains(d.ledger.Damaged, name) && !slices.Contains(d.ledger.Unshared, name)
+		isSound := !slices.Contains(h.historyStore.ledger.Damaged, name) &&
+			!slices.Contains(h.historyStore.ledger.Unshared, name)
 		reply := history.Wants
 		switch {
 		case slices.Contains(own, s) && isSound:
 			reply = history.Has
 		case !isName, o.Dropped, slices.Contains(expired, s):
 			reply = history.Declines
-		case d.lacksSpaceFor(s, all):
+		case h.lacksSpaceFor(s, all):
 			reply = history.Declines
 		}
 		answer.Replies = append(answer.Replies, reply)
-		d.ledger.Complete = d.ledger.Complete && slices.Contains(own, s)
+		h.historyStore.ledger.Complete = h.historyStore.ledger.Complete && slices.Contains(own, s)
 	}
-	if d.saveLedger(); len(obsolete) == 0 {
+	if h.historyStore.saveLedger(); len(obsolete) == 0 {
 		return answer, nil
 	}
-	hook.Signal(d.wake)
-	return answer, d.expire()
+	hook.Signal(h.wake)
+	return answer, h.expire()
+}
+
+// lacksSpaceFor says that a standby would delete one of the sorted snapshots again if it got it.
+func (h *snapshotHistory) lacksSpaceFor(s history.Snapshot, all []history.Snapshot) bool {
+	p := h.replicator.pressure.Load()
+	if p == nil {
+		return false
+	}
+	return slices.Contains(p.thinned, h.historyPath(s)) || p.short && slices.Contains(space.Expendable(all), s)
 }
 
 // receiveHistory takes a snapshot of the history. It replaces one of that name only once it is whole.
-func (d *dataset) receiveHistory(w http.ResponseWriter, r *http.Request) {
+func (h *snapshotHistory) receiveHistory(w http.ResponseWriter, r *http.Request) {
 	s, isName := history.Parse(r.URL.Query().Get("snapshot"))
-	base := d.path(registry.ParseSnapshotID(r.URL.Query().Get("base")))
-	refusal := d.replicator.problem()
+	base := h.path(registry.ParseSnapshotID(r.URL.Query().Get("base")))
+	refusal := h.replicator.problem()
 	switch {
 	case !isName:
 		refusal = errors.New("that is not the name of a snapshot")
-	case d.history.abortReceiving != nil: // the primary has given that stream up
-		d.history.abortReceiving()
+	case h.abortReceiving != nil: // the primary has given that stream up
+		h.abortReceiving()
 		refusal = errors.New("it is still ending an earlier stream")
 	case !exists(base):
 		refusal = errors.New("it no longer has the snapshot's parent")
 	case refusal == nil:
-		refusal = errors.Join(d.clearIncoming(), os.MkdirAll(d.incomingDir(), 0o700), os.MkdirAll(d.historyDir(), 0o700))
+		refusal = errors.Join(h.historyStore.clearIncoming(), os.MkdirAll(h.incomingDir(), 0o700),
+			os.MkdirAll(h.historyDir(), 0o700))
 	}
 	if refusal != nil {
 		http.Error(w, refusal.Error(), http.StatusConflict)
 		return
 	}
-	defer d.pin(func() {}, base)()
-	arrived := filepath.Join(d.incomingDir(), s.String())
-	err := d.readStream(arrived, &d.history.abortReceiving, w, r)
-	if err == nil && exists(d.historyPath(s)) {
-		err = d.deleteFromHistory(s)
+	defer h.historyStore.pin(func() {}, base)()
+	arrived := filepath.Join(h.incomingDir(), s.String())
+	err := h.receiver.readStream(arrived, &h.abortReceiving, w, r)
+	if err == nil && exists(h.historyPath(s)) {
+		err = h.historyStore.deleteFromHistory(s)
 	}
 	if err == nil {
-		err = d.host.Snapshot(arrived, d.historyPath(s)) // a read-only subvolume can't be moved to another directory
+		err = h.host.Snapshot(arrived, h.historyPath(s)) // a read-only subvolume can't be moved to another directory
 	}
-	if err = cmp.Or(err, d.clearIncoming()); err != nil {
+	if err = cmp.Or(err, h.historyStore.clearIncoming()); err != nil {
 		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
 	}
-}
-
-// clearIncoming deletes whatever a stream has made.
-func (k *disk) clearIncoming() error {
-	if !exists(k.incomingDir()) {
-		return nil
-	}
-	found, _ := os.ReadDir(k.incomingDir()) // RemoveAll reports what stays
-	for _, e := range found {
-		if e.IsDir() { // a link could lead to any subvolume
-			_ = k.host.Delete(filepath.Join(k.incomingDir(), e.Name()))
-		}
-	}
-	return os.RemoveAll(k.incomingDir())
 }

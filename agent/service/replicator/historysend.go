@@ -31,6 +31,20 @@ const (
 	renewEvery = 10 * time.Minute
 )
 
+// historySender copies the primary's history to the other machines. It offers them the list of its
+// snapshots, and sends those that they want.
+type historySender struct {
+	*datasetEnv
+	layout
+	dataset      datasetView
+	historyStore *historyStore
+	sender       roundSender
+
+	// The dataset's lock guards these.
+	followers   map[string]*follower // by machine
+	followersOf *streams             // under which the followers have answered
+}
+
 // offer begins an exchange about the history, which runs beside the rounds on its own connection.
 type offer struct {
 	history.Offer
@@ -65,54 +79,59 @@ type follower struct {
 
 func (f *follower) isDamaged() bool { return f != nil && f.answer != nil && f.answer.Damaged }
 
-func (d *dataset) occasion() occasion { return occasion{d.order.Dataset, d.ledger.version} }
+func (h *historySender) occasion() occasion {
+	return occasion{h.dataset.appliedOrder().Dataset, h.historyStore.ledger.version}
+}
 
 // tendFollowers begins the exchanges that are due. Only run calls it.
-func (d *dataset) tendFollowers() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	h, streams := &d.history, d.streams
+func (h *historySender) tendFollowers() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	o := h.dataset.appliedOrder()
+	streams := h.sender.currentStreams()
 	if h.followersOf != streams {
 		h.followersOf, h.followers = streams, map[string]*follower{}
 	}
-	if !d.serves || streams == nil || d.order.Phase != registry.DatasetPhase_DATASET_SERVING {
+	if !h.dataset.isServing() || streams == nil || o.Phase != registry.DatasetPhase_DATASET_SERVING {
 		return
 	}
-	for _, id := range slices.Concat(d.order.Standbys, d.order.Dropped) {
+	for _, id := range slices.Concat(o.Standbys, o.Dropped) {
 		if h.followers[id] == nil {
 			h.followers[id] = &follower{}
 		}
 		f := h.followers[id]
-		due := f.offered != d.occasion() || !time.Now().Before(f.nextAt)
-		if due && !f.busy && d.canOffer(id) {
-			f.busy, f.offered = true, d.occasion()
-			p := d.replicator.newPeer(id, d.name, d.order.Term, func() string { return d.next.Load().GetAddresses()[id] })
-			streams.ended.Go(func() { d.updateFollower(streams.ctx, p, f) })
+		due := f.offered != h.occasion() || !time.Now().Before(f.nextAt)
+		if due && !f.busy && h.canOffer(id) {
+			f.busy, f.offered = true, h.occasion()
+			p := h.replicator.newPeer(id, h.name, o.Term, func() string {
+				return h.next.Load().GetAddresses()[id]
+			})
+			streams.ended.Go(func() { h.updateFollower(streams.ctx, p, f) })
 		}
 	}
 }
 
 // canOffer lets a standby's present data go first, unless that fails: the cause may be damage.
-func (d *dataset) canOffer(id string) bool {
-	if s := d.standbys[id]; s != nil {
-		return s.has.Term().Compare(d.order.Term) == 0 || s.problem != nil
+func (h *historySender) canOffer(id string) bool {
+	if s := h.sender.standbyOf(id); s != nil {
+		return s.has.Term().Compare(h.dataset.appliedOrder().Term) == 0 || s.problem != nil
 	}
-	return d.order.Addresses[id] != "" // a removed machine has none
+	return h.dataset.appliedOrder().Addresses[id] != "" // a removed machine has none
 }
 
-func (d *dataset) updateFollower(ctx context.Context, p *peer, f *follower) {
-	d.host.Yield(d.name + " history to " + p.machine)
+func (h *historySender) updateFollower(ctx context.Context, p *peer, f *follower) {
+	h.host.Yield(h.name + " history to " + p.machine)
 	defer p.close()
-	defer hook.Signal(d.wake)
+	defer hook.Signal(h.wake)
 	began := time.Now()
-	o, replies, err := d.makeOffer(ctx, p, f)
+	o, replies, err := h.makeOffer(ctx, p, f)
 	if err == nil && slices.Contains(replies, history.Wants) {
-		err = d.sendWanted(ctx, p, f, o, replies)
-		_, _, confirmed := d.makeOffer(ctx, p, f)
+		err = h.sendWanted(ctx, p, f, o, replies)
+		_, _, confirmed := h.makeOffer(ctx, p, f)
 		err = cmp.Or(err, confirmed)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	pause := offerEvery
 	switch {
 	case err == nil:
@@ -129,15 +148,16 @@ func (d *dataset) updateFollower(ctx context.Context, p *peer, f *follower) {
 }
 
 // makeOffer returns no replies for a machine that must not be sent snapshots now.
-func (d *dataset) makeOffer(ctx context.Context, p *peer, f *follower) (history.Offer, []history.Reply, error) {
-	d.mu.Lock()
-	all, err := d.readHistory()
-	o := offer{Complete: d.ledger.Complete, Dropped: d.standbys[p.machine] == nil, Successor: d.order.Successor == p.machine}
-	o.Deleted = d.ledger.Deleted
+func (h *historySender) makeOffer(ctx context.Context, p *peer, f *follower) (history.Offer, []history.Reply, error) {
+	h.mu.Lock()
+	all, err := h.readHistory()
+	o := offer{Complete: h.historyStore.ledger.Complete, Dropped: h.sender.standbyOf(p.machine) == nil,
+		Successor: h.dataset.appliedOrder().Successor == p.machine}
+	o.Deleted = h.historyStore.ledger.Deleted
 	o.Has = slices.DeleteFunc(history.Names(all), func(name string) bool {
-		return slices.Contains(d.ledger.Damaged, name) || slices.Contains(o.Deleted, name)
+		return slices.Contains(h.historyStore.ledger.Damaged, name) || slices.Contains(o.Deleted, name)
 	})
-	d.mu.Unlock()
+	h.mu.Unlock()
 	if err != nil {
 		return o.Offer, nil, err
 	}
@@ -145,18 +165,18 @@ func (d *dataset) makeOffer(ctx context.Context, p *peer, f *follower) (history.
 	if err != nil {
 		return o.Offer, nil, err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	if f.answer = &answer; !slices.Contains(answer.Replies, history.Wants) {
 		f.lacksSince = time.Time{}
 	} else if f.lacksSince.IsZero() {
 		f.lacksSince = time.Now()
 	}
-	d.judgeComplete()
-	if s := d.standbys[p.machine]; s == nil {
+	h.judgeComplete()
+	if s := h.sender.standbyOf(p.machine); s == nil {
 		return o.Offer, nil, nil
 	} else if answer.Damaged {
-		d.renew(s, f)
+		h.renew(s, f)
 		return o.Offer, nil, nil
 	}
 	return o.Offer, slices.Clone(answer.Replies), nil
@@ -182,28 +202,28 @@ func (p *peer) below(path string) *peer {
 }
 
 // judgeComplete keeps its last result while a machine is silent, as the former primary is after a failover.
-func (d *dataset) judgeComplete() {
+func (h *historySender) judgeComplete() {
 	complete := true
-	for _, id := range slices.Concat(d.order.Standbys, d.order.Dropped) {
-		if f := d.history.followers[id]; f == nil || f.answer == nil {
-			complete = complete && d.ledger.Complete
+	for _, id := range slices.Concat(h.dataset.appliedOrder().Standbys, h.dataset.appliedOrder().Dropped) {
+		if f := h.followers[id]; f == nil || f.answer == nil {
+			complete = complete && h.historyStore.ledger.Complete
 		} else if f.answer.HasMore {
 			complete = false
 		}
 	}
-	if complete != d.ledger.Complete {
-		d.ledger.Complete = complete
-		d.ledger.version++
+	if complete != h.historyStore.ledger.Complete {
+		h.historyStore.ledger.Complete = complete
+		h.historyStore.ledger.version++
 	}
-	d.saveLedger()
+	h.historyStore.saveLedger()
 }
 
 // renew makes the next round send all data, beside the standby's damaged copy.
-func (d *dataset) renew(s *standby, f *follower) {
+func (h *historySender) renew(s *standby, f *follower) {
 	if s.sending != s.has && s.whole == s.sending && s.problem == nil { // it is on its way
 		f.renewalAt = time.Now()
 	}
-	if d.ledger.Damage == "" && time.Since(f.renewalAt) >= renewEvery {
+	if h.historyStore.ledger.Damage == "" && time.Since(f.renewalAt) >= renewEvery {
 		s.needsWhole, f.renewalAt = true, time.Now()
 		hook.Signal(s.wake)
 	}
@@ -211,21 +231,21 @@ func (d *dataset) renew(s *standby, f *follower) {
 
 // sendWanted sends the newest first, each as the difference to the next newer one. So they share
 // their data with each other and with the present copy, as they do here.
-func (d *dataset) sendWanted(ctx context.Context, p *peer, f *follower, o history.Offer, replies []history.Reply) (failed error) {
+func (h *historySender) sendWanted(ctx context.Context, p *peer, f *follower, o history.Offer, replies []history.Reply) (failed error) {
 	for i, name := range slices.Backward(o.Has) {
 		if replies[i] != history.Wants {
 			continue
 		}
-		if err := d.awaitRound(ctx, p.machine); err != nil {
+		if err := h.awaitRound(ctx, p.machine); err != nil {
 			return err
 		}
-		older, newer := o.Neighbors(i, replies, func(other string) bool { return d.shareVolume(name, other) })
-		err := d.sendSnapshot(ctx, p, name, older, newer, false)
+		older, newer := o.Neighbors(i, replies, func(other string) bool { return h.shareVolume(name, other) })
+		err := h.sendSnapshot(ctx, p, name, older, newer, false)
 		if errors.Is(err, errNotApplied) && older+newer != "" { // its snapshots of those names may be of another origin
-			err = d.sendSnapshot(ctx, p, name, "", "", false)
+			err = h.sendSnapshot(ctx, p, name, "", "", false)
 		}
 		if errors.Is(err, errNotApplied) && f.failures == offerAttempts-1 { // some versions of btrfs can't apply every increment
-			err = d.sendSnapshot(ctx, p, name, "", "", true)
+			err = h.sendSnapshot(ctx, p, name, "", "", true)
 		}
 		if err == nil {
 			replies[i] = history.Has
@@ -236,23 +256,24 @@ func (d *dataset) sendWanted(ctx context.Context, p *peer, f *follower, o histor
 }
 
 // shareVolume is false for snapshots of two datasets that were merged later.
-func (k *disk) shareVolume(one, other string) bool {
-	found, _ := os.ReadDir(k.pathOf(one)) // sending it reports the error
+func (h *historySender) shareVolume(one, other string) bool {
+	found, _ := os.ReadDir(h.pathOf(one)) // sending it reports the error
 	return slices.ContainsFunc(found, func(e os.DirEntry) bool {
-		return e.Name()[0] != '.' && exists(filepath.Join(k.pathOf(other), e.Name()))
+		return e.Name()[0] != '.' && exists(filepath.Join(h.pathOf(other), e.Name()))
 	})
 }
 
 // awaitRound returns once a standby's copy is newer than the history. Data that came with a
 // snapshot before it came with a round would be stored twice.
-func (d *dataset) awaitRound(ctx context.Context, id string) error {
-	d.mu.Lock()
-	s, addedAt := d.standbys[id], d.ledger.addedAt
-	d.mu.Unlock()
+func (h *historySender) awaitRound(ctx context.Context, id string) error {
+	h.mu.Lock()
+	s := h.sender.standbyOf(id)
+	addedAt := h.historyStore.ledger.addedAt
+	h.mu.Unlock()
 	for pause := 10 * time.Millisecond; ctx.Err() == nil; pause = min(pause*3/2, roundEvery) {
-		d.mu.Lock()
+		h.mu.Lock()
 		current, problem := s.currentAt.After(addedAt), s.problem
-		d.mu.Unlock()
+		h.mu.Unlock()
 		if current || problem != nil {
 			return problem
 		}
@@ -262,34 +283,34 @@ func (d *dataset) awaitRound(ctx context.Context, id string) error {
 	return ctx.Err()
 }
 
-func (d *dataset) sendSnapshot(ctx context.Context, p *peer, name, older, newer string, whole bool) error {
+func (h *historySender) sendSnapshot(ctx context.Context, p *peer, name, older, newer string, whole bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	query, parent, sources := url.Values{"snapshot": {name}}, d.pathOf(newer), []string{}
+	query, parent, sources := url.Values{"snapshot": {name}}, h.pathOf(newer), []string{}
 	if older != "" {
-		sources = append(sources, d.pathOf(older))
+		sources = append(sources, h.pathOf(older))
 	}
-	d.mu.Lock()
-	if base := d.standbys[p.machine].has; newer == "" && !whole {
-		parent = d.path(base)
+	h.mu.Lock()
+	if base := h.sender.standbyOf(p.machine).has; newer == "" && !whole {
+		parent = h.path(base)
 		query.Set("base", base.String())
 	}
-	unpin := d.pin(cancel, append(sources, parent, d.pathOf(name))...)
-	d.mu.Unlock()
+	unpin := h.historyStore.pin(cancel, append(sources, parent, h.pathOf(name))...)
+	h.mu.Unlock()
 	err := p.below("history").put(ctx, query, func(ctx context.Context, w io.Writer) error {
-		return d.host.Send(ctx, d.pathOf(name), parent, w, sources...)
+		return h.host.Send(ctx, h.pathOf(name), parent, w, sources...)
 	})
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	unpin()
-	return errors.Join(err, d.finishDeletions(), d.pruneSent())
+	return errors.Join(err, h.historyStore.finishDeletions(), h.sender.pruneSent())
 }
 
 // reportFollowers adds missing snapshots to the primary's report, and holds a move back until the
 // successor has checked its copy and has the history. The lock is held.
-func (d *dataset) reportFollowers(r *registry.DatasetReplica) {
-	for _, id := range d.order.Standbys {
-		f := d.history.followers[id]
+func (h *historySender) reportFollowers(r *registry.DatasetReplica) {
+	for _, id := range h.dataset.appliedOrder().Standbys {
+		f := h.followers[id]
 		if f == nil || f.lacksSince.IsZero() || time.Since(f.lacksSince) < offerEvery {
 			continue
 		}
@@ -299,7 +320,8 @@ func (d *dataset) reportFollowers(r *registry.DatasetReplica) {
 		lacked := slices.DeleteFunc(slices.Clone(f.answer.Replies), func(reply history.Reply) bool { return reply != history.Wants })
 		r.MissingSnapshots[id] = fmt.Sprintf("lacks %d of %d snapshots: %v", len(lacked), len(f.answer.Replies), cmp.Or(f.problem, errors.New("they are being sent")))
 	}
-	if d.order.Phase == registry.DatasetPhase_DATASET_SERVING && !d.history.followers[r.CaughtUp].maySucceed(d.occasion()) {
+	if h.dataset.appliedOrder().Phase == registry.DatasetPhase_DATASET_SERVING &&
+		!h.followers[r.CaughtUp].maySucceed(h.occasion()) {
 		r.CaughtUp = ""
 	}
 }

@@ -16,8 +16,18 @@ import (
 // A new volume whose name has backups holds its units until somebody chooses. The hold is derived from
 // the data in each round, so a restore ends it, and the undoing of a restore brings it back.
 
-// holds is what a primary knows of its new volumes. The dataset's lock guards it.
+// holds keeps units from starting on a new, empty volume that may need a restore.
 type holds struct {
+	*datasetEnv
+	layout
+	dataset datasetView
+	limit   *quota
+	secrets *backupSecrets
+	holdState
+}
+
+// holdState is what a primary knows of its new volumes. The dataset's lock guards it.
+type holdState struct {
 	lookups  map[string]*lookup // by volume
 	report   *registry.Holds    // never changed; nil: there is nothing to say
 	starters []string           // of the order from which the report is
@@ -86,14 +96,14 @@ func nextHold(was holdNote, f holdFacts) holdNote {
 }
 
 // holdFile has a note that blocks containers, and releaseFile any other.
-func (k *disk) holdFile(volume string) string {
+func (k *layout) holdFile(volume string) string {
 	return filepath.Join(k.live(), store.HoldPrefix+volume)
 }
-func (k *disk) releaseFile(volume string) string {
+func (k *layout) releaseFile(volume string) string {
 	return filepath.Join(k.live(), ".hold-ended."+volume)
 }
 
-func (k *disk) readHold(volume string) (n holdNote) {
+func (k *layout) readHold(volume string) (n holdNote) {
 	text, err := os.ReadFile(k.holdFile(volume))
 	if err == nil {
 		n.Phase = holdChecking
@@ -104,8 +114,8 @@ func (k *disk) readHold(volume string) (n holdNote) {
 	return n
 }
 
-func (k *disk) writeHold(volume string, n holdNote) error {
-	file, other := k.releaseFile(volume), k.holdFile(volume)
+func (h *holds) writeHold(volume string, n holdNote) error {
+	file, other := h.releaseFile(volume), h.holdFile(volume)
 	if n.blocks() {
 		file, other = other, file
 	}
@@ -113,81 +123,80 @@ func (k *disk) writeHold(volume string, n holdNote) error {
 	if n.Phase == holdNone {
 		err = os.RemoveAll(file)
 	} else if err == nil {
-		err = k.host.WriteSync(k.live(), file, text)
+		err = h.host.WriteSync(h.live(), file, text)
 	}
-	return errors.Join(err, os.RemoveAll(other), k.host.SyncDir(k.live()))
+	return errors.Join(err, os.RemoveAll(other), h.host.SyncDir(h.live()))
 }
 
-func (d *dataset) isSeed(volume string) bool {
-	return d.replicator.store.Volumes().IsSeed(volume) || d.readHold(volume).Seed
+func (k *layout) isSeed(volume string) bool {
+	return k.host.Store.Volumes().IsSeed(volume) || k.readHold(volume).Seed
 }
 
 // isNew says that a volume has nothing that a unit has written, and was neither restored nor backed up.
-func (d *dataset) isNew(volume string) bool {
-	if exists(d.historyFile(volume)) || !d.linked(volume) {
+func (k *layout) isNew(volume string) bool {
+	if exists(k.historyFile(volume)) || !k.linked(volume) {
 		return false
 	}
-	made, _ := d.readReceipt(volume) // a damaged one proves no restore
+	made, _ := k.readReceipt(volume) // a damaged one proves no restore
 	restored := made.Kept != "" && !made.Reverted
-	return !restored && (d.isEmpty(volume) || d.isSeed(volume))
+	return !restored && (k.isEmpty(volume) || k.isSeed(volume))
 }
 
 // knownBackup goes by the cluster's record. A backup of unknown volumes counts only if all volumes are
 // new, and the repository can't say more.
-func (d *dataset) knownBackup(o order, volume string) (unixMs int64) {
-	hasData := func(v string) bool { return !d.isNew(v) }
-	if d.lookupResult(o, volume).failure == "" || slices.ContainsFunc(o.Volumes, hasData) {
+func (h *holds) knownBackup(o order, volume string) (unixMs int64) {
+	hasData := func(v string) bool { return !h.isNew(v) }
+	if h.lookupResult(o, volume).failure == "" || slices.ContainsFunc(o.Volumes, hasData) {
 		return o.LastBackups[volume]
 	}
 	return cmp.Or(o.LastBackups[volume], o.LastUnnamedBackup)
 }
 
 // mayHold is false for a dataset that has nothing to do with backups.
-func (d *dataset) mayHold(o order) bool {
-	hasHold := func(volume string) bool { return exists(d.holdFile(volume)) }
+func (h *holds) mayHold(o order) bool {
+	hasHold := func(volume string) bool { return exists(h.holdFile(volume)) }
 	return o.Backup != nil || len(o.LastBackups)+len(o.Accepted) > 0 || slices.ContainsFunc(o.Volumes, hasHold)
 }
 
 // tendHolds follows an order before the report says that the volumes are in place. Only run calls it.
-func (d *dataset) tendHolds(ctx context.Context, o order) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	h := &d.holds
-	if !d.serves || !d.mayHold(o) {
-		*h = holds{wasRunning: h.wasRunning}
+func (h *holds) tendHolds(ctx context.Context, o order) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.dataset.isServing() || !h.mayHold(o) {
+		h.holdState = holdState{wasRunning: h.wasRunning}
 		return
 	}
-	if d.checkWritable() != nil {
+	if h.dataset.checkWritable() != nil {
 		return
 	}
 	h.report, h.starters = &registry.Holds{Held: map[string]int64{}, Unchecked: map[string]string{}}, o.starters
 	var failed error
 	for _, volume := range o.Volumes {
-		failed = errors.Join(failed, d.tendHold(o, volume))
+		failed = errors.Join(failed, h.tendHold(o, volume))
 	}
-	d.beginLookups(ctx, o)
+	h.beginLookups(ctx, o)
 	if failed != nil && failed.Error() != h.lastErr {
 		h.lastErr = failed.Error()
-		d.replicator.log.Warn("hold of a new volume not saved", "dataset", d.name, "error", failed)
+		h.replicator.log.Warn("hold of a new volume not saved", "dataset", h.name, "error", failed)
 	}
 }
 
 // tendHold brings a volume's note up to date, and adds it to the report.
-func (d *dataset) tendHold(o order, volume string) (err error) {
-	was, report := d.readHold(volume), d.holds.report
+func (h *holds) tendHold(o order, volume string) (err error) {
+	was, report := h.readHold(volume), h.report
 	facts := holdFacts{
 		// The volume of a .volume file is portable if its container has Data=fresh.
 		accepted:    slices.Contains(slices.Concat(o.Accepted, o.fresh, o.Portable), volume),
-		isNew:       d.isNew(volume),
+		isNew:       h.isNew(volume),
 		ordered:     o.Backup != nil && !slices.Contains(o.Unused, volume),
-		wasRunning:  d.holds.wasRunning[volume],
-		knownUnixMs: d.knownBackup(o, volume),
-		lookup:      d.lookupResult(o, volume),
+		wasRunning:  h.wasRunning[volume],
+		knownUnixMs: h.knownBackup(o, volume),
+		lookup:      h.lookupResult(o, volume),
 	}
 	next := nextHold(was, facts)
-	next.Seed = next.blocks() && d.isSeed(volume)
+	next.Seed = next.blocks() && h.isSeed(volume)
 	if next != was {
-		err = d.despiteLimit(func() error { return d.writeHold(volume, next) })
+		err = h.limit.despiteLimit(func() error { return h.writeHold(volume, next) })
 	}
 	switch {
 	case next.Phase == holdChecking:
@@ -197,7 +206,7 @@ func (d *dataset) tendHold(o order, volume string) (err error) {
 	case next.Phase == holdLockedOut: // it is held, and no time is known
 		report.Held[volume], report.Unchecked[volume] = 0, next.Failure
 	case err == nil:
-		delete(d.holds.lookups, volume)
+		delete(h.lookups, volume)
 	}
 	if err == nil && slices.Contains(o.Accepted, volume) {
 		report.Accepted = append(report.Accepted, volume)

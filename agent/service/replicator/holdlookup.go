@@ -44,18 +44,18 @@ type lookupResult struct {
 }
 
 // lookupResult forgets a failure once the secret has changed.
-func (d *dataset) lookupResult(o order, volume string) lookupResult {
-	l := d.holds.lookups[volume]
+func (h *holds) lookupResult(o order, volume string) lookupResult {
+	l := h.lookups[volume]
 	if l == nil || o.Backup == nil {
 		return lookupResult{}
 	}
-	if l.failure != "" && !d.secretTime(o.backupOf(volume)).Equal(l.triedWith) {
+	if l.failure != "" && !h.secrets.secretTime(o.backupOf(volume)).Equal(l.triedWith) {
 		l = &lookup{lookupResult: lookupResult{newSecret: true}}
-		d.holds.lookups[volume] = l
+		h.lookups[volume] = l
 	}
 	result := l.lookupResult
 	isSlow := l.running && time.Since(l.began) >= lookupRestartWait
-	if isSlow && result.failure == "" && d.holds.wasRunning[volume] {
+	if isSlow && result.failure == "" && h.wasRunning[volume] {
 		result.failure = errNoAnswerIn(lookupRestartWait).Error()
 	}
 	return result
@@ -66,38 +66,37 @@ func errNoAnswerIn(wait time.Duration) error {
 }
 
 // noteRunningVolumes sets holds.wasRunning. It looks once for each volume, before the order is followed.
-func (d *dataset) noteRunningVolumes(o order) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	known := d.holds.wasRunning
-	d.holds.wasRunning = nil
-	if o.GetBackup() == nil || !d.isPrimary(o) {
+func (h *holds) noteRunningVolumes(o order) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	known := h.wasRunning
+	h.wasRunning = nil
+	if o.GetBackup() == nil || !h.isPrimary(o) {
 		return
 	}
-	d.holds.wasRunning = map[string]bool{}
+	h.wasRunning = map[string]bool{}
 	for _, volume := range o.Volumes {
 		was, isKnown := known[volume]
-		if !isKnown && !exists(d.holdFile(volume)) { // the container of a held volume only waits
-			was = d.isRunningWith(o, volume)
+		if !isKnown && !exists(h.holdFile(volume)) { // the container of a held volume only waits
+			was = h.isRunningWith(o, volume)
 		}
-		d.holds.wasRunning[volume] = was
+		h.wasRunning[volume] = was
 	}
 }
 
 // isRunningWith also counts a unit that is between two runs: the update that brings Backup= may stop
 // its container before the order arrives. A new unit becomes a user only after the order is followed.
-func (d *dataset) isRunningWith(o order, volume string) bool {
+func (h *holds) isRunningWith(o order, volume string) bool {
 	writes := func(u unit.Name) bool { return !unit.MakesVolume(u) }
-	if o.inUse && slices.ContainsFunc(o.users, writes) && exists(d.replicator.store.Volumes().Entry(volume)) {
+	if o.inUse && slices.ContainsFunc(o.users, writes) && exists(h.replicator.store.Volumes().Entry(volume)) {
 		return true
 	}
 	var inUse *inUseError
-	return errors.As(d.replicator.checkNoContainer(volume), &inUse)
+	return errors.As(h.replicator.checkNoContainer(volume), &inUse)
 }
 
 // beginLookups asks each repository once for all the volumes whose lookups are due.
-func (d *dataset) beginLookups(ctx context.Context, o order) {
-	h := &d.holds
+func (h *holds) beginLookups(ctx context.Context, o order) {
 	if h.lookups == nil {
 		h.lookups = map[string]*lookup{}
 	}
@@ -106,7 +105,7 @@ func (d *dataset) beginLookups(ctx context.Context, o order) {
 		if h.lookups[volume] == nil {
 			h.lookups[volume] = &lookup{}
 		}
-		if l := h.lookups[volume]; l.isDue() && d.isNew(volume) && !d.awaitsSecret(o, volume, l) {
+		if l := h.lookups[volume]; l.isDue() && h.isNew(volume) && !h.awaitsSecret(o, volume, l) {
 			secret := o.Backup.For(volume).Secret
 			bySecret[secret] = append(bySecret[secret], volume)
 		}
@@ -116,18 +115,18 @@ func (d *dataset) beginLookups(ctx context.Context, o order) {
 		for _, volume := range volumes {
 			l := h.lookups[volume]
 			l.began = time.Now()
-			l.running, l.triedWith, lookups[volume] = true, d.secretTime(o.backupOf(volume)), l
+			l.running, l.triedWith, lookups[volume] = true, h.secrets.secretTime(o.backupOf(volume)), l
 		}
-		d.replicator.workers.Go(func() { d.lookUp(ctx, repository, lookups) })
+		h.replicator.workers.Go(func() { h.lookUp(ctx, repository, lookups) })
 	}
 }
 
 func (l *lookup) isDue() bool { return !l.running && !time.Now().Before(l.retryAt) }
 
 // awaitsSecret says that a volume's secret may still be on its way.
-func (d *dataset) awaitsSecret(o order, volume string, l *lookup) bool {
+func (h *holds) awaitsSecret(o order, volume string, l *lookup) bool {
 	switch own := o.backupOf(volume); {
-	case exists(d.secretFile(own)), slices.Contains(o.starters, own.Backup.Unit):
+	case exists(h.secrets.secretFile(own)), slices.Contains(o.starters, own.Backup.Unit):
 		return false
 	case !o.inUse:
 		return true
@@ -137,39 +136,39 @@ func (d *dataset) awaitsSecret(o order, volume string, l *lookup) bool {
 	return time.Now().Before(l.secretUntil)
 }
 
-func (d *dataset) lookUp(ctx context.Context, repository order, lookups map[string]*lookup) {
+func (h *holds) lookUp(ctx context.Context, repository order, lookups map[string]*lookup) {
 	var latest map[string]int64
-	err := d.withCurrentSecrets(ctx, repository, func(ctx context.Context) (err error) {
-		latest, err = d.latestBackups(ctx, repository)
+	err := h.secrets.withCurrentSecrets(ctx, repository, func(ctx context.Context) (err error) {
+		latest, err = h.latestBackups(ctx, repository)
 		return err
 	})
 	if ctx.Err() != nil { // the service stops, which says nothing of the repository
 		return
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	for volume, l := range lookups {
 		l.running, l.lookupResult = false, lookupResult{answered: err == nil, latestUnixMs: latest[volume]}
 		if err != nil {
-			d.replicator.log.Warn("new volume not checked for backups", "volume", volume, "error", err)
+			h.replicator.log.Warn("new volume not checked for backups", "volume", volume, "error", err)
 			l.failure, l.retryAfter = oneLine(err), backoff.Double(l.retryAfter, backupRetryMin, backupRetryMax)
 			l.retryAt, l.wrongPassword = time.Now().Add(l.retryAfter), restic.IsWrongPassword(err)
 		}
 	}
-	hook.Signal(d.wake)
+	hook.Signal(h.wake)
 }
 
 // latestBackups returns the time of each volume's latest backup, in Unix milliseconds.
-func (d *dataset) latestBackups(ctx context.Context, repository order) (map[string]int64, error) {
-	repo, err := d.repository(repository)
+func (h *holds) latestBackups(ctx context.Context, repository order) (map[string]int64, error) {
+	repo, err := h.secrets.repository(repository)
 	if err != nil {
 		return nil, err
 	}
-	repo.CacheDir = d.replicator.listCacheDir() // the dataset may be removed meanwhile
+	repo.CacheDir = h.replicator.listCacheDir() // the dataset may be removed meanwhile
 	repo.Urgent = true
 	ctx, cancel := context.WithTimeoutCause(ctx, lookupMax, errNoAnswerIn(lookupMax))
 	defer cancel()
-	all, err := repo.SnapshotsIfAny(ctx, restic.Opening{Machine: d.replicator.machine, Ask: d.replicator.reportSighting})
+	all, err := repo.SnapshotsIfAny(ctx, restic.Opening{Machine: h.replicator.machine, Ask: h.replicator.reportSighting})
 	latest := map[string]int64{}
 	for _, s := range all {
 		if !s.IsEmpty() || latest[s.Volume()] != 0 { // a volume that was always empty has nothing to restore

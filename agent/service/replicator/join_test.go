@@ -184,7 +184,7 @@ func TestMergedVolumesKeepTheirSnapshotsAndBackups(t *testing.T) {
 		data, wal := r.a.replicator.find("data"), r.a.replicator.find("wal")
 		for range 10 { // as many as are kept, and with equal names
 			for _, d := range []*dataset{data, wal} {
-				_, err := d.takeForCaller(r.Context(), api.SnapshotRequest{Release: "r"})
+				_, err := d.history.takeForCaller(r.Context(), api.SnapshotRequest{Release: "r"})
 				must(r.T, err)
 			}
 			r.pass(time.Second)
@@ -200,7 +200,7 @@ func TestMergedVolumesKeepTheirSnapshotsAndBackups(t *testing.T) {
 			r.Errorf("its backups were of the series %q, and are now of %q", series, now)
 		}
 		for _, m := range []*rigMachine{r.a, r.b} {
-			list, err := m.replicator.find("data").listHistory(r.Context(), api.None{})
+			list, err := m.replicator.find("data").history.listHistory(r.Context(), api.None{})
 			must(r.T, err)
 			for _, volume := range []string{"data", "wal"} {
 				if n := len(slices.DeleteFunc(list.ByVolume[volume], func(s history.Snapshot) bool { return s.Kind != history.Release })); n != 10 {
@@ -242,7 +242,7 @@ func TestErasedVolumeStartsEmptyWithNewBackups(t *testing.T) {
 		d := r.a.replicator.find("data")
 		series, _ := d.backupHistory("media")
 		r.tell(func(o *registry.Dataset) { o.Unused = []string{"media"} })
-		if d.needsBackups("media") || !d.needsBackups("data") {
+		if d.backups.needsBackups("media") || !d.backups.needsBackups("data") {
 			r.Error("want backups of the used volume only")
 		}
 		r.tell(func(o *registry.Dataset) { o.Volumes = []string{"data"} }) // as in a restored record

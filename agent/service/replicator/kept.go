@@ -11,7 +11,7 @@ import (
 )
 
 // readKept returns when each kept snapshot was set aside, by name. It needs no lock.
-func (k *disk) readKept() map[string]time.Time {
+func (k *layout) readKept() map[string]time.Time {
 	all := map[string]time.Time{}
 	found, _ := os.ReadDir(k.keptDir()) // most datasets have none
 	for _, e := range found {
@@ -22,16 +22,16 @@ func (k *disk) readKept() map[string]time.Time {
 	return all
 }
 
-func (d *dataset) deleteKept(_ context.Context, in calls.SnapshotName) (calls.SnapshotName, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !history.IsKept(in.Name) || !exists(d.pathOf(in.Name)) {
+func (h *snapshotHistory) deleteKept(_ context.Context, in calls.SnapshotName) (calls.SnapshotName, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !history.IsKept(in.Name) || !exists(h.pathOf(in.Name)) {
 		return in, api.NotFound("it has no snapshot %s", in.Name)
 	}
-	if err := d.host.Delete(d.pathOf(in.Name)); err != nil {
+	if err := h.host.Delete(h.pathOf(in.Name)); err != nil {
 		return in, err
 	}
-	d.saveLedger()
-	d.expireAfterCall()
-	return in, d.syncPool()
+	h.historyStore.saveLedger()
+	h.expireAfterCall()
+	return in, h.syncPool()
 }

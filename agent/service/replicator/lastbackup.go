@@ -20,79 +20,85 @@ import (
 
 // lastBackups are the backups of volumes that are about to be deleted; see package lastbackup.
 type lastBackups struct {
+	*datasetEnv
+	layout
+	backups *backups
+
 	call slowCall[api.VolumeBackups]
 	// stamps has the changeStamp of each volume at its last backup. Only the work of call uses it.
 	stamps map[string]int64
 }
 
 // backUpLastForCaller waits for an earlier request, whose caller may have left.
-func (d *dataset) backUpLastForCaller(ctx context.Context, in volumecalls.LastBackupOrder) (api.VolumeBackups, error) {
-	if d.lastBackups.call.isBusyWithOther(in.Attempt) {
+func (l *lastBackups) backUpLastForCaller(
+	ctx context.Context, in volumecalls.LastBackupOrder,
+) (api.VolumeBackups, error) {
+	if l.call.isBusyWithOther(in.Attempt) {
 		backoff.Sleep(ctx, time.Second)
-		return d.backupUnderWay(), nil
+		return l.backups.backupUnderWay(), nil
 	}
 	work := func(ctx context.Context) (api.VolumeBackups, error) {
-		made, err := d.backUpLast(ctx, in)
+		made, err := l.backUpLast(ctx, in)
 		if err != nil {
 			return made, api.Conflict("%s", oneLine(err))
 		}
 		return made, nil
 	}
-	made, done, err := d.lastBackups.call.await(ctx, d.replicator, in.Attempt, work)
+	made, done, err := l.call.await(ctx, l.replicator, in.Attempt, work)
 	if !done {
-		return d.backupUnderWay(), nil
+		return l.backups.backupUnderWay(), nil
 	}
 	return made, err
 }
 
 // backUpLast succeeds only if the repositories have all the present data of the volumes.
-func (d *dataset) backUpLast(ctx context.Context, in volumecalls.LastBackupOrder) (api.VolumeBackups, error) {
-	ctx, job, err := d.awaitJob(ctx, func() (isReady bool, _ error) { return true, nil })
+func (l *lastBackups) backUpLast(ctx context.Context, in volumecalls.LastBackupOrder) (api.VolumeBackups, error) {
+	ctx, job, err := l.backups.awaitJob(ctx, func() (isReady bool, _ error) { return true, nil })
 	if err != nil {
 		return api.VolumeBackups{}, err
 	}
-	defer d.finishBackupJob(job)
-	stamps, err := d.stampsToBackUp(in)
+	defer l.backups.finishBackupJob(job)
+	stamps, err := l.stampsToBackUp(in)
 	if err != nil || len(stamps) == 0 {
 		return api.VolumeBackups{}, err
 	}
 	volumes := slices.Sorted(maps.Keys(stamps))
 	o := job.withRepositories(in.Repositories)
-	part := d.partAlone(api.BackupRequest{})
+	part := l.backups.partAlone(api.BackupRequest{})
 	part.Mark = in.Mark
-	repos, unopened := d.openRepositories(ctx, o, volumes, part.BackupRequest)
-	made, _, err := d.sendBackups(ctx, o, repos, volumes, part)
+	repos, unopened := l.backups.openRepositories(ctx, o, volumes, part.BackupRequest)
+	made, _, err := l.backups.sendBackups(ctx, o, repos, volumes, part)
 	if err := errors.Join(unopened, err); err != nil {
 		return api.VolumeBackups{}, err
 	}
 	for _, volume := range volumes {
-		if err := d.checkAllIsBackedUp(volume, stamps[volume]); err != nil {
+		if err := l.checkAllIsBackedUp(volume, stamps[volume]); err != nil {
 			return api.VolumeBackups{}, err
 		}
 	}
-	if d.lastBackups.stamps == nil {
-		d.lastBackups.stamps = map[string]int64{}
+	if l.stamps == nil {
+		l.stamps = map[string]int64{}
 	}
-	maps.Copy(d.lastBackups.stamps, stamps)
-	d.replicator.log.Info("last backup made", "dataset", d.name, "volumes", strings.Join(volumes, " "))
+	maps.Copy(l.stamps, stamps)
+	l.replicator.log.Info("last backup made", "dataset", l.name, "volumes", strings.Join(volumes, " "))
 	return made, nil
 }
 
 // stampsToBackUp returns the changeStamp of each volume of an order that has data to save.
-func (d *dataset) stampsToBackUp(in volumecalls.LastBackupOrder) (map[string]int64, error) {
+func (l *lastBackups) stampsToBackUp(in volumecalls.LastBackupOrder) (map[string]int64, error) {
 	stamps := map[string]int64{}
 	for volume := range in.Repositories {
-		if !slices.Contains(d.next.Load().GetVolumes(), volume) {
+		if !slices.Contains(l.next.Load().GetVolumes(), volume) {
 			return nil, fmt.Errorf("this machine has no order for volume %s; try again", volume)
 		}
-		if d.isNew(volume) {
+		if l.isNew(volume) {
 			continue
 		}
-		stamp, err := changeStamp(filepath.Join(d.live(), volume))
+		stamp, err := changeStamp(filepath.Join(l.live(), volume))
 		if err != nil {
 			return nil, fmt.Errorf("read volume %s: %.300w", volume, err)
 		}
-		if saved, has := d.lastBackups.stamps[volume]; !in.IfChanged || !has || saved != stamp {
+		if saved, has := l.stamps[volume]; !in.IfChanged || !has || saved != stamp {
 			stamps[volume] = stamp
 		}
 	}
@@ -100,16 +106,16 @@ func (d *dataset) stampsToBackUp(in volumecalls.LastBackupOrder) (map[string]int
 }
 
 // checkAllIsBackedUp follows the backup of a volume, which had the given changeStamp before.
-func (d *dataset) checkAllIsBackedUp(volume string, before int64) error {
+func (l *lastBackups) checkAllIsBackedUp(volume string, before int64) error {
 	var omitted omissions
-	omitted.nested, omitted.unlisted = d.host.Nested(d.live())
-	d.mu.Lock()
-	omitted.long = d.leftOut.unsaved
-	d.mu.Unlock()
+	omitted.nested, omitted.unlisted = l.host.Nested(l.live())
+	l.mu.Lock()
+	omitted.long = l.backups.longPaths
+	l.mu.Unlock()
 	if lacking := omitted.in(volume); len(lacking) > 0 {
 		return fmt.Errorf("the backup of %s lacks %s", volume, strings.Join(lacking, ", "))
 	}
-	if now, err := changeStamp(filepath.Join(d.live(), volume)); err != nil || now != before {
+	if now, err := changeStamp(filepath.Join(l.live(), volume)); err != nil || now != before {
 		return fmt.Errorf("volume %s was written to during the backup; stop its units", volume)
 	}
 	return nil

@@ -11,11 +11,11 @@ import (
 // verifyLastReplica reads the primary's data if it is to become the only copy: after a move without
 // standbys, or when Copies= is taken out. A standby that replaces another needs no such check,
 // since sending all data to it is one. The lock is held.
-func (d *dataset) verifyLastReplica(ctx context.Context) {
-	s, o := &d.history.scrub, d.order
+func (s *scrubber) verifyLastReplica(ctx context.Context) {
+	o := s.dataset.order
 	settled := o.GetPhase() == registry.DatasetPhase_DATASET_SERVING && o.GetSuccessor() == ""
 	losesStandbys := len(o.GetStandbys()) > 0 && o.Copies < 2
-	if !d.serves || !settled || !losesStandbys {
+	if !s.dataset.serves || !settled || !losesStandbys {
 		if s.endVerifying != nil {
 			s.endVerifying()
 		}
@@ -27,12 +27,12 @@ func (d *dataset) verifyLastReplica(ctx context.Context) {
 	}
 	ctx, end := context.WithCancel(ctx)
 	s.endVerifying = end
-	d.replicator.workers.Go(func() {
+	s.replicator.workers.Go(func() {
 		defer end()
-		d.host.Yield(d.name + " last copy")
-		err := d.verifyData(ctx)
-		d.mu.Lock()
-		defer d.mu.Unlock()
+		s.host.Yield(s.name + " last copy")
+		err := s.verifyData(ctx)
+		s.mu.Lock()
+		defer s.mu.Unlock()
 		switch {
 		case ctx.Err() != nil:
 		case err != nil:
@@ -40,6 +40,6 @@ func (d *dataset) verifyLastReplica(ctx context.Context) {
 		default:
 			s.verified = true
 		}
-		hook.Signal(d.wake)
+		hook.Signal(s.wake)
 	})
 }

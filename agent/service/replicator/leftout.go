@@ -21,7 +21,6 @@ type leftOut struct {
 	nestedAt time.Time
 
 	long       []string // while there are any, the snapshots of rounds omit them
-	unsaved    []string // the long paths at the last backup
 	searchNext time.Time
 	short      registry.SnapshotID // the last snapshot that omits them
 	shortOf    uint64              // the writable copy's transaction at that time
@@ -76,22 +75,10 @@ func (o omissions) in(volume string) []string {
 	return append(describeLong(long), describeNested(nested, o.unlisted)...)
 }
 
-// snapshotToBackUp always looks for long paths, since a backup reads all directories anyway.
-func (d *dataset) snapshotToBackUp(source, path string) (omitted omissions, err error) {
-	omitted.nested, omitted.unlisted = d.host.Nested(d.live()) // a snapshot has only empty directories for them
-	omitted.long, err = d.host.SnapshotShort(source, path)
-	if err == nil {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.leftOut.unsaved = omitted.long
-	}
-	return omitted, err
-}
-
 // flatten puts the content of nested subvolumes into the next snapshot. The writable copy is
 // unused, and the lock is held.
 func (d *dataset) flatten() error {
-	return d.despiteLimit(func() error { return d.host.Flatten(d.live()) })
+	return d.limit.despiteLimit(func() error { return d.host.Flatten(d.live()) })
 }
 
 // reportLeftOut also holds back a move that would leave files behind. The lock is held.
@@ -104,12 +91,12 @@ func (d *dataset) reportLeftOut(r *registry.DatasetReplica) {
 		l.nested = describeNested(d.host.Nested(d.live()))
 		l.nestedAt = time.Now()
 	}
-	if len(d.standbys) == 0 { // no round would notice that they are gone
+	if len(d.sender.standbys) == 0 { // no round would notice that they are gone
 		l.long = nil
 	}
 	long := l.long
 	if len(long) == 0 && d.order.Backup != nil {
-		long = l.unsaved
+		long = d.backups.longPaths
 	}
 	r.LeftOut = append(describeLong(long), l.nested...)
 	if len(l.long) > 0 && d.order.Successor != "" && d.order.Phase == registry.DatasetPhase_DATASET_SERVING {

@@ -18,6 +18,14 @@ const (
 	measuringShare = 20
 )
 
+// quota enforces DataMax= on the writable replica, and lifts it for the replicator's own changes.
+type quota struct {
+	*datasetEnv
+	layout
+	dataset quotaTarget
+	limitState
+}
+
 // limitState is how DataMax= is enforced on the writable copy. Far from the limit the replicator only
 // measures; near it the kernel counts, and refuses writes. Only run changes it.
 type limitState struct {
@@ -33,13 +41,16 @@ type limitState struct {
 }
 
 // tendLimit precedes the report that lets units start. Only run calls it.
-func (d *dataset) tendLimit(ctx context.Context) {
-	d.mu.Lock()
-	if !d.hasLive {
-		d.limit = limitState{}
+func (q *quota) tendLimit(ctx context.Context) {
+	q.mu.Lock()
+	if !q.dataset.hasWritableReplica() {
+		q.limitState = limitState{}
 	}
-	l, bytes, ordered := d.limit, d.order.GetDataMaxBytes(), d.hasLive && d.order.Dataset != nil
-	d.mu.Unlock()
+	l := q.limitState
+	o := q.dataset.appliedOrder()
+	bytes := o.GetDataMaxBytes()
+	ordered := q.dataset.hasWritableReplica() && o.Dataset != nil
+	q.mu.Unlock()
 	if l.bytes != bytes {
 		l = limitState{bytes: bytes}
 	}
@@ -48,27 +59,27 @@ func (d *dataset) tendLimit(ctx context.Context) {
 	}
 	var unmeasured error
 	if bytes > 0 && !l.counted && !time.Now().Before(l.measureNext) {
-		unmeasured = d.measureLive(ctx, &l)
+		unmeasured = q.measureLive(ctx, &l)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	l.failed = errors.Join(unmeasured, d.applyLimit(&l))
-	d.limit = l
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	l.failed = errors.Join(unmeasured, q.applyLimit(&l))
+	q.limitState = l
 }
 
-func (d *dataset) measureLive(ctx context.Context, l *limitState) error {
+func (q *quota) measureLive(ctx context.Context, l *limitState) error {
 	// The page cache could hide gigabytes. All writes after the sync have a later transaction than this.
-	live, err := d.host.Stat(d.live())
+	live, err := q.host.Stat(q.live())
 	if err == nil {
-		err = d.host.SyncFS(d.dir)
+		err = q.host.SyncFS(q.dir)
 	}
-	flushed, unknown := d.host.Stat(d.live())
+	flushed, unknown := q.host.Stat(q.live())
 	if err = errors.Join(err, unknown); err != nil {
 		return err
 	}
 	began := time.Now()
 	if flushed.Changed != l.measuredAt {
-		found, err := d.host.Measure(ctx, d.live())
+		found, err := q.host.Measure(ctx, q.live())
 		if err != nil {
 			return err
 		}
@@ -80,7 +91,7 @@ func (d *dataset) measureLive(ctx context.Context, l *limitState) error {
 }
 
 // applyLimit needs the lock.
-func (d *dataset) applyLimit(l *limitState) error {
+func (q *quota) applyLimit(l *limitState) error {
 	quota := l.bytes
 	switch {
 	case l.bytes == 0, space.Slack(l.bytes, l.usedBytes, l.kernelBytes > 0) > 0:
@@ -91,7 +102,7 @@ func (d *dataset) applyLimit(l *limitState) error {
 	if l.applied && quota == 0 && l.kernelBytes == 0 {
 		return nil
 	}
-	used, err := d.setQuota(quota)
+	used, err := q.setQuota(quota)
 	if err != nil {
 		return err
 	}
@@ -105,35 +116,35 @@ func (d *dataset) applyLimit(l *limitState) error {
 	return nil
 }
 
-func (d *dataset) setQuota(bytes int64) (usedBytes int64, err error) {
-	p, err := d.replicator.openPool()
+func (q *quota) setQuota(bytes int64) (usedBytes int64, err error) {
+	p, err := q.replicator.openPool()
 	if err != nil {
 		return 0, err
 	}
-	return p.Limit(d.live(), bytes)
+	return p.Limit(q.live(), bytes)
 }
 
 // despiteLimit repeats the replicator's own change to the writable copy if the limit has refused it.
 // A volume at its limit must still start, move and be restored. The lock is held.
-func (d *dataset) despiteLimit(change func() error) error {
+func (q *quota) despiteLimit(change func() error) error {
 	err := change()
 	if !errors.Is(err, unix.EDQUOT) {
 		return err
 	}
-	defer d.liftLimit()()
+	defer q.liftLimit()()
 	return change()
 }
 
 // liftLimit and the function that it returns need the lock. Their errors show in the change that
 // the limit then refuses, or in tendLimit, which sets the quota in each round.
-func (d *dataset) liftLimit() (restore func()) {
-	if d.limit.applied && d.limit.kernelBytes == 0 {
+func (q *quota) liftLimit() (restore func()) {
+	if q.applied && q.kernelBytes == 0 {
 		return func() {}
 	}
-	_, _ = d.setQuota(pool.Lifted)
+	_, _ = q.setQuota(pool.Lifted)
 	return func() {
-		if d.limit.applied {
-			_, _ = d.setQuota(d.limit.kernelBytes)
+		if q.applied {
+			_, _ = q.setQuota(q.kernelBytes)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func TestAVolumeAtItsLimitCanBeRestored(t *testing.T) {
 		r.replicate("good")
 		good := r.a.snapshotNow("data", "")
 		r.replicate(hostsim.Bulk(100))
-		_, err := r.a.replicator.find("data").restoreForCaller(r.Context(), api.VolumeRestore{ID: "1", Volumes: []string{"data"}, Snapshot: good})
+		_, err := r.a.replicator.find("data").restores.restoreForCaller(r.Context(), api.VolumeRestore{ID: "1", Volumes: []string{"data"}, Snapshot: good})
 		if must(t, err); r.a.read("data") != "good" || r.a.quota() != 100<<20 {
 			t.Errorf("it has %q, and a quota of %d", r.a.read("data"), r.a.quota())
 		}

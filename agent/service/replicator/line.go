@@ -57,7 +57,7 @@ func readLine(subvolume string) lineage.Line {
 	return lineage.Parse(string(text))
 }
 
-func (k *disk) lineOf(id registry.SnapshotID) lineage.Line { return readLine(k.path(id)).At(id) }
+func (k *layout) lineOf(id registry.SnapshotID) lineage.Line { return readLine(k.path(id)).At(id) }
 
 // line is the descent of the newest data here.
 func (k *disk) line() lineage.Line {
@@ -78,7 +78,7 @@ func (d *dataset) mark(o order) error {
 		return nil
 	}
 	next := d.line().Begin(o.Term, d.random(), time.Now())
-	switch err := d.despiteLimit(func() error { return d.writeLine(next) }); {
+	switch err := d.limit.despiteLimit(func() error { return d.writeLine(next) }); {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT): // its units must be able to delete data, or to move
 		d.replicator.log.Warn("line of descent not written; copies are compared by sequence numbers", "dataset", d.name, "error", err)
 		return nil

@@ -1,6 +1,7 @@
 package replicator
 
 import (
+	"errors"
 	"io/fs"
 	"maps"
 	"os"
@@ -22,24 +23,24 @@ func (k *replicator) ownerOf(volume string) *dataset {
 }
 
 // linkedDisk returns the directory of the dataset into which a volume's name leads; nil: none.
-func (k *replicator) linkedDisk(volume string) *disk {
+func (k *replicator) linkedDisk(volume string) *layout {
 	if target, pooled := k.store.Volumes().Pooled(volume); pooled {
-		return &disk{host: k.host, dir: filepath.Dir(filepath.Dir(target))}
+		return &layout{host: k.host, dir: filepath.Dir(filepath.Dir(target))}
 	}
 	return nil
 }
 
 // yields says that a volume's name leads into another dataset, which has staged it or has it by now.
-func (d *dataset) yields(volume string) bool {
-	to := d.replicator.linkedDisk(volume)
-	if to == nil || to.dir == d.dir {
+func (vl *volumeLinks) yields(volume string) bool {
+	to := vl.replicator.linkedDisk(volume)
+	if to == nil || to.dir == vl.dir {
 		return false
 	}
-	other := d.replicator.find(filepath.Base(to.dir))
+	other := vl.replicator.find(filepath.Base(to.dir))
 	if other == nil {
 		return false
 	}
-	if d.order.isRestored() { // the link is newer than the order
+	if vl.dataset.appliedOrder().isRestored() { // the link is newer than the order
 		return true
 	}
 	o := other.next.Load()
@@ -47,7 +48,7 @@ func (d *dataset) yields(volume string) bool {
 }
 
 // relink makes a volume's link lead into a dataset, in one step.
-func (k *replicator) relink(volume string, to *dataset) error {
+func (k *replicator) relink(volume string, to *layout) error {
 	entry := k.store.Volumes().Entry(volume)
 	next := k.store.Volumes().Entry(".link")
 	k.linking.Lock()
@@ -74,4 +75,58 @@ func changeStamp(dir string) (stamp int64, err error) {
 		return err
 	})
 	return stamp, err
+}
+
+// fetch gives a new primary a volume that had joined after its newest snapshot, from its copy of the
+// volume's former dataset. An operator has accepted that this is of another instant, or missing.
+func (vl *volumeLinks) fetch(volume string) error {
+	source := vl.replicator.find(vl.dataset.appliedOrder().Sources[volume])
+	whole := exists(filepath.Join(vl.live(), volume)) || vl.linked(volume) && exists(vl.coming(volume))
+	if source == nil || whole {
+		return nil
+	}
+	if err := vl.replicator.checkNoContainer(volume); err != nil {
+		return err
+	}
+	if !source.mu.TryLock() { // it may be waiting for this dataset's lock
+		return errors.New("its former copy is busy")
+	}
+	defer source.mu.Unlock()
+	if err := source.load(); err != nil {
+		return err
+	}
+	from := filepath.Join(source.newestData(), volume)
+	part := vl.coming(".part")
+	if !exists(from) {
+		return nil
+	}
+	if err := errors.Join(vl.replicator.relink(volume, &source.layout), os.RemoveAll(part),
+		os.RemoveAll(vl.coming(volume))); err != nil {
+		return err
+	}
+	if err := vl.copyFromDataset(from, part); err != nil {
+		return err
+	}
+	return errors.Join(os.Rename(part, filepath.Join(vl.live(), volume)), vl.host.SyncFS(vl.dir))
+}
+
+// copyFromDataset copies a volume with the name that its backups carry. The copy shares its blocks.
+func (vl *volumeLinks) copyFromDataset(from, to string) error {
+	if err := vl.host.CopyTree(from, to); err != nil {
+		return err
+	}
+	root, volume := filepath.Split(from)
+	files := []string{vl.historyFile(volume), vl.firstHistoryFile()}
+	if entries, _ := os.ReadDir(from); len(entries) == 0 { // see hasHadData
+		files = files[:1]
+	}
+	for _, file := range files {
+		text, err := os.ReadFile(filepath.Join(root, filepath.Base(file)))
+		if err == nil {
+			return errors.Join(vl.host.WriteSync(vl.live(), vl.historyFile(volume), text), vl.host.SyncFS(to))
+		} else if !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return vl.host.SyncFS(to)
 }

@@ -128,7 +128,7 @@ func TestSpoiledReceiptBlocksNoRestore(t *testing.T) {
 		r.replicate("three")
 		spoil(r.a, "live/"+receiptName("data"))
 		if exists(r.a.Store.Path("pool", "data", "live", receiptName("data"))) {
-			if _, err := r.a.data().revert("op-0", in.Volumes); err == nil {
+			if _, err := r.a.data().restores.revert("op-0", in.Volumes); err == nil {
 				r.Error("it claims to know that nothing was restored")
 			}
 		}

@@ -74,7 +74,7 @@ func TestRequestThatWaitedInAStalledStandbyIsNoNews(t *testing.T) {
 		r.a.PowerCut()
 		r.pass(time.Second + 10*time.Millisecond)
 		d.mu.Lock()
-		d.answer(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/?current="+d.newest().String(), nil))
+		d.receiver.answer(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/?current="+d.newest().String(), nil))
 		d.mu.Unlock()
 		r.tell(beginNextElection)
 		if c := r.await(r.b, "it votes", (*registry.DatasetReplica).HasData); c.BehindMs < stall.Milliseconds() {
@@ -87,7 +87,7 @@ func TestMergeKeepsASnapshotWithTheNameOfADeletedOne(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.apart()
 		s := r.a.takeManual("data")
-		_, err := r.a.replicator.find("wal").takeForCaller(r.Context(), api.SnapshotRequest{})
+		_, err := r.a.replicator.find("wal").history.takeForCaller(r.Context(), api.SnapshotRequest{})
 		must(t, err)
 		r.a.deleteSnapshot(s)
 		r.pass(time.Minute)

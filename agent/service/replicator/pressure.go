@@ -10,7 +10,6 @@ import (
 
 	"github.com/clusterd/clusterd/agent/service/replicator/host"
 	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/volume/history"
 	"github.com/clusterd/clusterd/registry/volume/space"
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
@@ -139,7 +138,7 @@ func (k *replicator) relieve(ctx context.Context, p host.Pool, state *pressure, 
 		if thins {
 			err = errors.Join(err, datasets[name].thin(state, usages[i], counts[i]))
 		} else if roomBytes < space.LowBytes/2 && usages[i].parentBytes >= space.LowBytes/4 {
-			err = errors.Join(err, datasets[name].giveUpParents())
+			err = errors.Join(err, datasets[name].sender.giveUpParents())
 		}
 	}
 	if !thins {
@@ -174,7 +173,7 @@ func (s *pressure) nameLargest(names []string, usages []usage, isNews bool) {
 func (d *dataset) thin(state *pressure, u usage, count int) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.deleteFromHistory(u.expendable[:count]...); err != nil {
+	if err := d.historyStore.deleteFromHistory(u.expendable[:count]...); err != nil {
 		return err
 	}
 	for i, s := range u.expendable[:count] {
@@ -187,38 +186,32 @@ func (d *dataset) thin(state *pressure, u usage, count int) error {
 
 // giveUpParents frees the deleted data that is kept only for standbys which are away. They will
 // get all data again. A full standby keeps its parent, because only an increment can help it.
-func (d *dataset) giveUpParents() error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.checkWritable() != nil {
+func (snd *sender) giveUpParents() error {
+	snd.mu.Lock()
+	defer snd.mu.Unlock()
+	if snd.dataset.checkWritable() != nil {
 		return nil
 	}
 	var away []*standby
-	for _, s := range d.standbys {
+	for _, s := range snd.standbys {
 		stale := time.Since(s.currentAt) >= parentsWait && time.Since(s.peer.made) >= parentsWait
 		failing := s.problem != nil && !s.problemAt.Before(s.heardAt) // or a stream may be under way
 		if stale && failing && !s.peer.isFull.Load() {
 			away = append(away, s)
 		}
 	}
-	if len(away) == 0 && len(d.standbys) > 0 {
+	if len(away) == 0 && len(snd.standbys) > 0 {
 		return nil
 	}
-	if _, err := d.snapshot(); err != nil {
+	if _, err := snd.dataset.snapshot(); err != nil {
 		return err
 	}
 	for _, s := range away {
 		s.has, s.sending = registry.SnapshotID{}, registry.SnapshotID{}
 	}
-	d.inherited = nil
-	d.replicator.log.Warn("parents of increments deleted for lack of space", "dataset", d.name)
-	return d.pruneSent()
-}
-
-// lacksSpaceFor says that a standby would delete one of the sorted snapshots again if it got it.
-func (d *dataset) lacksSpaceFor(s history.Snapshot, all []history.Snapshot) bool {
-	p := d.replicator.pressure.Load()
-	return p != nil && (slices.Contains(p.thinned, d.historyPath(s)) || p.short && slices.Contains(space.Expendable(all), s))
+	snd.inherited = nil
+	snd.replicator.log.Warn("parents of increments deleted for lack of space", "dataset", snd.name)
+	return snd.pruneSent()
 }
 
 // reportSpace needs the lock.

@@ -18,7 +18,7 @@ import (
 func (m *rigMachine) snapshotNow(dataset, release string) string {
 	m.rig.Helper()
 	m.rig.pass(time.Second)
-	s, err := m.replicator.find(dataset).takeForCaller(m.rig.Context(), api.SnapshotRequest{Release: release})
+	s, err := m.replicator.find(dataset).history.takeForCaller(m.rig.Context(), api.SnapshotRequest{Release: release})
 	must(m.rig.T, err)
 	return s.String()
 }

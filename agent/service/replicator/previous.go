@@ -17,22 +17,22 @@ func reportRelease(r *registry.DatasetReplica) { r.Release = uint32(version.Curr
 
 // restoreBackupForCaller is swapForCaller for a control machine of 0.5, which makes this call without
 // an operation. The secret is the unit's.
-func (d *dataset) restoreBackupForCaller(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
-	out, done, err := d.restoring.await(ctx, d.replicator, in.Attempt, func(
+func (dl *downloader) restoreBackupForCaller(ctx context.Context, in api.BackupRestore) (api.VolumeBackup, error) {
+	out, done, err := dl.swapping.await(ctx, dl.replicator, in.Attempt, func(
 		ctx context.Context,
 	) (out volumecalls.Downloaded, err error) {
-		_, job, err := d.awaitBackupJob(ctx, in.Volume) // it waits for the secret
+		_, job, err := dl.backups.awaitBackupJob(ctx, in.Volume) // it waits for the secret
 		if err != nil {
 			return out, err
 		}
-		d.finishBackupJob(job)
+		dl.backups.finishBackupJob(job)
 		o := job.backupOf(in.Volume)
-		secret, _ := os.ReadFile(d.secretFile(o)) // repository explains an error
-		_, err = d.repository(o)
-		if err := errors.Join(d.replicator.checkNoContainer(in.Volume), err); err != nil {
+		secret, _ := os.ReadFile(dl.secrets.secretFile(o)) // repository explains an error
+		_, err = dl.secrets.repository(o)
+		if err := errors.Join(dl.replicator.checkNoContainer(in.Volume), err); err != nil {
 			return out, api.Conflict("%s", oneLine(err))
 		}
-		return d.swapIn(ctx, volumecalls.Download{Attempt: in.Attempt, Replace: in.Replace,
+		return dl.swapIn(ctx, volumecalls.Download{Attempt: in.Attempt, Replace: in.Replace,
 			Backups: []volumecalls.Backup{{Volume: in.Volume, Of: in.Volume, ID: in.ID}},
 			Secrets: map[string][]byte{in.Volume: secret}})
 	})

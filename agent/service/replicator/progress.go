@@ -1,11 +1,14 @@
 package replicator
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/clusterd/clusterd/agent/service/replicator/protocol"
+	"github.com/clusterd/clusterd/registry"
+	"github.com/clusterd/clusterd/registry/api"
 )
 
 // faults is a row of rounds that have failed because of the standby. The zero value is no fault.
@@ -38,11 +41,11 @@ func isOwnFault(err error) bool {
 }
 
 // progressOf describes a standby to package protocol, and remembers its silence. The lock is held.
-func (d *dataset) progressOf(id string) (p protocol.Progress) {
-	s := d.standbys[id]
+func (snd *sender) progressOf(id string) (p protocol.Progress) {
+	s := snd.standbys[id]
 	// The leader takes a dead standby off the grantors. That ends its heartbeats, but not its silence.
-	if slices.Contains(d.order.PrimaryGrant().GetGrantors(), id) || s != nil && s.isSilent {
-		p.SilentFor = d.granted.silence(id)
+	if slices.Contains(snd.dataset.order.PrimaryGrant().GetGrantors(), id) || s != nil && s.isSilent {
+		p.SilentFor = snd.dataset.granted.silence(id)
 	}
 	if s == nil {
 		return p
@@ -60,19 +63,19 @@ func (d *dataset) progressOf(id string) (p protocol.Progress) {
 	return p
 }
 
-func (d *dataset) allProgress() map[string]protocol.Progress {
+func (snd *sender) allProgress() map[string]protocol.Progress {
 	all := map[string]protocol.Progress{}
-	for _, id := range d.order.GetStandbys() {
-		all[id] = d.progressOf(id)
+	for _, id := range snd.dataset.order.GetStandbys() {
+		all[id] = snd.progressOf(id)
 	}
 	return all
 }
 
 // sendProblem says why rounds fail on this machine; nil: they don't, or one standby still gets its
 // snapshots. The lock is held.
-func (d *dataset) sendProblem() (problem error) {
-	for _, id := range d.order.GetStandbys() {
-		switch s := d.standbys[id]; {
+func (snd *sender) sendProblem() (problem error) {
+	for _, id := range snd.dataset.order.GetStandbys() {
+		switch s := snd.standbys[id]; {
 		case s == nil:
 		case isOwnFault(s.problem):
 			problem = s.problem
@@ -81,4 +84,19 @@ func (d *dataset) sendProblem() (problem error) {
 		}
 	}
 	return problem
+}
+
+func (snd *sender) lag(context.Context, api.None) (api.VolumeLag, error) {
+	snd.mu.Lock()
+	defer snd.mu.Unlock()
+	lag := api.VolumeLag{Standbys: map[registry.MachineID]time.Duration{}}
+	if snd.dataset.serves {
+		snd.needsSnapshot() // an idle dataset has no lag
+	}
+	for id, s := range snd.standbys {
+		if !s.currentAt.IsZero() {
+			lag.Standbys[registry.MachineID(id)] = time.Since(s.currentAt)
+		}
+	}
+	return lag, nil
 }

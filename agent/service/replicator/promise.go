@@ -91,7 +91,7 @@ func (d *dataset) noteStoredTerm() {
 func (d *dataset) reportPromise(r *registry.DatasetReplica) {
 	reportRelease(r)
 	if !d.order.InElection() {
-		getsRounds := d.abortReceiving != nil || time.Since(d.askedAt) < roundsSilentMax
+		getsRounds := d.receiver.abortReceiving != nil || time.Since(d.receiver.askedAt) < roundsSilentMax
 		r.HearsPrimary = d.promise.hearsUnits() && getsRounds
 		return
 	}

@@ -25,27 +25,47 @@ import (
 // known to the other standbys, too.
 const standbyKeeps = 3
 
+// receiver is a standby's side of replication. It answers the primary's rounds, and stores their snapshots.
+type receiver struct {
+	*datasetEnv
+	layout
+	dataset *dataset
+
+	// The dataset's lock guards these.
+	abortReceiving func()    // ends the stream that is arriving; nil: there is none
+	askedAt        time.Time // when the primary last made a request
+}
+
 // peerServer answers other replicators.
 func (k *replicator) peerServer() *http.Server {
 	routes := http.NewServeMux()
-	routes.HandleFunc("POST /datasets/{name}", k.fromPrimary((*dataset).answer))
-	routes.HandleFunc("PUT /datasets/{name}", k.fromPrimary((*dataset).receive))
+	routes.HandleFunc("POST /datasets/{name}", k.fromPrimary(func(d *dataset) http.HandlerFunc {
+		return d.receiver.answer
+	}))
+	routes.HandleFunc("PUT /datasets/{name}", k.fromPrimary(func(d *dataset) http.HandlerFunc {
+		return d.receiver.receive
+	}))
 	routes.HandleFunc("POST /datasets/{name}/history", k.takeOffer)
-	routes.HandleFunc("PUT /datasets/{name}/history", k.fromPrimary((*dataset).receiveHistory))
+	routes.HandleFunc("PUT /datasets/{name}/history", k.fromPrimary(func(d *dataset) http.HandlerFunc {
+		return d.history.receiveHistory
+	}))
 	routes.HandleFunc("POST /heartbeat", k.answerHeartbeat)
 	routes.HandleFunc(confirm.Pattern, k.answerConfirm)
 	routes.HandleFunc(confirm.CheckPattern, k.answerConfirm)
-	return &http.Server{Handler: routes, ReadHeaderTimeout: answerMax, IdleTimeout: stallMax, ErrorLog: slog.NewLogLogger(k.log.Handler(), slog.LevelDebug)}
+	return &http.Server{Handler: routes, ReadHeaderTimeout: answerMax, IdleTimeout: stallMax,
+		ErrorLog: slog.NewLogLogger(k.log.Handler(), slog.LevelDebug)}
 }
 
 // fromPrimary admits only the primary of the term that this machine stands by in. The handler is
 // called with the dataset's lock.
-func (k *replicator) fromPrimary(handle func(*dataset, http.ResponseWriter, *http.Request)) http.HandlerFunc {
-	return k.fromPrimaryTo((*registry.Dataset).GetStandbys, handle)
+func (k *replicator) fromPrimary(handlerOf func(*dataset) http.HandlerFunc) http.HandlerFunc {
+	return k.fromPrimaryTo((*registry.Dataset).GetStandbys, handlerOf)
 }
 
 // fromPrimaryTo is fromPrimary for the machines that have a role in the order.
-func (k *replicator) fromPrimaryTo(role func(*registry.Dataset) []string, handle func(*dataset, http.ResponseWriter, *http.Request)) http.HandlerFunc {
+func (k *replicator) fromPrimaryTo(
+	role func(*registry.Dataset) []string, handlerOf func(*dataset) http.HandlerFunc,
+) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		d := k.find(r.PathValue("name"))
 		if d == nil {
@@ -65,62 +85,68 @@ func (k *replicator) fromPrimaryTo(role func(*registry.Dataset) []string, handle
 			http.Error(w, errOtherOrder.Error(), http.StatusForbidden)
 		default:
 			k.announceHoles(w)
-			handle(d, w, r)
-			d.askedAt = time.Now()
+			handlerOf(d)(w, r)
+			d.receiver.askedAt = time.Now()
 		}
 	}
 }
 
 // answer lists the snapshots.
-func (d *dataset) answer(w http.ResponseWriter, r *http.Request) {
+func (rcv *receiver) answer(w http.ResponseWriter, r *http.Request) {
 	// Someone may have deleted them, which no stream of an idle dataset would show.
-	d.snapshots = slices.DeleteFunc(d.snapshots, func(id registry.SnapshotID) bool { return !exists(d.path(id)) })
-	w.Header().Set(lineHeader, d.line().String())
-	d.descent.answered = d.newest()
-	d.pruneIfFull()
-	if current := r.URL.Query().Get("current"); current != "" && current == d.newest().String() {
-		d.takenAt = d.age.sentAfter()
-		d.noteSeen()
-	} else if err := d.replicator.refusalOf(r); err != nil {
+	rcv.dataset.snapshots = slices.DeleteFunc(rcv.dataset.snapshots, func(id registry.SnapshotID) bool {
+		return !exists(rcv.path(id))
+	})
+	w.Header().Set(lineHeader, rcv.dataset.line().String())
+	rcv.dataset.descent.answered = rcv.dataset.newest()
+	rcv.pruneIfFull()
+	if current := r.URL.Query().Get("current"); current != "" && current == rcv.dataset.newest().String() {
+		rcv.dataset.takenAt = rcv.dataset.age.sentAfter()
+		rcv.noteSeen()
+	} else if err := rcv.replicator.refusalOf(r); err != nil {
 		http.Error(w, err.Error(), http.StatusInsufficientStorage)
 		return
 	}
-	for _, id := range d.snapshots[max(len(d.snapshots)-10*standbyKeeps, 0):] {
+	for _, id := range rcv.dataset.snapshots[max(len(rcv.dataset.snapshots)-10*standbyKeeps, 0):] {
 		fmt.Fprintln(w, id)
 	}
 }
 
 // noteSeen stores that the primary has found this copy current in the present boot. A disk that is
 // reverted later comes back with the ID of an earlier boot.
-func (d *dataset) noteSeen() {
-	next := proto.CloneOf(d.state)
-	next.SeenBoot = d.host.BootID
-	if err := d.save(next); err != nil {
-		d.replicator.log.Warn("proof of a current copy not stored", "dataset", d.name, "error", err)
+func (rcv *receiver) noteSeen() {
+	next := proto.CloneOf(rcv.dataset.state)
+	next.SeenBoot = rcv.host.BootID
+	if err := rcv.dataset.save(next); err != nil {
+		rcv.replicator.log.Warn("proof of a current copy not stored", "dataset", rcv.name, "error", err)
 	}
 }
 
 // pruneIfFull deletes the older snapshots, which may hold on to deleted data. Otherwise only a later
 // stream would, and a full pool takes none. After a change of primary, they may be needed as parents.
-func (d *dataset) pruneIfFull() {
-	if d.replicator.problem() == nil || d.abortReceiving != nil || d.newest().Term().Compare(d.order.Term) != 0 {
+func (rcv *receiver) pruneIfFull() {
+	if rcv.replicator.problem() == nil || rcv.abortReceiving != nil ||
+		rcv.dataset.newest().Term().Compare(rcv.dataset.order.Term) != 0 {
 		return
 	}
-	if err := d.prune(nil); err != nil {
-		d.replicator.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
+	if err := rcv.dataset.prune(nil); err != nil {
+		rcv.replicator.log.Warn("old snapshots not deleted", "dataset", rcv.name, "error", err)
 	}
 }
 
 // receive takes a snapshot. Until all of it is on the disk, the one before counts.
-func (d *dataset) receive(w http.ResponseWriter, r *http.Request) {
+func (rcv *receiver) receive(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	id, known := registry.ParseSnapshotID(query.Get("snapshot")), registry.ParseSnapshotID(query.Get("known"))
+	id := registry.ParseSnapshotID(query.Get("snapshot"))
+	known := registry.ParseSnapshotID(query.Get("known"))
 	age, ageErr := time.ParseDuration(query.Get("age"))
-	at, newest := d.age.sentAfter().Add(-age), d.newest()
-	refusal := protocol.Offer{Snapshot: id, Known: known}.Check(d.order.Term, newest, d.descent.answered)
+	at := rcv.dataset.age.sentAfter().Add(-age)
+	newest := rcv.dataset.newest()
+	refusal := protocol.Offer{Snapshot: id, Known: known}.Check(rcv.dataset.order.Term, newest,
+		rcv.dataset.descent.answered)
 	switch {
-	case d.abortReceiving != nil: // the primary has given that stream up
-		d.abortReceiving()
+	case rcv.abortReceiving != nil: // the primary has given that stream up
+		rcv.abortReceiving()
 		http.Error(w, "it is still ending an earlier stream", http.StatusConflict)
 		return
 	case refusal != nil:
@@ -130,49 +156,53 @@ func (d *dataset) receive(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the snapshot's age: "+ageErr.Error(), http.StatusBadRequest)
 		return
 	}
-	err := d.markIncomplete(id)
+	err := rcv.dataset.markIncomplete(id)
 	if err == nil {
-		err = d.readStream(d.path(id), &d.abortReceiving, w, r)
+		err = rcv.readStream(rcv.path(id), &rcv.abortReceiving, w, r)
 	}
 	if err == nil {
-		err = d.keepUnlessAncestor(newest, id, known)
+		err = rcv.dataset.keepUnlessAncestor(newest, id, known)
 	}
 	if err == nil {
-		err = d.markComplete(at)
+		err = rcv.dataset.markComplete(at)
 	}
-	if err = errors.Join(err, d.scan()); err != nil {
+	if err = errors.Join(err, rcv.dataset.scan()); err != nil {
 		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
 		return
 	}
-	if d.takenAt = at; newest.Term().Compare(id.Term()) != 0 {
-		hook.Signal(d.wake)
+	rcv.dataset.takenAt = at
+	if newest.Term().Compare(id.Term()) != 0 {
+		hook.Signal(rcv.wake)
 	}
 	if query.Has("whole") {
-		d.noteRenewed()
+		rcv.dataset.scrubber.noteRenewed()
 	}
-	if err := d.prune(d.snapshots[max(len(d.snapshots)-standbyKeeps, 0):]); err != nil {
-		d.replicator.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
+	if err := rcv.dataset.prune(rcv.dataset.snapshots[max(len(rcv.dataset.snapshots)-standbyKeeps, 0):]); err != nil {
+		rcv.replicator.log.Warn("old snapshots not deleted", "dataset", rcv.name, "error", err)
 	}
 }
 
 // readStream gives up the dataset's lock meanwhile. A new order ends the stream, and waits for
 // this function. Until it returns, abort is set.
-func (d *dataset) readStream(path string, abort *func(), w http.ResponseWriter, r *http.Request) error {
-	streams := d.streams
+func (rcv *receiver) readStream(path string, abort *func(), w http.ResponseWriter, r *http.Request) error {
+	streams := rcv.dataset.streams
 	streams.ended.Add(1)
 	defer streams.ended.Done()
 	ctx, stop := context.WithCancelCause(streams.ctx)
 	cancel := func() { stop(nil) }
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })() // fails only if the connection has ended
+	// The deadline fails only if the connection has ended.
+	defer context.AfterFunc(ctx, func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })()
 	*abort = cancel
-	d.mu.Unlock()
-	err := d.host.Receive(ctx, filepath.Dir(path), &spaceReader{from: r.Body, pool: d.replicator.pool, full: stop, unchecked: -advanceFor(r)})
-	d.mu.Lock()
-	if *abort = nil; err != nil {
+	rcv.mu.Unlock()
+	err := rcv.host.Receive(ctx, filepath.Dir(path),
+		&spaceReader{from: r.Body, pool: rcv.replicator.pool, full: stop, unchecked: -advanceFor(r)})
+	rcv.mu.Lock()
+	*abort = nil
+	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
-	if info, err := d.host.Stat(path); err != nil || !info.ReadOnly {
+	if info, err := rcv.host.Stat(path); err != nil || !info.ReadOnly {
 		return errors.New("the stream did not contain the whole snapshot")
 	}
 	return nil

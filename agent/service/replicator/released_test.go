@@ -81,7 +81,7 @@ func TestReleasedPoolIsMerged(t *testing.T) {
 		if now, _ := d.backupHistory("wal"); now != string(series) {
 			r.Errorf("its backups were of the series %q, and are now of %q", series, now)
 		}
-		if list, err := d.listHistory(r.Context(), api.None{}); !strings.Contains(fmt.Sprint(list.ByVolume["wal"]), "20261230T041400.930Z-daily 20261230T041402.922Z-manual") {
+		if list, err := d.history.listHistory(r.Context(), api.None{}); !strings.Contains(fmt.Sprint(list.ByVolume["wal"]), "20261230T041400.930Z-daily 20261230T041402.922Z-manual") {
 			r.Errorf("want the daily and the manual snapshot of wal: %v, %v", list, err)
 		}
 	})

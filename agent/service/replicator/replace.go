@@ -22,8 +22,8 @@ import (
 // that has got such a state. No volume has either name.
 
 // replacementDir can always be deleted: it has staged directories, or the volumes' former ones.
-func (k *disk) replacementDir() string { return filepath.Join(k.live(), ".replacement") }
-func (k *disk) replacingDir() string   { return filepath.Join(k.live(), store.Replacing) }
+func (rs *restorer) replacementDir() string { return filepath.Join(rs.live(), ".replacement") }
+func (rs *restorer) replacingDir() string   { return filepath.Join(rs.live(), store.Replacing) }
 
 // replacement gives volumes copies of the directories of their names in source.
 type replacement struct {
@@ -35,123 +35,129 @@ type replacement struct {
 }
 
 // checkReplaceable needs the lock.
-func (d *dataset) checkReplaceable(volumes []string) error {
-	if err := d.checkWritable(); err != nil {
+func (rs *restorer) checkReplaceable(volumes []string) error {
+	if err := rs.dataset.checkWritable(); err != nil {
 		return err
 	}
 	for _, volume := range volumes {
-		if !slices.Contains(d.order.Volumes, volume) {
-			return api.NotFound("dataset %s has no volume %s", d.name, volume)
+		if !slices.Contains(rs.dataset.appliedOrder().Volumes, volume) {
+			return api.NotFound("dataset %s has no volume %s", rs.name, volume)
 		}
 	}
-	return d.replicator.checkNoContainer(volumes...)
+	return rs.replicator.checkNoContainer(volumes...)
 }
 
 // replace returns the name of the snapshot of the state before. The lock is held, so neither a
 // standby nor a hand-over gets a part of the change.
-func (d *dataset) replace(r replacement) (kept string, err error) {
+func (rs *restorer) replace(r replacement) (kept string, err error) {
 	r.volumes = slices.Compact(slices.Sorted(slices.Values(r.volumes)))
-	if err := d.checkReplaceable(r.volumes); err != nil {
+	if err := rs.checkReplaceable(r.volumes); err != nil {
 		return "", err
 	}
-	defer d.liftLimit()()                  // for a moment, it has both contents
-	defer os.RemoveAll(d.replacementDir()) // removeUnfinished reports what stays
-	if err := errors.Join(os.RemoveAll(d.replacementDir()), os.Mkdir(d.replacementDir(), 0o700)); err != nil {
+	defer rs.limit.liftLimit()()            // for a moment, it has both contents
+	defer os.RemoveAll(rs.replacementDir()) // removeUnfinished reports what stays
+	if err := errors.Join(os.RemoveAll(rs.replacementDir()), os.Mkdir(rs.replacementDir(), 0o700)); err != nil {
 		return "", err
 	}
 	for _, volume := range r.volumes {
-		if err := d.stageReplacement(r, volume); err != nil {
+		if err := rs.stageReplacement(r, volume); err != nil {
 			return "", fmt.Errorf("copy volume %s: %w", volume, err)
 		}
 	}
-	if err := d.host.SyncFS(d.dir); err != nil { // the slow part, without the store's lock
+	if err := rs.host.SyncFS(rs.dir); err != nil { // the slow part, without the store's lock
 		return "", err
 	}
-	if kept, err = d.commitReplacement(r); err != nil {
+	if kept, err = rs.commitReplacement(r); err != nil {
 		return "", err
 	}
-	if d.moves(r) { // the units need not wait until the former content is deleted
-		_ = os.Rename(d.replacementDir(), filepath.Join(r.source, ".former")) // else it is deleted now
+	if rs.moves(r) { // the units need not wait until the former content is deleted
+		_ = os.Rename(rs.replacementDir(), filepath.Join(r.source, ".former")) // else it is deleted now
 	}
-	d.replicator.log.Info("volumes restored", "dataset", d.name, "volumes", r.volumes, "from", r.source, "kept", kept)
-	d.expireAfterCall() // not earlier: the source may be the oldest of its kind
+	rs.replicator.log.Info("volumes restored", "dataset", rs.name, "volumes", r.volumes, "from", r.source, "kept", kept)
+	rs.history.expireAfterCall() // not earlier: the source may be the oldest of its kind
 	return kept, nil
 }
 
-func (d *dataset) stageReplacement(r replacement, volume string) error {
-	from, to := filepath.Join(r.source, volume), filepath.Join(d.replacementDir(), volume)
-	if d.moves(r) {
+func (rs *restorer) stageReplacement(r replacement, volume string) error {
+	from := filepath.Join(r.source, volume)
+	to := filepath.Join(rs.replacementDir(), volume)
+	if rs.moves(r) {
 		return os.Rename(from, to)
 	}
-	return d.host.CopyTree(from, to)
+	return rs.host.CopyTree(from, to)
 }
 
 // moves says that a replacement needs no copy. No rename leads from one subvolume into another.
-func (k *disk) moves(r replacement) bool { return r.consumes && filepath.Dir(r.source) == k.live() }
+func (rs *restorer) moves(r replacement) bool {
+	return r.consumes && filepath.Dir(r.source) == rs.live()
+}
 
 // commitReplacement holds the store's lock, which keeps containers from starting after the check.
 // So the snapshot has every write to the former directories.
-func (d *dataset) commitReplacement(r replacement) (kept string, err error) {
-	unlock, err := d.replicator.store.Lock()
+func (rs *restorer) commitReplacement(r replacement) (kept string, err error) {
+	unlock, err := rs.replicator.store.Lock()
 	if err != nil {
 		return "", err
 	}
 	defer unlock()
-	if err := d.replicator.checkNoContainer(r.volumes...); err != nil {
+	if err := rs.replicator.checkNoContainer(r.volumes...); err != nil {
 		return "", err
 	}
-	before, err := d.addToHistory(history.BeforeRestore, "")
+	before, err := rs.historyStore.addToHistory(history.BeforeRestore, "")
 	if err != nil {
 		return "", fmt.Errorf("keep the present state: %w", err)
 	}
 	r.Kept = cmp.Or(r.Kept, before.String())
 	text, err := json.Marshal(r.receipt)
 	for _, volume := range r.volumes {
-		err = errors.Join(err, os.WriteFile(filepath.Join(d.replacementDir(), receiptName(volume)), text, 0o600))
+		err = errors.Join(err, os.WriteFile(filepath.Join(rs.replacementDir(), receiptName(volume)), text, 0o600))
 		if text, changes := r.backupHistories[volume]; changes {
-			err = errors.Join(err, os.WriteFile(filepath.Join(d.replacementDir(), filepath.Base(d.historyFile(volume))), []byte(text), 0o600))
+			file := filepath.Join(rs.replacementDir(), filepath.Base(rs.historyFile(volume)))
+			err = errors.Join(err, os.WriteFile(file, []byte(text), 0o600))
 		}
 	}
-	if err := errors.Join(err, d.host.SyncFS(d.dir)); err != nil {
+	if err := errors.Join(err, rs.host.SyncFS(rs.dir)); err != nil {
 		return "", err
 	}
-	if err := os.Rename(d.replacementDir(), d.replacingDir()); err != nil {
+	if err := os.Rename(rs.replacementDir(), rs.replacingDir()); err != nil {
 		return "", err
 	}
-	return r.Kept, d.finishReplacement()
+	return r.Kept, rs.finishReplacement()
 }
 
 // finishReplacement completes a replacement that counts. It can be interrupted anywhere. The lock is held.
-func (d *dataset) finishReplacement() error {
-	entries, err := os.ReadDir(d.replacingDir())
+func (rs *restorer) finishReplacement() error {
+	entries, err := os.ReadDir(rs.replacingDir())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	if err := errors.Join(os.RemoveAll(d.replacementDir()), os.Mkdir(d.replacementDir(), 0o700)); err != nil {
+	if err := errors.Join(os.RemoveAll(rs.replacementDir()), os.Mkdir(rs.replacementDir(), 0o700)); err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if err := d.putInPlace(e); err != nil {
+		if err := rs.putInPlace(e); err != nil {
 			return fmt.Errorf("finish the restore of %s: %w", e.Name(), err)
 		}
 	}
-	if err := os.Remove(d.replacingDir()); err != nil {
+	if err := os.Remove(rs.replacingDir()); err != nil {
 		return err
 	}
-	return d.host.SyncFS(d.dir)
+	return rs.host.SyncFS(rs.dir)
 }
 
 // putInPlace moves an entry of replacingDir into the writable copy. An empty file only takes its
 // predecessor away.
-func (d *dataset) putInPlace(e fs.DirEntry) error {
-	staged, place := filepath.Join(d.replacingDir(), e.Name()), filepath.Join(d.live(), e.Name())
+func (rs *restorer) putInPlace(e fs.DirEntry) error {
+	staged := filepath.Join(rs.replacingDir(), e.Name())
+	place := filepath.Join(rs.live(), e.Name())
 	info, err := e.Info()
-	if err := errors.Join(err, d.host.SyncDir(d.live())); err != nil { // the renames before must not be lost alone
+	if err := errors.Join(err, rs.host.SyncDir(rs.live())); err != nil { // the renames before must not be lost alone
 		return err
 	}
-	if err := os.Rename(place, filepath.Join(d.replacementDir(), e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	err = os.Rename(place, filepath.Join(rs.replacementDir(), e.Name()))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if !info.IsDir() && info.Size() == 0 {
@@ -162,9 +168,10 @@ func (d *dataset) putInPlace(e fs.DirEntry) error {
 
 // removeUnfinished deletes what an interrupted restore or import has left, also on a former primary.
 // The lock is held.
-func (d *dataset) removeUnfinished() error {
-	if !d.serves {
-		return d.removeAbandonedDownload()
+func (rs *restorer) removeUnfinished() error {
+	if !rs.dataset.isServing() {
+		return rs.downloads.removeAbandonedDownload()
 	}
-	return errors.Join(d.finishReplacement(), d.removeAbandonedDownload(), os.RemoveAll(d.replacementDir()), volume.RemoveAbandoned(d.replicator.store, d.live()))
+	return errors.Join(rs.finishReplacement(), rs.downloads.removeAbandonedDownload(), os.RemoveAll(rs.replacementDir()),
+		volume.RemoveAbandoned(rs.replicator.store, rs.live()))
 }

@@ -17,7 +17,7 @@ func beforeRestore(r *rig) api.VolumeRestore {
 	r.orders["data"].Volumes = volumes
 	r.replicate("one")
 	r.a.write("wal", "one")
-	s, err := r.a.replicator.find("data").takeForCaller(r.a.ctx, api.SnapshotRequest{})
+	s, err := r.a.replicator.find("data").history.takeForCaller(r.a.ctx, api.SnapshotRequest{})
 	must(r.T, err)
 	r.a.write("wal", "two")
 	r.replicate("two")
@@ -28,12 +28,12 @@ func beforeRestore(r *rig) api.VolumeRestore {
 func (m *rigMachine) restore(in api.VolumeRestore) (api.VolumeRestored, error) {
 	must(m.rig.T, m.Store.VolumeLocks().Lock("op-1", in.Volumes))
 	defer m.enter()()
-	return m.replicator.find("data").restoreForCaller(m.ctx, in)
+	return m.replicator.find("data").restores.restoreForCaller(m.ctx, in)
 }
 
 func (m *rigMachine) revert(in api.VolumeRestore) (api.VolumeRestored, error) {
 	defer m.enter()()
-	return m.replicator.find("data").revertForCaller(m.ctx, in)
+	return m.replicator.find("data").restores.revertForCaller(m.ctx, in)
 }
 
 func (m *rigMachine) bothHave(text string) {
@@ -121,7 +121,7 @@ func TestLateRestoreChangesNothing(t *testing.T) {
 				must(r.T, overtake(r, in))
 				r.pass(time.Second)
 				in.ID = "op-1/0/2"
-				_, _ = r.a.replicator.find("data").restoreForCaller(r.a.ctx, in)
+				_, _ = r.a.replicator.find("data").restores.restoreForCaller(r.a.ctx, in)
 				r.a.bothHave("two")
 			})
 		})
@@ -148,10 +148,10 @@ func TestUndoneRestoreOfABackupLeavesItsSeries(t *testing.T) {
 		in, d := beforeRestore(r), r.a.replicator.find("data")
 		in.Volumes = in.Volumes[:1]
 		must(r.T, r.a.Store.VolumeLocks().Lock("op-1", in.Volumes))
-		_, err := d.restore(replacement{source: d.historyDir() + "/" + in.Snapshot, volumes: in.Volumes, backupHistories: map[string]string{"data": "SERIES"},
+		_, err := d.restores.restore(replacement{source: d.historyDir() + "/" + in.Snapshot, volumes: in.Volumes, backupHistories: map[string]string{"data": "SERIES"},
 			receipt: receipt{Operation: "op-1", Backup: api.VolumeBackup{ID: "abc"}}})
 		must(r.T, err)
-		again, err := d.swapForCaller(r.a.ctx, volumecalls.Download{Attempt: in.ID, Backups: []volumecalls.Backup{{Volume: "data", Of: "data"}}})
+		again, err := d.downloads.swapForCaller(r.a.ctx, volumecalls.Download{Attempt: in.ID, Backups: []volumecalls.Backup{{Volume: "data", Of: "data"}}})
 		if series, _ := d.backupHistory("data"); err != nil || again.Kept == "" || series != "SERIES" {
 			r.Fatalf("repeated, it answers %v, %v; the series is %q", again, err, series)
 		}

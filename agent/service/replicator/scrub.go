@@ -29,8 +29,15 @@ type poolScrub struct {
 	err    error
 }
 
-// scrubState needs the dataset's lock, except for asked.
-type scrubState struct {
+// scrubber finds damage in a replica: each week, on request, and before the cluster comes to rely on
+// this replica alone.
+type scrubber struct {
+	*datasetEnv
+	layout
+	dataset      *dataset
+	historyStore *historyStore
+
+	// The dataset's lock guards the rest, except for asked.
 	asked    slowCall[api.CopyScrub]
 	busy     bool
 	failed   error
@@ -51,145 +58,153 @@ func scrubWeek(machine string, now time.Time) time.Time {
 }
 
 // tendScrub begins the periodic scrub. Only run calls it.
-func (d *dataset) tendScrub(ctx context.Context) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.order.GetPhase() != registry.DatasetPhase_DATASET_SERVING {
-		d.checkAsSuccessor(false) // the last increment needs the disk
+func (s *scrubber) tendScrub(ctx context.Context) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.dataset.order.GetPhase() != registry.DatasetPhase_DATASET_SERVING {
+		s.checkAsSuccessor(false) // the last increment needs the disk
 	}
-	d.verifyLastReplica(ctx)
-	s, now := &d.history.scrub, time.Now()
-	week := scrubWeek(d.replicator.machine, now)
+	s.verifyLastReplica(ctx)
+	now := time.Now()
+	week := scrubWeek(s.replicator.machine, now)
 	switch {
-	case !d.hasLive && len(d.snapshots) == 0:
+	case !s.dataset.hasData():
 		s.failed = nil
-	case d.ledger.ScrubbedAt.IsZero(), d.ledger.ScrubbedAt.After(now): // a new copy, or a clock that was set back
-		d.ledger.ScrubbedAt = now
-		d.saveLedger()
+	// The replica is new, or the clock was set back.
+	case s.historyStore.ledger.ScrubbedAt.IsZero(), s.historyStore.ledger.ScrubbedAt.After(now):
+		s.historyStore.ledger.ScrubbedAt = now
+		s.historyStore.saveLedger()
 	case s.busy, now.Sub(s.failedAt) < scrubRetry:
-	case d.ledger.ScrubbedAt.Before(week), s.failed != nil:
+	case s.historyStore.ledger.ScrubbedAt.Before(week), s.failed != nil:
 		s.busy = true
-		d.replicator.workers.Go(func() {
-			d.host.Yield(d.name + " scrub")
-			_, _ = d.scrub(ctx, now.Add(-scrubRetry/2)) // the report has the result
-			d.mu.Lock()
-			defer d.mu.Unlock()
+		s.replicator.workers.Go(func() {
+			s.host.Yield(s.name + " scrub")
+			_, _ = s.scrub(ctx, now.Add(-scrubRetry/2)) // the report has the result
+			s.mu.Lock()
+			defer s.mu.Unlock()
 			s.busy = false
 		})
 	}
 }
 
-func (d *dataset) scrubForCaller(ctx context.Context, in api.ScrubRequest) (api.CopyScrub, error) {
-	found, ended, err := d.history.scrub.asked.await(ctx, d.replicator, in.ID, func(ctx context.Context) (api.CopyScrub, error) {
-		return d.scrub(ctx, time.Now())
+func (s *scrubber) scrubForCaller(ctx context.Context, in api.ScrubRequest) (api.CopyScrub, error) {
+	found, ended, err := s.asked.await(ctx, s.replicator, in.ID, func(ctx context.Context) (api.CopyScrub, error) {
+		return s.scrub(ctx, time.Now())
 	})
 	found.UnderWay = !ended
 	return found, err
 }
 
 // scrub checks the pool, unless that was begun after a time, and records what is damaged in this copy.
-func (d *dataset) scrub(ctx context.Context, after time.Time) (found api.CopyScrub, err error) {
-	k := d.replicator
+func (s *scrubber) scrub(ctx context.Context, after time.Time) (found api.CopyScrub, err error) {
+	k := s.replicator
 	select {
 	case k.scrubbing <- struct{}{}:
 		defer func() { <-k.scrubbing }()
 	case <-ctx.Done():
 		return found, ctx.Err()
 	}
-	d.mu.Lock()
-	hasData, wasIntact := d.hasLive || len(d.snapshots) > 0, d.ledger.Damage == "" && len(d.ledger.Damaged) == 0
-	d.mu.Unlock()
+	s.mu.Lock()
+	hasData := s.dataset.hasData()
+	wasIntact := s.historyStore.ledger.Damage == "" && len(s.historyStore.ledger.Damaged) == 0
+	s.mu.Unlock()
 	if !hasData {
 		return found, api.Conflict("it has no complete copy; see clusterctl volume problems")
 	}
 	if last := &k.scrubbed; !last.began.After(after) {
 		last.began = time.Now()
-		last.intact, last.err = d.host.Scrub(ctx, k.store.Volumes().PoolDir())
+		last.intact, last.err = s.host.Scrub(ctx, k.store.Volumes().PoolDir())
 		k.log.Info("pool scrubbed", "intact", last.intact, "error", last.err)
 	}
 	if err = k.scrubbed.err; err == nil && !(k.scrubbed.intact && wasIntact) {
-		err = errors.Join(d.verifyData(ctx), d.verifySnapshots(ctx))
+		err = errors.Join(s.verifyData(ctx), s.verifySnapshots(ctx))
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	defer hook.Signal(d.wake)
-	if d.history.scrub.failed = err; err != nil {
-		d.history.scrub.failedAt = time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer hook.Signal(s.wake)
+	s.failed = err
+	if err != nil {
+		s.failedAt = time.Now()
 		return found, err
 	}
-	d.ledger.ScrubbedAt = time.Now()
-	d.ledger.version++
-	d.saveLedger()
-	return api.CopyScrub{Damage: d.ledger.Damage, DamagedSnapshots: slices.Clone(d.ledger.Damaged)}, nil
+	s.historyStore.ledger.ScrubbedAt = time.Now()
+	s.historyStore.ledger.version++
+	s.historyStore.saveLedger()
+	return api.CopyScrub{Damage: s.historyStore.ledger.Damage,
+		DamagedSnapshots: slices.Clone(s.historyStore.ledger.Damaged)}, nil
 }
 
 // verifyData reads the present data, and records the result.
-func (d *dataset) verifyData(ctx context.Context) error {
-	d.mu.Lock()
-	path, renewals := d.path(d.newest()), d.history.scrub.renewals
-	if d.hasLive {
-		path = d.live()
+func (s *scrubber) verifyData(ctx context.Context) error {
+	s.mu.Lock()
+	path := s.path(s.dataset.newest())
+	renewals := s.renewals
+	if s.dataset.hasLive {
+		path = s.live()
 	}
-	unpin := d.pin(func() {}, path)
-	d.mu.Unlock()
-	file, err := d.host.Verify(ctx, path)
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	unpin := s.historyStore.pin(func() {}, path)
+	s.mu.Unlock()
+	file, err := s.host.Verify(ctx, path)
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	switch unpin(); {
-	case renewals != d.history.scrub.renewals:
+	case renewals != s.renewals:
 		return nil
 	case !exists(path):
 		return errors.New("the copy was moved or deleted meanwhile")
 	case err != nil:
 		return err
 	}
-	if d.ledger.Damage = ""; file != "" {
-		d.ledger.Damage = fmt.Sprintf("%.200q", file)
-		d.replicator.log.Warn("copy is damaged", "dataset", d.name, "file", file)
+	s.historyStore.ledger.Damage = ""
+	if file != "" {
+		s.historyStore.ledger.Damage = fmt.Sprintf("%.200q", file)
+		s.replicator.log.Warn("copy is damaged", "dataset", s.name, "file", file)
 	}
-	d.saveLedger()
-	hook.Signal(d.wake)
+	s.historyStore.saveLedger()
+	hook.Signal(s.wake)
 	return nil
 }
 
-func (d *dataset) verifySnapshots(ctx context.Context) error {
-	all, err := d.readHistory()
-	for _, name := range append(history.Names(all), slices.Sorted(maps.Keys(d.readKept()))...) {
-		file, failed := d.host.Verify(ctx, d.pathOf(name))
-		if failed != nil && exists(d.pathOf(name)) {
+func (s *scrubber) verifySnapshots(ctx context.Context) error {
+	all, err := s.readHistory()
+	for _, name := range append(history.Names(all), slices.Sorted(maps.Keys(s.readKept()))...) {
+		file, failed := s.host.Verify(ctx, s.pathOf(name))
+		if failed != nil && exists(s.pathOf(name)) {
 			return fmt.Errorf("read snapshot %s: %w", name, failed)
 		}
-		d.mu.Lock()
-		d.ledger.Damaged = slices.DeleteFunc(d.ledger.Damaged, func(other string) bool { return other == name })
+		s.mu.Lock()
+		s.historyStore.ledger.Damaged = slices.DeleteFunc(s.historyStore.ledger.Damaged, func(other string) bool {
+			return other == name
+		})
 		if file != "" {
-			d.ledger.Damaged = append(d.ledger.Damaged, name)
+			s.historyStore.ledger.Damaged = append(s.historyStore.ledger.Damaged, name)
 		}
-		d.mu.Unlock()
+		s.mu.Unlock()
 	}
 	return err
 }
 
 // checkAsSuccessor reads the copy once for each move, while the units still run on the primary. It
 // waits only briefly, without the lock; the reading goes on until the units stop.
-func (d *dataset) checkAsSuccessor(isSuccessor bool) {
-	s := &d.history.scrub
+func (s *scrubber) checkAsSuccessor(isSuccessor bool) {
 	if !isSuccessor && s.checkedUnder != nil {
 		s.checkedUnder = nil
 		s.endCheck()
 	}
-	if !isSuccessor || s.checkedUnder == d.streams || len(d.snapshots) == 0 {
+	if !isSuccessor || s.checkedUnder == s.dataset.streams || len(s.dataset.snapshots) == 0 {
 		return
 	}
-	ctx, end := context.WithCancel(d.streams.ctx)
-	s.checkedUnder, s.endCheck = d.streams, end
-	d.replicator.workers.Go(func() { // not among the streams, whose end a hand-over waits for
+	ctx, end := context.WithCancel(s.dataset.streams.ctx)
+	s.checkedUnder = s.dataset.streams
+	s.endCheck = end
+	s.replicator.workers.Go(func() { // not among the streams, whose end a hand-over waits for
 		defer end()
-		if err := d.verifyData(ctx); err != nil && ctx.Err() == nil {
-			d.replicator.log.Warn("copy not checked before the move", "dataset", d.name, "error", err)
+		if err := s.verifyData(ctx); err != nil && ctx.Err() == nil {
+			s.replicator.log.Warn("copy not checked before the move", "dataset", s.name, "error", err)
 		}
 	})
-	d.mu.Unlock()
-	defer d.mu.Lock()
+	s.mu.Unlock()
+	defer s.mu.Lock()
 	select {
 	case <-ctx.Done():
 	case <-time.After(successorCheckMax):
@@ -198,26 +213,28 @@ func (d *dataset) checkAsSuccessor(isSuccessor bool) {
 
 // noteRenewed deletes a standby's former data, after a snapshot has arrived that shares none of it.
 // The history is fetched again, or it would hold on to that data. The lock is held.
-func (d *dataset) noteRenewed() {
-	all, err := d.readHistory()
-	if err = errors.Join(err, d.prune(nil)); err != nil {
-		d.replicator.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
+func (s *scrubber) noteRenewed() {
+	all, err := s.readHistory()
+	if err = errors.Join(err, s.dataset.prune(nil)); err != nil {
+		s.replicator.log.Warn("old snapshots not deleted", "dataset", s.name, "error", err)
 	}
-	if d.ledger.Damage != "" {
-		d.replicator.log.Info("damaged copy replaced", "dataset", d.name)
+	if s.historyStore.ledger.Damage != "" {
+		s.replicator.log.Info("damaged copy replaced", "dataset", s.name)
 	}
-	d.history.scrub.renewals++
-	d.checkAsSuccessor(false)
-	d.ledger.Damage, d.ledger.Unshared = "", history.Names(all)
-	d.saveLedger()
-	hook.Signal(d.wake)
+	s.renewals++
+	s.checkAsSuccessor(false)
+	s.historyStore.ledger.Damage = ""
+	s.historyStore.ledger.Unshared = history.Names(all)
+	s.historyStore.saveLedger()
+	hook.Signal(s.wake)
 }
 
 // reportScrub needs the lock.
-func (d *dataset) reportScrub(r *registry.DatasetReplica) {
-	r.Damage, r.DamagedSnapshots = d.ledger.Damage, slices.Sorted(slices.Values(d.ledger.Damaged))
-	r.Unverified = d.hasLive && len(d.order.GetStandbys()) > 0 && !d.history.scrub.verified
-	if err := d.history.scrub.failed; err != nil {
+func (s *scrubber) reportScrub(r *registry.DatasetReplica) {
+	r.Damage = s.historyStore.ledger.Damage
+	r.DamagedSnapshots = slices.Sorted(slices.Values(s.historyStore.ledger.Damaged))
+	r.Unverified = s.dataset.hasLive && len(s.dataset.order.GetStandbys()) > 0 && !s.verified
+	if err := s.failed; err != nil {
 		r.ScrubProblem = err.Error()
 	}
 }

@@ -25,7 +25,7 @@ func (m *rigMachine) damageData() {
 func (m *rigMachine) scrubNow() api.CopyScrub {
 	m.rig.Helper()
 	m.rig.pass(time.Millisecond)
-	found, err := m.data().scrubForCaller(m.ctx, api.ScrubRequest{ID: time.Now().String()})
+	found, err := m.data().scrubber.scrubForCaller(m.ctx, api.ScrubRequest{ID: time.Now().String()})
 	must(m.rig.T, err)
 	return found
 }
@@ -176,7 +176,7 @@ func TestFailedScrubIsReportedAndRepeated(t *testing.T) {
 		r.replicate("one")
 		r.a.PowerCut()
 		r.b.failAt("Scrub", "")
-		if _, err := r.b.data().scrubForCaller(r.b.ctx, api.ScrubRequest{ID: "1"}); err == nil {
+		if _, err := r.b.data().scrubber.scrubForCaller(r.b.ctx, api.ScrubRequest{ID: "1"}); err == nil {
 			r.Fatal("the caller is not told")
 		}
 		r.await(r.b, "it is reported", func(c *registry.DatasetReplica) bool { return c.ScrubProblem != "" && isUndamaged(c) })

@@ -27,6 +27,22 @@ const (
 	lastRoundMax = 10 * time.Second
 )
 
+// sender is the primary's side of replication. One goroutine for each standby runs rounds: it takes a
+// snapshot if the data has changed, and sends the difference to the last one that the standby has.
+type sender struct {
+	*datasetEnv
+	layout
+	dataset   *dataset
+	confirmer *confirmer
+
+	// The dataset's lock guards these.
+	standbys  map[string]*standby   // by machine
+	inherited []registry.SnapshotID // from before the present rounds; a standby may have them
+	final     registry.SnapshotID   // the last snapshot before a hand-over
+	// lastOffered is the newest snapshot when the standbys last changed. No former standby has a later one.
+	lastOffered registry.SnapshotID
+}
+
 // standby is what the primary knows of another copy.
 type standby struct {
 	peer *peer
@@ -58,78 +74,96 @@ func (s *standby) hasCaughtUp() bool {
 }
 
 // startSenders begins the rounds, on the primary. The lock is held.
-func (d *dataset) startSenders() {
-	d.confirmations.ForgetRounds()
-	had, streams := d.standbys, d.streams
-	if d.standbys = map[string]*standby{}; !d.serves {
+func (snd *sender) startSenders() {
+	snd.confirmer.confirmations.ForgetRounds()
+	had := snd.standbys
+	streams := snd.dataset.streams
+	snd.standbys = map[string]*standby{}
+	if !snd.dataset.serves {
 		return
 	}
-	if len(d.order.Standbys) == 0 && d.order.Copies < 2 {
-		if err := d.deleteSnapshots(); err != nil {
-			d.replicator.log.Warn("old snapshots not deleted", "dataset", d.name, "error", err)
+	if len(snd.dataset.order.Standbys) == 0 && snd.dataset.order.Copies < 2 {
+		if err := snd.dataset.deleteSnapshots(); err != nil {
+			snd.replicator.log.Warn("old snapshots not deleted", "dataset", snd.name, "error", err)
 		}
 	}
-	d.inherited = slices.Clone(d.snapshots)
-	d.lastOffered = d.newest()
-	for _, id := range d.order.Standbys {
+	snd.inherited = slices.Clone(snd.dataset.snapshots)
+	snd.lastOffered = snd.dataset.newest()
+	for _, id := range snd.dataset.order.Standbys {
 		s := &standby{wake: make(chan struct{}, 1)}
-		if old := had[id]; old != nil && old.has.Term().Compare(d.order.Term) == 0 { // it stays in sync when others come and go
-			s.has, s.currentAt = old.has, old.currentAt
+		// A standby stays in sync when others come and go.
+		if old := had[id]; old != nil && old.has.Term().Compare(snd.dataset.order.Term) == 0 {
+			s.has = old.has
+			s.currentAt = old.currentAt
 		}
-		if old := had[id]; old != nil && old.peer.term.Compare(d.order.Term) == 0 { // its replacement does not heal it
+		// A failing standby stays so when another is added to replace it.
+		if old := had[id]; old != nil && old.peer.term.Compare(snd.dataset.order.Term) == 0 {
 			s.faults = old.faults
 			s.isSilent = old.isSilent
 		}
-		s.peer, d.standbys[id] = d.replicator.newPeer(id, d.name, d.order.Term, func() string { return d.next.Load().GetAddresses()[id] }), s
-		streams.ended.Go(func() { d.sendRounds(streams.ctx, s) })
+		s.peer = snd.replicator.newPeer(id, snd.name, snd.dataset.order.Term, func() string {
+			return snd.next.Load().GetAddresses()[id]
+		})
+		snd.standbys[id] = s
+		streams.ended.Go(func() { snd.sendRounds(streams.ctx, s) })
 	}
 }
 
-func (d *dataset) wakeSenders() {
-	for _, s := range d.standbys {
+func (snd *sender) wakeSenders() {
+	for _, s := range snd.standbys {
 		hook.Signal(s.wake)
 	}
 }
 
-func (d *dataset) sendRounds(ctx context.Context, s *standby) {
+func (snd *sender) wakeSender(id string) {
+	if s := snd.standbys[id]; s != nil {
+		hook.Signal(s.wake)
+	}
+}
+
+func (snd *sender) sendRounds(ctx context.Context, s *standby) {
 	defer s.peer.close()
 	for {
-		d.host.Yield(d.name + " to " + s.peer.machine)
+		snd.host.Yield(snd.name + " to " + s.peer.machine)
 		began := time.Now()
-		err := d.round(ctx, s)
+		err := snd.round(ctx, s)
 		if ctx.Err() != nil {
 			return
 		}
 		pause := roundEvery - time.Since(began)
-		d.mu.Lock()
+		snd.mu.Lock()
 		s.busySince = time.Time{}
 		if err == nil && pause > roundEvery*9/10 { // there was little or nothing to send
 			pause = untilRound()
 		}
 		if err == nil {
-			d.considerReturn(s, time.Since(began))
-		} else if d.confirmations.NextRound(s.peer.machine).Owed && d.confirmations.waiting > 0 {
+			snd.confirmer.considerReturn(s, time.Since(began))
+		} else if snd.confirmer.confirmations.NextRound(s.peer.machine).Owed && snd.confirmer.confirmations.waiting > 0 {
 			pause = 0
 		}
 		mayLackOrder := s.heardAt.IsZero() && s.faults == faults{} && time.Since(s.peer.made) < answerMax
 		if err != nil && mayLackOrder {
-			pause, err = 0, nil
+			pause = 0
+			err = nil
 		}
 		s.faults.note(err)
-		news := (err == nil) != (s.problem == nil) || d.order.Successor == s.peer.machine || d.barriers.IsPending()
+		news := (err == nil) != (s.problem == nil) || snd.dataset.order.Successor == s.peer.machine ||
+			snd.confirmer.barriers.IsPending()
 		if err != nil && s.problem == nil {
-			d.replicator.log.Warn("snapshot not sent", "dataset", d.name, "machine", s.peer.machine, "error", err)
+			snd.replicator.log.Warn("snapshot not sent", "dataset", snd.name, "machine", s.peer.machine, "error", err)
 		}
 		isSameKind := err != nil && s.problem != nil && isOwnFault(err) == isOwnFault(s.problem)
 		if !isSameKind || time.Since(s.problemAt) > time.Minute { // each new text is a write to the registry
-			s.problem, s.problemAt = err, time.Now()
+			s.problem = err
+			s.problemAt = time.Now()
 		}
-		if s.rounds++; err != nil || d.order.Successor != s.peer.machine {
+		s.rounds++
+		if err != nil || snd.dataset.order.Successor != s.peer.machine {
 			s.rounds = 0
 		}
-		d.mu.Unlock()
+		snd.mu.Unlock()
 		if news {
-			hook.Signal(d.wake)
+			hook.Signal(snd.wake)
 		}
 		select {
 		case <-ctx.Done():
@@ -141,66 +175,70 @@ func (d *dataset) sendRounds(ctx context.Context, s *standby) {
 }
 
 // round brings a standby up to date.
-func (d *dataset) round(ctx context.Context, s *standby) error {
-	d.mu.Lock()
-	round := d.confirmations.NextRound(s.peer.machine)
+func (snd *sender) round(ctx context.Context, s *standby) error {
+	snd.mu.Lock()
+	round := snd.confirmer.confirmations.NextRound(s.peer.machine)
 	s.busySince = time.Now()
-	d.mu.Unlock()
-	if err := d.flushIfUnchanged(round.Owed); err != nil {
+	snd.mu.Unlock()
+	if err := snd.flushIfUnchanged(round.Owed); err != nil {
 		return sourceError{err}
 	}
-	due, idleAt := d.isDue(s)
+	due, idleAt := snd.isDue(s)
 	if !due && !round.Owed { // a confirmation also needs to hear that the standby has not closed the term
 		return nil
 	}
-	d.checkFrees(ctx, s)
+	snd.checkFrees(ctx, s)
 	theirs, err := s.peer.ask(ctx, idleAt)
-	d.compareWithWitness(s, theirs)
+	snd.dataset.compareWithWitness(s, theirs)
 	if err != nil {
 		return err
 	}
-	t, err := d.prepare(s, theirs)
+	t, err := snd.prepare(s, theirs)
 	if err != nil {
 		err = sourceError{err}
 	} else if t.id != t.known {
-		err = d.send(ctx, s, t)
+		err = snd.send(ctx, s, t)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	snd.mu.Lock()
+	defer snd.mu.Unlock()
 	if err == nil && round.Owed {
-		d.acknowledge(round)
+		snd.confirmer.acknowledge(round)
 	}
 	if t.id == t.known {
 		return err
 	}
-	if notPruned := d.pruneSent(); err == nil && notPruned != nil {
+	if notPruned := snd.pruneSent(); err == nil && notPruned != nil {
 		return sourceError{notPruned}
 	}
 	return err
 }
 
 // send returns nil once the standby has the snapshot on its disk.
-func (d *dataset) send(ctx context.Context, s *standby, t transfer) error {
+func (snd *sender) send(ctx context.Context, s *standby, t transfer) error {
 	parent := ""
 	if !t.whole {
-		parent = d.path(t.known)
+		parent = snd.path(t.known)
 	}
-	err := s.peer.send(ctx, t, func(ctx context.Context, w io.Writer) error { return d.host.Send(ctx, d.path(t.id), parent, w) })
+	err := s.peer.send(ctx, t, func(ctx context.Context, w io.Writer) error {
+		return snd.host.Send(ctx, snd.path(t.id), parent, w)
+	})
 	if ctx.Err() == nil && isOfBtrfs(err) {
-		d.findLongPaths(t.id)
+		snd.dataset.findLongPaths(t.id)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	snd.mu.Lock()
+	defer snd.mu.Unlock()
 	if errors.Is(err, errNotApplied) {
 		s.failures = (s.failures + 1) % 3
 	}
 	if err == nil {
 		if s.has.Term().Compare(t.id.Term()) != 0 {
-			hook.Signal(d.wake) // it is in sync from now on
+			hook.Signal(snd.wake) // it is in sync from now on
 		}
-		s.has, s.currentAt, s.failures = t.id, t.at, 0
+		s.has = t.id
+		s.currentAt = t.at
+		s.failures = 0
 		if t.whole {
-			d.ledger.version++ // it needs the history again
+			snd.dataset.historyStore.ledger.version++ // it needs the history again
 		}
 	}
 	return err
@@ -208,14 +246,14 @@ func (d *dataset) send(ctx context.Context, s *standby, t transfer) error {
 
 // flushIfUnchanged writes the pool's page cache out, because btrfs counts a buffered write as a
 // change only then. One flush in a round serves all datasets, unless a confirmation is owed.
-func (d *dataset) flushIfUnchanged(owed bool) error {
-	d.mu.Lock()
-	changed := d.changed()
-	d.mu.Unlock()
-	if changed || !owed && !d.replicator.claimFlush() {
+func (snd *sender) flushIfUnchanged(owed bool) error {
+	snd.mu.Lock()
+	changed := snd.dataset.changed()
+	snd.mu.Unlock()
+	if changed || !owed && !snd.replicator.claimFlush() {
 		return nil
 	}
-	return d.host.SyncFS(d.dir)
+	return snd.host.SyncFS(snd.dir)
 }
 
 // claimFlush returns false if a dataset has flushed the pool in this round.
@@ -231,32 +269,33 @@ func (k *replicator) claimFlush() bool {
 
 // isDue says whether a standby needs a round. If the dataset is idle, it also returns the snapshot
 // that is current.
-func (d *dataset) isDue(s *standby) (due bool, idleAt registry.SnapshotID) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if s.has != d.newest() || s.needsWhole || d.needsSnapshot() {
+func (snd *sender) isDue(s *standby) (due bool, idleAt registry.SnapshotID) {
+	snd.mu.Lock()
+	defer snd.mu.Unlock()
+	if s.has != snd.dataset.newest() || s.needsWhole || snd.needsSnapshot() {
 		return true, idleAt
 	}
 	return s.problem != nil || time.Since(s.heardAt) >= idleEvery, s.has
 }
 
 // needsSnapshot also notes that the newest snapshot is still current, if it is. The lock is held.
-func (d *dataset) needsSnapshot() bool {
-	if d.newest().Term().Compare(d.order.Term) != 0 || d.changed() || d.awaitsFinal() {
+func (snd *sender) needsSnapshot() bool {
+	if snd.dataset.newest().Term().Compare(snd.dataset.order.Term) != 0 || snd.dataset.changed() || snd.awaitsFinal() {
 		return true
 	}
-	d.takenAt = time.Now()
-	for _, s := range d.standbys {
-		if s.has == d.newest() {
-			s.currentAt = d.takenAt
+	snd.dataset.takenAt = time.Now()
+	for _, s := range snd.standbys {
+		if s.has == snd.dataset.newest() {
+			s.currentAt = snd.dataset.takenAt
 		}
 	}
 	return false
 }
 
 // awaitsFinal says that the units have left for a hand-over, and its snapshot is not taken yet.
-func (d *dataset) awaitsFinal() bool {
-	return d.order.Phase == registry.DatasetPhase_DATASET_HANDING_OVER && d.final == (registry.SnapshotID{}) && d.checkUnused(d.order) == nil
+func (snd *sender) awaitsFinal() bool {
+	return snd.dataset.order.Phase == registry.DatasetPhase_DATASET_HANDING_OVER &&
+		snd.final == (registry.SnapshotID{}) && snd.dataset.checkUnused(snd.dataset.order) == nil
 }
 
 // transfer is one snapshot on its way.
@@ -268,76 +307,84 @@ type transfer struct {
 }
 
 // prepare takes a snapshot if there is news, and finds what a standby has of it.
-func (d *dataset) prepare(s *standby, theirs theirReplica) (t transfer, err error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !d.serves {
-		return t, d.failed
+func (snd *sender) prepare(s *standby, theirs theirReplica) (t transfer, err error) {
+	snd.mu.Lock()
+	defer snd.mu.Unlock()
+	if !snd.dataset.serves {
+		return t, snd.dataset.failed
 	}
-	if err := d.checkNotSetBack(d.order, theirs); err != nil {
+	if err := snd.dataset.checkNotSetBack(snd.dataset.order, theirs); err != nil {
 		return t, err
 	}
-	for _, id := range d.snapshots {
+	for _, id := range snd.dataset.snapshots {
 		if slices.Contains(theirs.snapshots, id) {
 			t.known = id
 		}
 	}
 	s.isSilent = false
-	if s.heardAt = time.Now(); s.has != t.known {
-		s.has, s.currentAt = t.known, time.Time{}
+	s.heardAt = time.Now()
+	if s.has != t.known {
+		s.has = t.known
+		s.currentAt = time.Time{}
 	}
-	if final, began := d.awaitsFinal(), time.Now(); final || s.needsWhole || d.needsSnapshot() {
+	final := snd.awaitsFinal()
+	began := time.Now()
+	if final || s.needsWhole || snd.needsSnapshot() {
 		if final {
-			if err := d.flatten(); err != nil {
+			if err := snd.dataset.flatten(); err != nil {
 				return t, err
 			}
 		}
-		id, err := d.snapshot()
+		id, err := snd.dataset.snapshot()
 		if err != nil {
 			return t, err
 		}
-		if d.takenAt = began; final {
-			d.final = id
+		snd.dataset.takenAt = began
+		if final {
+			snd.final = id
 		}
 	}
-	t.id, t.at, s.sending = d.newest(), d.takenAt, d.newest()
-	hasParent := t.known != (registry.SnapshotID{}) && exists(d.path(t.known))
+	t.id = snd.dataset.newest()
+	t.at = snd.dataset.takenAt
+	s.sending = snd.dataset.newest()
+	hasParent := t.known != (registry.SnapshotID{}) && exists(snd.path(t.known))
 	t.whole = s.needsWhole || !hasParent || s.failures >= 2 // some versions of btrfs can't apply every increment
 	if t.whole {
-		s.needsWhole, s.whole = false, t.id
+		s.needsWhole = false
+		s.whole = t.id
 	}
 	return t, nil
 }
 
 // pruneSent deletes the snapshots that no standby can need as a parent. The lock is held.
-func (d *dataset) pruneSent() error {
+func (snd *sender) pruneSent() error {
 	var needed []registry.SnapshotID
-	for _, s := range d.standbys {
+	for _, s := range snd.standbys {
 		if needed = append(needed, s.has, s.sending); s.heardAt.IsZero() {
-			needed = append(needed, d.inherited...)
+			needed = append(needed, snd.inherited...)
 		}
 	}
-	return d.prune(needed)
+	return snd.dataset.prune(needed)
 }
 
 // sendLast gives the standbys what units wrote before the service's stop, as at a shutdown.
-func (d *dataset) sendLast(ctx context.Context) {
-	d.endStreams()
-	if !d.serves {
+func (snd *sender) sendLast(ctx context.Context) {
+	snd.dataset.endStreams()
+	if !snd.dataset.serves {
 		return
 	}
-	if err := d.host.SyncFS(d.dir); err != nil {
-		d.replicator.log.Warn("last snapshot not sent", "dataset", d.name, "error", err)
+	if err := snd.host.SyncFS(snd.dir); err != nil {
+		snd.replicator.log.Warn("last snapshot not sent", "dataset", snd.name, "error", err)
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastRoundMax)
 	defer cancel()
 	var last streams
-	for _, s := range d.standbys {
+	for _, s := range snd.standbys {
 		last.ended.Go(func() {
-			d.host.Yield(d.name + " last to " + s.peer.machine)
-			if err := d.round(ctx, s); err != nil {
-				d.replicator.log.Warn("last snapshot not sent", "dataset", d.name, "machine", s.peer.machine, "error", err)
+			snd.host.Yield(snd.name + " last to " + s.peer.machine)
+			if err := snd.round(ctx, s); err != nil {
+				snd.replicator.log.Warn("last snapshot not sent", "dataset", snd.name, "machine", s.peer.machine, "error", err)
 			}
 		})
 	}
@@ -345,20 +392,20 @@ func (d *dataset) sendLast(ctx context.Context) {
 }
 
 // reportStandbys adds what the primary knows of the standbys. The lock is held.
-func (d *dataset) reportStandbys(r *registry.DatasetReplica) {
-	if err := d.sendProblem(); err != nil {
+func (snd *sender) reportStandbys(r *registry.DatasetReplica) {
+	if err := snd.sendProblem(); err != nil {
 		r.SendProblem = err.Error()
 	}
-	for _, id := range slices.Sorted(maps.Keys(d.standbys)) {
-		s := d.standbys[id]
+	for _, id := range slices.Sorted(maps.Keys(snd.standbys)) {
+		s := snd.standbys[id]
 		lag := time.Since(s.currentAt) // centuries, if that is not known
-		if lag < d.order.inSyncLag() {
+		if lag < snd.dataset.order.inSyncLag() {
 			r.InSync = append(r.InSync, id)
-			if s.has.Compare(d.lastOffered) >= 0 {
-				r.Overtaken = d.order.Retiring
+			if s.has.Compare(snd.lastOffered) >= 0 {
+				r.Overtaken = snd.dataset.order.Retiring
 			}
 		}
-		if s.isCompared && slices.Contains(d.order.Witnesses, id) {
+		if s.isCompared && slices.Contains(snd.dataset.order.Witnesses, id) {
 			r.Compared = append(r.Compared, id)
 		}
 		if s.problem != nil {
@@ -367,16 +414,17 @@ func (d *dataset) reportStandbys(r *registry.DatasetReplica) {
 			}
 			r.StandbyProblems[id] = s.problem.Error()
 		}
-		if id != d.order.Successor {
+		if id != snd.dataset.order.Successor {
 			continue
 		}
 		// A container that is no unit's would not leave with the units.
-		if err := d.replicator.checkContainers(d.order.Volumes, func(c *store.Container) bool { return c.Unit == "" }); err != nil {
+		lacksUnit := func(c *store.Container) bool { return c.Unit == "" }
+		if err := snd.replicator.checkContainers(snd.dataset.order.Volumes, lacksUnit); err != nil {
 			r.Problem = "it can't move: " + err.Error()
 		} else if s.hasCaughtUp() {
 			r.CaughtUp = id
 		}
-		if d.ownReplica().HasHandedOver(d.final, s.has) {
+		if snd.dataset.ownReplica().HasHandedOver(snd.final, s.has) {
 			r.HandedOver = s.has.String()
 		}
 	}

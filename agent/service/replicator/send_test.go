@@ -58,7 +58,7 @@ func TestFullStandbyKeepsOnlyItsNewestSnapshot(t *testing.T) {
 		standby.trouble = errors.New("the pool is full") // until the replicator's next check
 		standby.mu.Unlock()
 		d.mu.Lock()
-		d.answer(httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil))
+		d.receiver.answer(httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil))
 		left = len(d.snapshots)
 		d.mu.Unlock()
 	}

@@ -25,8 +25,17 @@ const (
 
 var errPartReplaced = errors.New("a later backup of its application has taken its place")
 
-// setBackups is a primary's side of the protocol of package setbackup. The dataset's lock guards it.
+// setBackups is a primary's side of the protocol of package setbackup.
+// It backs up all datasets of an application at one instant.
 type setBackups struct {
+	*datasetEnv
+	layout
+	dataset backupSource
+	limit   *quota
+	backups *backups
+	holds   *holds
+
+	// The dataset's lock guards the rest.
 	parts []*backupPart // the oldest first
 
 	reservedBy    string // the ID of a round
@@ -86,18 +95,17 @@ func (s *setBackups) add(next *backupPart) {
 }
 
 // askForRound asks the cluster to back up the dataset's set. The lock is held.
-func (d *dataset) askForRound(ctx context.Context, due bool) {
-	s := &d.setBackups
+func (s *setBackups) askForRound(ctx context.Context, due bool) {
 	s.asking = true
 	s.served = false
-	question := setbackup.Question{Volume: d.order.Volumes[0]}
-	d.replicator.workers.Go(func() {
+	question := setbackup.Question{Volume: s.dataset.appliedOrder().Volumes[0]}
+	s.replicator.workers.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, setbackup.RoundMax)
 		defer cancel()
-		answer, err := rpc.Do(ctx, d.replicator.control, setbackup.BeginCall, question)
-		defer hook.Signal(d.wake)
-		d.mu.Lock()
-		defer d.mu.Unlock()
+		answer, err := rpc.Do(ctx, s.replicator.control, setbackup.BeginCall, question)
+		defer hook.Signal(s.wake)
+		s.mu.Lock()
+		defer s.mu.Unlock()
 		s.asking = false
 		s.askAt = time.Now().Add(setbackup.BusyPause)
 		switch {
@@ -107,7 +115,7 @@ func (d *dataset) askForRound(ctx context.Context, due bool) {
 			s.owed = false
 		case err != nil:
 			if due {
-				d.replicator.log.Warn("backup begins without the rest of its application", "dataset", d.name, "error", err)
+				s.replicator.log.Warn("backup begins without the rest of its application", "dataset", s.name, "error", err)
 			}
 			s.actAlone = due
 			s.owed = true
@@ -117,36 +125,36 @@ func (d *dataset) askForRound(ctx context.Context, due bool) {
 }
 
 // checkInvitation returns why the dataset can't take part in a round now. The lock is held.
-func (d *dataset) checkInvitation(in setbackup.Invitation) error {
-	if err := d.checkWritable(); err != nil {
+func (s *setBackups) checkInvitation(in setbackup.Invitation) error {
+	if err := s.dataset.checkWritable(); err != nil {
 		return err
 	}
+	o := s.dataset.appliedOrder()
 	isRequested := func(part *backupPart) bool { return part.Requested }
 	switch {
 	case in.Attempt == "":
 		return errNoRequestID()
-	case d.order.Backup == nil, in.Volume != "" && !slices.Contains(d.order.Volumes, in.Volume):
+	case o.Backup == nil, in.Volume != "" && !slices.Contains(o.Volumes, in.Volume):
 		return api.Conflict("it has no order to back up the volume; try again")
-	case in.Requested && slices.ContainsFunc(d.setBackups.unsent(), isRequested):
+	case in.Requested && slices.ContainsFunc(s.unsent(), isRequested):
 		return api.Conflict("an earlier backup is still under way; try again afterwards")
 	case in.Volume != "": // an operator has named it
 		return nil
-	case !d.order.inUse || d.mayBeDeposed():
+	case !o.inUse || s.dataset.mayBeDeposed():
 		return api.Conflict("the volume's unit is not loaded there, or is fenced")
-	case d.isLockedByOperation():
+	case s.backups.isLockedByOperation():
 		return api.Conflict("an operation is changing the volume; see clusterctl volume operations")
 	}
 	return nil
 }
 
-func (d *dataset) offerForSet(_ context.Context, in setbackup.Invitation) (setbackup.Offer, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	s := &d.setBackups
+func (s *setBackups) offerForSet(_ context.Context, in setbackup.Invitation) (setbackup.Offer, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if part := s.find(in.Attempt); part != nil {
-		return setbackup.Offer{Taken: true, Volumes: part.covered(d.order.GetVolumes())}, nil
+		return setbackup.Offer{Taken: true, Volumes: part.covered(s.dataset.appliedOrder().GetVolumes())}, nil
 	}
-	if err := d.checkInvitation(in); err != nil {
+	if err := s.checkInvitation(in); err != nil {
 		return setbackup.Offer{}, err
 	}
 	if now := time.Now(); !now.Before(s.reservedUntil) {
@@ -154,10 +162,10 @@ func (d *dataset) offerForSet(_ context.Context, in setbackup.Invitation) (setba
 		s.reservedUntil = now.Add(setbackup.RoundMax)
 	}
 	offer := setbackup.Offer{Asks: s.asking && !s.served, Busy: s.reservedBy != in.Attempt}
-	for _, volume := range d.order.Volumes {
+	for _, volume := range s.dataset.appliedOrder().Volumes {
 		// A volume that waits for its restore is not sent, but no backup is complete without it.
-		_, isHeld := d.holds.report.GetHeld()[volume]
-		if volume == in.Volume || isHeld || d.needsBackups(volume) {
+		_, isHeld := s.holds.report.GetHeld()[volume]
+		if volume == in.Volume || isHeld || s.backups.needsBackups(volume) {
 			offer.Volumes = append(offer.Volumes, volume)
 		}
 	}
@@ -172,43 +180,43 @@ func (part *backupPart) covered(volumes []string) []string {
 }
 
 // takeForSet takes the snapshot at once, also during another job.
-func (d *dataset) takeForSet(ctx context.Context, in setbackup.Take) (setbackup.Taken, error) {
+func (s *setBackups) takeForSet(ctx context.Context, in setbackup.Take) (setbackup.Taken, error) {
 	ctx, cancel := context.WithTimeout(ctx, setbackup.TakeWait)
 	defer cancel()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if err := d.checkInvitation(in.Invitation); err != nil {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.checkInvitation(in.Invitation); err != nil {
 		return setbackup.Taken{}, err
 	}
 	part := &backupPart{Take: in, began: time.Now(), released: make(chan struct{}, 1), done: make(chan struct{})}
-	part.source = d.backupPath(partPrefix + d.newHistory())
-	err := os.MkdirAll(d.backupPath(""), 0o700)
+	part.source = s.backupPath(partPrefix + s.newHistory())
+	err := os.MkdirAll(s.backupPath(""), 0o700)
 	if err == nil {
-		err = d.despiteLimit(func() error { return d.host.Snapshot(d.live(), part.source) })
+		err = s.limit.despiteLimit(func() error { return s.host.Snapshot(s.live(), part.source) })
 	}
 	// If the round has given up, the others are sending, and this snapshot is not of their instant.
 	if err := cmp.Or(err, ctx.Err()); err != nil {
-		d.backups.tidy = false
+		s.backups.tidy = false
 		return setbackup.Taken{}, api.Conflict("take a snapshot: %s", oneLine(err))
 	}
 	sending, interrupt := context.WithCancelCause(context.WithoutCancel(ctx))
 	part.cancel = interrupt
-	earlier := d.setBackups.unsent()
-	d.setBackups.add(part)
-	d.replicator.workers.Go(func() {
-		made, err := d.sendPart(sending, part, earlier)
-		d.endPart(part, made, err)
+	earlier := s.unsent()
+	s.add(part)
+	s.replicator.workers.Go(func() {
+		made, err := s.sendPart(sending, part, earlier)
+		s.endPart(part, made, err)
 	})
 	return setbackup.Taken{Time: part.began}, nil
 }
 
 // sendPart waits for the earlier parts, since the repository takes the last one sent for the latest.
-func (d *dataset) sendPart(ctx context.Context, part *backupPart, earlier []*backupPart) (api.VolumeBackups, error) {
+func (s *setBackups) sendPart(ctx context.Context, part *backupPart, earlier []*backupPart) (api.VolumeBackups, error) {
 	select {
 	case <-part.released:
 	case <-time.After(setbackup.RoundMax):
 	case <-ctx.Done():
-	case <-d.replicator.stopping:
+	case <-s.replicator.stopping:
 		part.cancel(errBackupInterrupted)
 	}
 	for _, other := range earlier {
@@ -217,44 +225,44 @@ func (d *dataset) sendPart(ctx context.Context, part *backupPart, earlier []*bac
 		case <-ctx.Done():
 		}
 	}
-	volumes := part.covered(d.next.Load().GetVolumes())
+	volumes := part.covered(s.next.Load().GetVolumes())
 	if ctx.Err() != nil || len(volumes) == 0 {
 		return api.VolumeBackups{}, cmp.Or(context.Cause(ctx), errBackupInterrupted)
 	}
-	ctx, job, err := d.awaitBackupJob(ctx, volumes[0])
+	ctx, job, err := s.backups.awaitBackupJob(ctx, volumes[0])
 	if err != nil {
 		return api.VolumeBackups{}, err
 	}
-	defer d.finishBackupJob(job)
-	d.mu.Lock()
+	defer s.backups.finishBackupJob(job)
+	s.mu.Lock()
 	part.sending = true
-	d.mu.Unlock()
-	return d.backUp(ctx, job.order, part)
+	s.mu.Unlock()
+	return s.backups.backUp(ctx, job.order, part)
 }
 
-func (d *dataset) endPart(part *backupPart, made api.VolumeBackups, err error) {
+func (s *setBackups) endPart(part *backupPart, made api.VolumeBackups, err error) {
 	part.cancel(nil)
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	part.made = made
 	part.ended = true
 	if err != nil {
 		part.err = api.Conflict("%s", oneLine(err))
 	}
-	if d.removeSentParts() != nil {
-		d.backups.tidy = false // tendBackups tries again, and logs
+	if s.removeSentParts() != nil {
+		s.backups.tidy = false // tendBackups tries again, and logs
 	}
 	close(part.done)
-	hook.Signal(d.wake)
+	hook.Signal(s.wake)
 }
 
-func (d *dataset) sendForSet(ctx context.Context, in setbackup.Send) (api.VolumeBackups, error) {
-	d.mu.Lock()
-	if d.setBackups.reservedBy == in.Attempt {
-		d.setBackups.reservedUntil = time.Time{}
+func (s *setBackups) sendForSet(ctx context.Context, in setbackup.Send) (api.VolumeBackups, error) {
+	s.mu.Lock()
+	if s.reservedBy == in.Attempt {
+		s.reservedUntil = time.Time{}
 	}
-	part := d.setBackups.find(in.Attempt)
-	d.mu.Unlock()
+	part := s.find(in.Attempt)
+	s.mu.Unlock()
 	if part != nil {
 		hook.Signal(part.released)
 	}
@@ -270,18 +278,18 @@ func (d *dataset) sendForSet(ctx context.Context, in setbackup.Send) (api.Volume
 	case <-time.After(slowAnswerMax):
 	case <-ctx.Done():
 	}
-	return d.backupUnderWay(), nil
+	return s.backups.backupUnderWay(), nil
 }
 
 // removeSentParts deletes the snapshots that no part needs, also those from before a crash. The lock is held.
-func (d *dataset) removeSentParts() (failed error) {
-	entries, _ := os.ReadDir(d.backupPath("")) // a dataset without backups lacks the directory
-	unsent := d.setBackups.unsent()
+func (s *setBackups) removeSentParts() (failed error) {
+	entries, _ := os.ReadDir(s.backupPath("")) // a dataset without backups lacks the directory
+	unsent := s.unsent()
 	for _, e := range entries {
-		path := d.backupPath(e.Name())
+		path := s.backupPath(e.Name())
 		isNeeded := slices.ContainsFunc(unsent, func(part *backupPart) bool { return part.source == path })
 		if strings.HasPrefix(e.Name(), partPrefix) && !isNeeded {
-			failed = errors.Join(failed, d.host.Delete(path))
+			failed = errors.Join(failed, s.host.Delete(path))
 		}
 	}
 	return failed

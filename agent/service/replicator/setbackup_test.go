@@ -209,11 +209,11 @@ func TestAllSnapshotsOfASetAreTakenBeforeAnyIsSent(t *testing.T) {
 		}
 		// The primary of logs is busy, as with a check, and the program writes on.
 		d := s.a.replicator.find("logs")
-		_, job, err := d.awaitBackupJob(s.a.ctx, "logs")
+		_, job, err := d.backups.awaitBackupJob(s.a.ctx, "logs")
 		must(s.T, err)
 		time.AfterFunc(time.Minute, func() {
 			s.writeAll("1")
-			d.finishBackupJob(job)
+			d.backups.finishBackupJob(job)
 		})
 		if made, err := s.request("data"); err != nil || len(made.Backups) != 3 {
 			s.Errorf("got %+v, %v", made, err)
@@ -314,7 +314,7 @@ func TestExpiryKeepsTheCompleteBackupsOfASet(t *testing.T) {
 		}
 		d := s.a.replicator.find("data")
 		want := func(name, want string) {
-			ids, err := d.expiredInSet(s.a.ctx, *d.next.Load(), series, unit.BackupKeep{Daily: 2})
+			ids, err := d.backups.expiredInSet(s.a.ctx, *d.next.Load(), series, unit.BackupKeep{Daily: 2})
 			if got := fmt.Sprint(ids, err); !strings.HasPrefix(got, want) {
 				s.Errorf("%s: got %s, want %s", name, got, want)
 			}
@@ -331,7 +331,7 @@ func TestExpiryKeepsTheCompleteBackupsOfASet(t *testing.T) {
 func TestABackupOfTheSetFollowsATakeOver(t *testing.T) {
 	withSet(t, func(s *setRig) {
 		s.begin()
-		_, err := s.c.replicator.find("html").backUpNow(s.c.ctx, api.BackupRequest{Volume: "html", TakeOver: true})
+		_, err := s.c.replicator.find("html").backups.backUpNow(s.c.ctx, api.BackupRequest{Volume: "html", TakeOver: true})
 		must(s.T, err)
 		s.wantAfter(10*time.Second, "[data=0 html=0 logs=0] of 3", "[html=0] of 0")
 	})

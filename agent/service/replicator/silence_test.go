@@ -10,7 +10,7 @@ import (
 // The leader takes a dead standby off the grantors, so the primary sends it no more heartbeats.
 func TestSilentStandbyFailsChecksUntilItAnswers(t *testing.T) {
 	withConfirms(t, func(r *rig) {
-		passes := func() bool { return r.a.replicator.find("data").checkConfirms(stretch) == nil }
+		passes := func() bool { return r.a.replicator.find("data").confirmer.checkConfirms(stretch) == nil }
 		r.tell(func(o *registry.Dataset) {
 			o.ConfirmsAlways = true
 			o.Grant = &registry.StandbyGrant{Primary: "a", Term: o.Term, Number: 3, Grantors: []string{"b"}, Open: true}

@@ -109,3 +109,12 @@ func (s *slowCall[Out]) cancel(operation string) {
 		s.last.cancel()
 	}
 }
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

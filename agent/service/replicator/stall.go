@@ -27,14 +27,14 @@ func (s *stallState) noteCall(err error) {
 
 // reportStall says that the primary's own errors fail the calls of the ingress. Until a call has met
 // them, the units serve well, and a failover would only lose writes. The lock is held.
-func (d *dataset) reportStall(r *registry.DatasetReplica) {
-	s := &d.stall
-	isOwed := s.refused.Swap(false) || d.confirmations.waiting > 0
+func (cf *confirmer) reportStall(r *registry.DatasetReplica) {
+	s := &cf.stall
+	isOwed := s.refused.Swap(false) || cf.confirmations.waiting > 0
 	hasConfirmed := s.confirmed.Swap(false)
-	problem := d.sendProblem()
-	confirms := d.serves && len(d.order.GetConfirmsFor()) > 0
+	problem := cf.sender.sendProblem()
+	confirms := cf.dataset.serves && len(cf.dataset.order.GetConfirmsFor()) > 0
 	switch {
-	case !confirms, hasConfirmed, problem == nil, d.lacksSpace(problem):
+	case !confirms, hasConfirmed, problem == nil, cf.lacksSpace(problem):
 		s.since = time.Time{}
 	case s.since.IsZero() && isOwed:
 		s.since = time.Now()
@@ -45,7 +45,7 @@ func (d *dataset) reportStall(r *registry.DatasetReplica) {
 }
 
 // lacksSpace says that an error may come from a full pool or volume. The same data would fill the next primary.
-func (d *dataset) lacksSpace(err error) bool {
+func (cf *confirmer) lacksSpace(err error) bool {
 	isFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-	return isFull || d.limit.reached || errors.Is(d.replicator.problem(), pool.ErrFull)
+	return isFull || cf.dataset.limit.reached || errors.Is(cf.replicator.problem(), pool.ErrFull)
 }

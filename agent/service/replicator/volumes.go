@@ -15,164 +15,181 @@ import (
 	"github.com/clusterd/clusterd/agent/service/replicator/host"
 )
 
-// linked says whether a volume's name leads into this dataset.
-func (d *dataset) linked(volume string) bool {
-	target, _ := d.replicator.store.Volumes().Pooled(volume)
-	return target == filepath.Join(d.live(), volume)
+// volumeLinks connects volumes to a dataset. Containers find a volume by its name in the machine's
+// directory of volumes; for a replicated volume, that name is a symbolic link into the writable replica.
+// The methods need the dataset's lock.
+type volumeLinks struct {
+	*datasetEnv
+	layout
+	dataset datasetView
 }
 
 // link makes a volume's name lead into the dataset. It replaces an empty directory, or a link into a
 // dataset that the volume has left, and nothing else.
-func (d *dataset) link(volume string) error {
-	if d.linked(volume) || d.yields(volume) {
+func (vl *volumeLinks) link(volume string) error {
+	if vl.linked(volume) || vl.yields(volume) {
 		return nil
 	}
-	if d.replicator.linkedDisk(volume) != nil {
-		return d.replicator.relink(volume, d)
+	if vl.replicator.linkedDisk(volume) != nil {
+		return vl.replicator.relink(volume, &vl.layout)
 	}
-	entry := d.replicator.store.Volumes().Entry(volume)
+	entry := vl.replicator.store.Volumes().Entry(volume)
 	if err := os.MkdirAll(filepath.Dir(entry), 0o700); err != nil {
 		return err
 	}
 	if err := unix.Rmdir(entry); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("this machine has another volume of that name; export it if you need it, and remove it there: nsrun volume rm %s", volume)
 	}
-	if err := os.Symlink(filepath.Join(d.live(), volume), entry); err != nil {
+	if err := os.Symlink(filepath.Join(vl.live(), volume), entry); err != nil {
 		return err
 	}
-	return d.host.SyncDir(filepath.Dir(entry)) // without the link, a container would get a new, empty volume
+	return vl.host.SyncDir(filepath.Dir(entry)) // without the link, a container would get a new, empty volume
 }
 
-func (d *dataset) unlink(volume string) (err error) {
-	entry := d.replicator.store.Volumes().Entry(volume)
-	d.replicator.linking.Lock()
-	linked := d.linked(volume)
+func (vl *volumeLinks) unlink(volume string) (err error) {
+	entry := vl.replicator.store.Volumes().Entry(volume)
+	vl.replicator.linking.Lock()
+	linked := vl.linked(volume)
 	if linked {
 		err = os.Remove(entry)
 	}
-	d.replicator.linking.Unlock()
+	vl.replicator.linking.Unlock()
 	if !linked || err != nil {
 		return err
 	}
-	return d.host.SyncDir(filepath.Dir(entry))
+	return vl.host.SyncDir(filepath.Dir(entry))
 }
 
 // adopt gives a volume its directory in the writable copy, with the data that it has had outside
 // the pool. The exchange of the plain directory for the link is the step that counts: before it
 // the copy is begun again, and after it the copy is whole.
-func (d *dataset) adopt(volume string, p host.Pool) error {
-	entry := d.replicator.store.Volumes().Entry(volume)
-	dir := filepath.Join(d.live(), volume)
-	coming, former := d.coming(volume), d.former(volume)
-	if d.yields(volume) {
+func (vl *volumeLinks) adopt(volume string, p host.Pool) error {
+	entry := vl.replicator.store.Volumes().Entry(volume)
+	dir := filepath.Join(vl.live(), volume)
+	coming := vl.coming(volume)
+	former := vl.former(volume)
+	if vl.yields(volume) {
 		return nil
 	}
-	if err := d.fetch(volume); err != nil {
+	if err := vl.fetch(volume); err != nil {
 		return err
 	}
-	if err := d.bringInState(volume, p); err != nil {
+	if err := vl.bringInState(volume, p); err != nil {
 		return err
 	}
-	outside := !d.linked(volume) && exists(entry) && d.order.Sources[volume] == ""
+	outside := !vl.linked(volume) && exists(entry) && vl.dataset.appliedOrder().Sources[volume] == ""
 	if outside && !exists(dir) {
-		if err := d.bringIn(volume, p); err != nil {
+		if err := vl.bringIn(volume, p); err != nil {
 			return err
 		}
 	}
-	if err := d.link(volume); err != nil {
+	if err := vl.link(volume); err != nil {
 		return err
 	}
 	if exists(coming) && !exists(dir) {
-		if err := d.host.SyncFS(filepath.Dir(entry)); err != nil { // after a crash, the link may not be on the disk yet
+		if err := vl.host.SyncFS(filepath.Dir(entry)); err != nil { // after a crash, the link may not be on the disk yet
 			return err
 		}
-		if err := errors.Join(os.Rename(coming, dir), d.host.SyncFS(d.dir)); err != nil {
+		if err := errors.Join(os.Rename(coming, dir), vl.host.SyncFS(vl.dir)); err != nil {
 			return err
 		}
 	}
 	if info, err := os.Lstat(dir); err == nil && !info.IsDir() { // a link from another machine could lead anywhere
 		return fmt.Errorf("%s is not a directory", dir)
 	}
-	d.removeCopiedState(volume)
+	vl.removeCopiedState(volume)
 	return errors.Join(os.MkdirAll(dir, 0o755), os.RemoveAll(former))
 }
 
 // bringIn copies a volume from where its name leads, and then makes the name lead into the dataset.
-func (d *dataset) bringIn(volume string, p host.Pool) error {
-	entry := d.replicator.store.Volumes().Entry(volume)
-	coming := d.coming(volume)
-	if err := errors.Join(os.RemoveAll(coming), os.RemoveAll(d.former(volume)), d.checkAdoptable(volume)); err != nil {
+func (vl *volumeLinks) bringIn(volume string, p host.Pool) error {
+	entry := vl.replicator.store.Volumes().Entry(volume)
+	coming := vl.coming(volume)
+	if err := errors.Join(os.RemoveAll(coming), os.RemoveAll(vl.former(volume)), vl.checkAdoptable(volume)); err != nil {
 		return err
 	}
 	stamp, err := changeStamp(entry)
 	if err != nil {
 		return err
 	}
-	if from, pooled := d.replicator.store.Volumes().Pooled(volume); pooled {
-		err = d.copyFromDataset(from, coming)
+	if from, pooled := vl.replicator.store.Volumes().Pooled(volume); pooled {
+		err = vl.copyFromDataset(from, coming)
 	} else {
-		err = d.copyIn(p, entry, coming)
+		err = vl.copyIn(p, entry, coming)
 	}
 	if err == nil {
-		err = d.exchangeForLink(volume, stamp)
+		err = vl.exchangeForLink(volume, stamp)
 	}
-	if err != nil && !d.linked(volume) {
+	if err != nil && !vl.linked(volume) {
 		return errors.Join(err, os.RemoveAll(coming))
 	}
-	return errors.Join(err, d.host.SyncFS(filepath.Dir(entry)))
+	return errors.Join(err, vl.host.SyncFS(filepath.Dir(entry)))
 }
 
 var errStaysPlain = errors.New("it could not be put into the pool, and stays a plain directory")
 
+// former is a volume's plain directory after the link has taken its place.
+func (vl *volumeLinks) former(volume string) string {
+	return vl.replicator.store.Volumes().Entry(".adopted." + volume)
+}
+
+func (vl *volumeLinks) returnPlain(volume string) error {
+	entry := vl.replicator.store.Volumes().Entry(volume)
+	if err := unix.Renameat2(unix.AT_FDCWD, vl.former(volume), unix.AT_FDCWD, entry, unix.RENAME_EXCHANGE); err != nil {
+		return fmt.Errorf("give volume %s its directory back: %w", volume, err)
+	}
+	return errors.Join(os.Remove(vl.former(volume)), vl.host.SyncFS(filepath.Dir(entry)))
+}
+
 // checkAdoptable says why a plain directory must stay one for now.
-func (d *dataset) checkAdoptable(volume string) error {
-	if d.next.Load().GetUnwanted() && d.replicator.linkedDisk(volume) == nil {
+func (vl *volumeLinks) checkAdoptable(volume string) error {
+	if vl.next.Load().GetUnwanted() && vl.replicator.linkedDisk(volume) == nil {
 		return errStaysPlain
 	}
-	if info, err := d.replicator.store.Volumes().Info(volume); err != nil || len(info.Options) > 0 {
+	if info, err := vl.replicator.store.Volumes().Info(volume); err != nil || len(info.Options) > 0 {
 		return cmp.Or(err, errors.New("it mounts another file system, which can't be put into the pool; take Copies= and Backup= out"))
 	}
-	return d.replicator.checkNoContainer(volume)
+	return vl.replicator.checkNoContainer(volume)
 }
 
 // exchangeForLink leaves a plain directory at d.former. The store's lock keeps containers from
 // starting meanwhile.
-func (d *dataset) exchangeForLink(volume string, stamp int64) error {
-	unlock, err := d.replicator.store.Lock()
+func (vl *volumeLinks) exchangeForLink(volume string, stamp int64) error {
+	unlock, err := vl.replicator.store.Lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if err := d.checkAdoptable(volume); err != nil {
+	if err := vl.checkAdoptable(volume); err != nil {
 		return err
 	}
-	entry := d.replicator.store.Volumes().Entry(volume)
-	if now, err := changeStamp(entry); err != nil || now != stamp { // as by a timer's job
+	// A timer's job may have run meanwhile.
+	if now, err := changeStamp(vl.replicator.store.Volumes().Entry(volume)); err != nil || now != stamp {
 		return cmp.Or(err, errors.New("it was written to while it was copied"))
 	}
-	if d.replicator.linkedDisk(volume) != nil {
-		return d.replicator.relink(volume, d)
+	if vl.replicator.linkedDisk(volume) != nil {
+		return vl.replicator.relink(volume, &vl.layout)
 	}
-	former := d.former(volume)
-	if err := os.Symlink(filepath.Join(d.live(), volume), former); err != nil {
+	former := vl.former(volume)
+	if err := os.Symlink(filepath.Join(vl.live(), volume), former); err != nil {
 		return err
 	}
-	return os.NewSyscallError("replace it with a link",
-		unix.Renameat2(unix.AT_FDCWD, former, unix.AT_FDCWD, entry, unix.RENAME_EXCHANGE))
+	return os.NewSyscallError("replace it with a link", unix.Renameat2(unix.AT_FDCWD, former, unix.AT_FDCWD,
+		vl.replicator.store.Volumes().Entry(volume), unix.RENAME_EXCHANGE))
 }
 
-func (d *dataset) copyIn(p host.Pool, from, to string) error {
+func (vl *volumeLinks) copyIn(p host.Pool, from, to string) error {
 	from, err := filepath.EvalSymlinks(from)
 	if err == nil {
 		err = p.Reserve(store.DiskBytes(from))
 	}
 	if err == nil {
-		err = d.host.CopyTree(from, to)
+		err = vl.host.CopyTree(from, to)
 	}
 	if err != nil {
 		return err
 	}
-	return d.host.SyncFS(to)
+	return vl.host.SyncFS(to)
 }
 
 // checkNoContainer returns an error if a running container has one of the volumes, also one that
@@ -184,8 +201,9 @@ func (k *replicator) checkNoContainer(volumes ...string) error {
 func (k *replicator) checkContainers(volumes []string, counts func(*store.Container) bool) error {
 	all, err := k.host.Containers()
 	var inUse inUseError
+	isNamed := func(v store.Volume) bool { return slices.Contains(volumes, v.Name) }
 	for _, c := range all {
-		if c.Live != nil && counts(c) && slices.ContainsFunc(c.Volumes, func(v store.Volume) bool { return slices.Contains(volumes, v.Name) }) {
+		if c.Live != nil && counts(c) && slices.ContainsFunc(c.Volumes, isNamed) {
 			inUse.container = cmp.Or(inUse.container, c.Name)
 			inUse.units = append(inUse.units, c.Unit)
 		}
@@ -207,13 +225,4 @@ func (e *inUseError) Error() string {
 		return e.container + " uses it; stop that for a moment"
 	}
 	return fmt.Sprintf("container %s uses it; stop that for a moment", e.container)
-}
-
-// blockers returns the units whose containers have kept the last order from being carried out.
-func (d *dataset) blockers() []string {
-	var inUse *inUseError
-	if errors.As(d.failed, &inUse) {
-		return inUse.units
-	}
-	return nil
 }

@@ -583,7 +583,7 @@ var mutants = []mutant{
 		what: "a later holder confirms a write of an earlier one",
 		file: "agent/service/replicator/confirm.go",
 		old:  "c.Begin(call.Stretch)",
-		new:  "c.Begin(max(call.Stretch, d.order.GetStretch()))",
+		new:  "c.Begin(max(call.Stretch, cf.dataset.order.GetStretch()))",
 		seed: 2, tale: confirms,
 	},
 	{
@@ -610,8 +610,8 @@ var mutants = []mutant{
 	{
 		what: "a round that confirms leaves buffered writes out",
 		file: "agent/service/replicator/send.go",
-		old:  "changed || !owed && !d.replicator.claimFlush()",
-		new:  "changed || !d.replicator.claimFlush()",
+		old:  "changed || !owed && !snd.replicator.claimFlush()",
+		new:  "changed || !snd.replicator.claimFlush()",
 		seed: 2, tale: confirms,
 	},
 	{
@@ -711,7 +711,7 @@ var mutants = []mutant{
 	{
 		what: "a full holder is replaced",
 		file: "agent/service/replicator/stall.go",
-		old:  ", d.lacksSpace(problem):",
+		old:  ", cf.lacksSpace(problem):",
 		new:  ":",
 		seed: 1,
 		tale: stalls,
@@ -852,7 +852,7 @@ var mutants = []mutant{
 		what: "a holder without a standby confirms what is not durable",
 		file: "agent/service/replicator/confirm.go",
 		old:  "err != nil || onStandby {",
-		new:  "err != nil || onStandby || d.hasLease() {",
+		new:  "err != nil || onStandby || cf.dataset.hasLease() {",
 		test: "TestPrimaryThatMayHaveBeenReplacedConfirmsNothing",
 	},
 	{
@@ -887,7 +887,7 @@ var mutants = []mutant{
 		what: "a confirmation needs the registry",
 		file: "agent/service/replicator/confirm.go",
 		old:  "\t\tswitch c.Judge(request) {",
-		new:  "if !d.replicator.leases.Holds(\"\") { return false, errNotServing }; switch c.Judge(request) {",
+		new:  "if !cf.replicator.leases.Holds(\"\") { return false, errNotServing }; switch c.Judge(request) {",
 		seed: 1, tale: grants,
 	},
 	{
@@ -936,7 +936,7 @@ var mutants = []mutant{
 		what: "an idle holder confirms in a closed term",
 		file: "agent/service/replicator/send.go",
 		old:  "if !due && !round.Owed {",
-		new:  "if !due { d.mu.Lock(); d.acknowledge(round); d.mu.Unlock()",
+		new:  "if !due { snd.mu.Lock(); snd.confirmer.acknowledge(round); snd.mu.Unlock()",
 		test: "TestPrimaryThatMayHaveBeenReplacedConfirmsNothing",
 	},
 	{
@@ -1005,8 +1005,8 @@ var mutants = []mutant{
 	{
 		what: "a standby acknowledges a round that is not durable",
 		file: "agent/service/replicator/receive.go",
-		old:  "err = d.markComplete(at)",
-		new:  "d.arrival.incomplete = \"\"",
+		old:  "err = rcv.dataset.markComplete(at)",
+		new:  "rcv.dataset.arrival.incomplete = \"\"",
 		test: "TestConfirmedWriteSurvivesThePowerCutOfBoth",
 	},
 	{
@@ -1160,7 +1160,7 @@ var mutants = []mutant{
 	{
 		what: "a holder without a standby confirms without a lease",
 		file: "agent/service/replicator/confirm.go",
-		old:  "!d.hasLease()",
+		old:  "!cf.dataset.hasLease()",
 		new:  "false",
 		test: "TestPrimaryThatMayHaveBeenReplacedConfirmsNothing",
 	},
@@ -1230,7 +1230,7 @@ var mutants = []mutant{
 	{
 		what: "a dropped copy is deleted before another has caught up",
 		file: "agent/service/replicator/send.go",
-		old:  "s.has.Compare(d.lastOffered) >= 0",
+		old:  "s.has.Compare(snd.lastOffered) >= 0",
 		new:  "true",
 		seed: 1, tale: twoCopies,
 	},
