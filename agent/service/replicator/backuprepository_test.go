@@ -3,9 +3,6 @@ package replicator
 import (
 	"errors"
 	"fmt"
-	"net"
-	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -102,19 +99,6 @@ func TestWhenBackupsExpire(t *testing.T) {
 		next := e
 		if next.noteBackup(now.Add(row.after), row.requested); next.dueSince.IsZero() == row.due {
 			t.Errorf("want %+v, got %+v", row, next)
-		}
-	}
-}
-
-func TestCheckFindsSocketsBehindALink(t *testing.T) {
-	t.Chdir(t.TempDir())
-	must(t, errors.Join(os.MkdirAll("dir/sub", 0o700), os.Symlink("dir", "link"), os.WriteFile("dir/file", nil, 0o600)))
-	l, err := net.Listen("unix", "dir/sub/db.sock")
-	must(t, err)
-	defer l.Close()
-	for source, want := range map[string][]string{"link": {"sub/db.sock"}, "dir/sub/db.sock": {"."}, "dir/file": nil, "missing": nil} {
-		if got := socketsBelow(t.Context(), source); !slices.Equal(got, want) {
-			t.Errorf("%s: got %q", source, got)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package replicator
+package trialrun
 
 import (
 	"cmp"
@@ -27,17 +27,17 @@ const (
 
 var errEndedEarly = errors.New("the service has ended")
 
-// readPlainCheck completes the check of a service without a container, and says whether a volume
+// readPlainService fills in the trial of a service without a container, and says whether a volume
 // stands for one of its directories.
-func (c *check) readPlainCheck(ctx context.Context, volume string) (uses bool, err error) {
-	c.plain, err = c.twin.AsPlain(ctx)
+func (t *Trial) readPlainService(ctx context.Context, volume string) (uses bool, err error) {
+	t.plain, err = t.twin.AsPlain(ctx)
 	if err != nil {
 		return false, err
 	}
-	for _, dir := range outermost(c.plain.Directories) {
+	for _, dir := range outermost(t.plain.Directories) {
 		if strings.HasPrefix(dir, "/var/lib/") {
-			c.volumes[dir] = unit.StateVolume(dir)
-			uses = uses || c.volumes[dir] == volume
+			t.Volumes[dir] = unit.StateVolume(dir)
+			uses = uses || t.Volumes[dir] == volume
 		}
 	}
 	return uses, nil
@@ -55,13 +55,13 @@ func outermost(dirs []string) (outer []string) {
 
 // runPlain starts a plain service on restored directories, and watches it for a while. Its other
 // directories are empty ones below scratch.
-func (c *check) runPlain(
+func (t *Trial) runPlain(
 	ctx context.Context, service, scratch string, restored map[string]string, timeout time.Duration,
 ) error {
 	var replaced []systemd.Replacement
-	for i, dir := range outermost(c.plain.Directories) {
+	for i, dir := range outermost(t.plain.Directories) {
 		source := cmp.Or(restored[dir], filepath.Join(scratch, strconv.Itoa(i)))
-		r, err := replacementOf(dir, source, c.plain.Directories)
+		r, err := replacementOf(dir, source, t.plain.Directories)
 		if err != nil {
 			return err
 		}
@@ -72,11 +72,11 @@ func (c *check) runPlain(
 	}
 	starting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err := c.plain.Start(starting, service, replica.Unit, replaced, liveSockets(ctx)); err != nil || c.plain.IsJob {
+	if err := t.plain.Start(starting, service, replica.Unit, replaced, liveSockets(ctx)); err != nil || t.plain.IsJob {
 		return err
 	}
 	for end := time.Now().Add(plainSettle); time.Now().Before(end); {
-		isRunning := c.plain.IsRunning(ctx, service)
+		isRunning := t.plain.IsRunning(ctx, service)
 		if !backoff.Sleep(ctx, plainLookEvery) {
 			return context.Cause(ctx)
 		}
@@ -109,26 +109,4 @@ func replacementOf(dir, source string, all []string) (systemd.Replacement, error
 	target, _ := filepath.EvalSymlinks(dir) // with DynamicUser=, it is a link; while the unit is stopped, it is missing
 	owner := info.Sys().(*syscall.Stat_t).Uid
 	return systemd.Replacement{Source: source, Target: cmp.Or(target, dir), OwnerID: owner}, err
-}
-
-// liveSockets returns the sockets through which a service could reach others, except those of systemd
-// that every service needs. A socket of a container is only in the kernel's list of its own network.
-func liveSockets(ctx context.Context) (sockets []string) {
-	for _, below := range socketsBelow(ctx, "/run") {
-		sockets = append(sockets, filepath.Join("/run", below))
-	}
-	table, _ := os.ReadFile("/proc/net/unix") // most are in /run anyway
-	for line := range strings.Lines(string(table)) {
-		if _, name, isPath := strings.Cut(strings.TrimSpace(line), " /"); isPath {
-			sockets = append(sockets, filepath.Clean("/"+name))
-		}
-	}
-	sockets = slices.DeleteFunc(sockets, func(socket string) bool {
-		info, err := os.Lstat(socket)
-		isNeeded := socket == "/run/systemd/notify" || slices.ContainsFunc(
-			[]string{"/run/systemd/journal/", "/run/systemd/userdb/", "/run/systemd/inaccessible/", "/run/host/"},
-			func(dir string) bool { return strings.HasPrefix(socket, dir) })
-		return isNeeded || err != nil || info.Mode().Type() != fs.ModeSocket
-	})
-	return slices.Compact(slices.Sorted(slices.Values(sockets)))
 }
