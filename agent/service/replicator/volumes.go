@@ -152,7 +152,7 @@ func (vl *volumeLinks) checkAdoptable(volume string) error {
 	return vl.replicator.checkNoContainer(volume)
 }
 
-// exchangeForLink leaves a plain directory at d.former. The store's lock keeps containers from
+// exchangeForLink leaves a plain directory at former's path. The store's lock keeps containers from
 // starting meanwhile.
 func (vl *volumeLinks) exchangeForLink(volume string, stamp int64) error {
 	unlock, err := vl.replicator.store.Lock()

@@ -490,7 +490,7 @@ var mutants = []mutant{
 	},
 	{
 		what: "a restore replaces one of several volumes",
-		file: "agent/service/replicator/replace.go",
+		file: "agent/service/replicator/restorereplace.go",
 		old:  "slices.Compact(slices.Sorted(slices.Values(r.volumes)))",
 		new:  "slices.Sorted(slices.Values(r.volumes))[:1]",
 		seed: 2, tale: operations,
