@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/agent/volume/pool"
+	"github.com/clusterd/clusterd/agent/volume/requirements"
 )
 
 // partialCopies finds what interrupted moves of volumes have left.
@@ -29,8 +29,8 @@ func partialCopies(dir *store.Dir) (found []Finding) {
 
 // poolSupport finds a machine that has btrfs-progs, and still can't make a pool.
 func poolSupport() []Finding {
-	err := pool.CheckKernel("/dev", "/var/lib/nsrun/pool", "")
-	if err == nil || !pool.Available() {
+	err := requirements.CheckKernel("/dev", "/var/lib/nsrun/pool", "")
+	if err == nil || !requirements.HasPrograms() {
 		return nil
 	}
 	why, fix, _ := strings.Cut(err.Error(), "; ")

@@ -1,13 +1,8 @@
 package pool
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -35,37 +30,4 @@ func SyncFS(path string) error {
 		return &fs.PathError{Op: "sync the file system of", Path: path, Err: unix.EROFS}
 	}
 	return err
-}
-
-// CheckKernel returns an error if a machine surely can't make a pool at dir. dev is where this
-// process sees the machine's /dev, and disk is as for [Open]. A machine that has a pool passes:
-// its units must not be stopped for a guess.
-func CheckKernel(dev, dir, disk string) error { return checkKernel("/", dev, dir, disk) }
-
-func checkKernel(root, dev, dir, disk string) error {
-	read := func(path string) []byte {
-		text, _ := os.ReadFile(filepath.Join(root, path)) // what can't be read proves nothing
-		return text
-	}
-	lacks := func(path string) bool {
-		_, err := os.Stat(filepath.Join(root, path))
-		return errors.Is(err, fs.ErrNotExist)
-	}
-	nearest := dir
-	for nearest != "/" && lacks(nearest) {
-		nearest = filepath.Dir(nearest)
-	}
-	if !lacks(dir+".img") || isBtrfs(filepath.Join(root, nearest)) {
-		return nil
-	}
-	// The modules themselves are hidden from clusterd.
-	config := read("boot/config-" + strings.TrimSpace(string(read("proc/sys/kernel/osrelease"))))
-	loaded := bytes.Contains(read("proc/filesystems"), []byte("\tbtrfs\n"))
-	if !loaded && bytes.Contains(config, []byte("# CONFIG_BTRFS_FS is not set")) {
-		return errors.New("this kernel has no btrfs; boot one that has it, or load the module before clusterd starts")
-	}
-	if disk == "" && !lacks(dev+"/null") && lacks(dev+"/loop-control") {
-		return errors.New("there is no /dev/loop-control; load the module loop or set Pool= to a disk, and restart clusterd")
-	}
-	return nil
 }

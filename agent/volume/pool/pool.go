@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"time"
@@ -17,17 +16,6 @@ import (
 	"github.com/clusterd/clusterd/registry/volume/space"
 	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
-
-// Available says whether this machine has the programs of btrfs. Whether the kernel has it too
-// shows at the first mount, which may load a module.
-func Available() bool {
-	for _, program := range []string{"btrfs", "mkfs.btrfs"} {
-		if _, err := exec.LookPath(program); err != nil {
-			return false
-		}
-	}
-	return true
-}
 
 // Pool is a mounted pool.
 type Pool struct {

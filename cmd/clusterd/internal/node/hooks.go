@@ -36,8 +36,8 @@ import (
 	"github.com/clusterd/clusterd/agent/runtime/healthcheck/extra"
 	"github.com/clusterd/clusterd/agent/runtime/healthcheck/orders"
 	"github.com/clusterd/clusterd/agent/service"
-	"github.com/clusterd/clusterd/agent/volume/pool"
 	copies "github.com/clusterd/clusterd/agent/volume/replica"
+	"github.com/clusterd/clusterd/agent/volume/requirements"
 	"github.com/clusterd/clusterd/agent/volume/statedir"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/volume/repository"
@@ -117,10 +117,10 @@ func (d *daemon) replicatedHook(env hook.Env) *replica.Hook {
 
 // canHavePool says whether this machine may be given replicated volumes.
 func (d *daemon) canHavePool() bool {
-	if !pool.Available() {
+	if !requirements.HasPrograms() {
 		return false
 	}
-	err := pool.CheckKernel(probe.HostView+"/dev", d.containers.Volumes().PoolDir(), d.Pool)
+	err := requirements.CheckKernel(probe.HostView+"/dev", d.containers.PoolDir(), d.Pool)
 	if err != nil {
 		d.log.Warn("this machine takes no replicated volumes", "error", err)
 	}
