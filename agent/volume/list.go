@@ -25,6 +25,8 @@ import (
 type Store struct {
 	// PoolDisk is the machine's Pool=. It is set before the first call.
 	PoolDisk string
+	// SharedDisk is the machine's SharedDisk=. It is set before the first call, too.
+	SharedDisk bool
 	// StateDirs is set before the first call, too.
 	StateDirs statedir.Dirs
 	// Disks gives room to what arrives. It is set before the first call, too.

@@ -101,6 +101,8 @@ func settings() []setting {
 		text("OperatorKey", "key of OperatorCert", func(c *config.Config) *string { return &c.OperatorKey }, absolute),
 		text("NsrunPath", "path of nsrun in the drop-ins of units", func(c *config.Config) *string { return &c.NsrunPath }, absolute),
 		text("Pool", "empty disk, or empty directory on btrfs, for replicated volumes; empty: a file below /var/lib/nsrun, unless that is on btrfs", func(c *config.Config) *string { return &c.Pool }, absolute),
+		yesNo("SharedDisk", "whether other machines write to this machine's disk; a pool in a file then keeps only 1 GiB free, or what DataFree= reserves",
+			func(c *config.Config) *bool { return &c.SharedDisk }),
 		number("EtcdQuotaMiB", "MiB up to which the embedded etcd may grow, 16 to 16384; the same on all control machines", func(c *config.Config) *int { return &c.EtcdQuotaMiB }, func(n int) bool { return n >= 16 && n <= 16384 }, "a number from 16 to 16384"),
 		{
 			key: "EtcdElection", help: "how long members of the embedded etcd wait for their leader's heartbeat, 500ms to 50s: ten times the highest latency between control machines, or more; the same on all of them",

@@ -58,17 +58,28 @@ func (p places) syncDisk(r record) error {
 	return command("sync", "--file-system", filepath.Join(p.machineDir(r.Name), "var"))
 }
 
-// markSharedDisk keeps the pool of a machine without a disk from taking 8 GiB of the host's. systemd
-// makes the mark, since an earlier release may boot the machine, and be upgraded later.
+// markSharedDisk gives SharedDisk=yes to a machine without a disk of its own. Otherwise each machine's pool
+// would take 8 GiB of the host's.
+//
+// The machine may boot release 0.5, and be upgraded later. That release refuses unknown settings in a file,
+// so this one is in the environment; and it looks for /run/shared-disk instead. The drop-in is outside
+// /etc, where tests delete clusterd's files, and search for what a purge has left.
 func (p places) markSharedDisk(r record) error {
-	file := filepath.Join(p.machineDir(r.Name), "upper/etc/tmpfiles.d/lab-shared-disk.conf")
-	if r.DiskBytes != 0 {
-		return os.RemoveAll(file)
+	const dropIn = "usr/local/lib/systemd/system/" + clusterUnit + ".d/lab-shared-disk.conf"
+	files := map[string]string{
+		dropIn:                                "[Service]\nEnvironment=CLUSTERD_SHARED_DISK=yes\n",
+		"etc/tmpfiles.d/lab-shared-disk.conf": "f /run/shared-disk\n",
 	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		return err
+	var failed error
+	for name, text := range files {
+		file := filepath.Join(p.machineDir(r.Name), "upper", name)
+		if r.DiskBytes != 0 {
+			failed = errors.Join(failed, os.RemoveAll(file))
+		} else {
+			failed = errors.Join(failed, putFile(file, text, 0o644))
+		}
 	}
-	return os.WriteFile(file, []byte("f /run/shared-disk\n"), 0o644)
+	return failed
 }
 
 // fillName is the file that takes up all the room on a machine's disk, in its

@@ -66,7 +66,6 @@ func (s *site) add(letter, address string) *machine {
 	data := s.TempDir()
 	h, err := host.System(store.New(data, filepath.Join(data, "run")), address, s.port)
 	must(s.T, err)
-	h.IsDiskShared = true
 	m := &machine{newReplicator(h, slog.New(slog.DiscardHandler)), strings.Repeat(letter, 32), s.TempDir(), address}
 	m.pki = pki.Dir{Path: m.pkiDir}
 	cert, key, err := s.authority.NewCertificate(pki.Identity{Cluster: "test", Role: pki.Machine, Name: m.id}, nil, time.Now())
@@ -84,7 +83,10 @@ func (s *site) tell(change func(o *registry.Dataset)) {
 	s.order = proto.CloneOf(s.order)
 	change(s.order)
 	for _, m := range s.machines[:2] {
-		m.take(s.ctx, replica.Orders{Machine: m.id, PKI: m.pkiDir, FenceEnded: filepath.Join(m.pkiDir, "ended"), Datasets: map[string]replica.Order{"data": {Record: registry.Encode(s.order)}}})
+		m.take(s.ctx, replica.Orders{
+			Machine: m.id, PKI: m.pkiDir, FenceEnded: filepath.Join(m.pkiDir, "ended"), SharedDisk: true,
+			Datasets: map[string]replica.Order{"data": {Record: registry.Encode(s.order)}},
+		})
 	}
 }
 

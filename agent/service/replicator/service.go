@@ -163,6 +163,8 @@ type replicator struct {
 	hasOrders bool   // clusterd has read them from the registry
 	flushedAt time.Time
 	trouble   error // of the pool or the port; it concerns all datasets
+
+	isDiskShared bool // SharedDisk= of the latest orders; mu guards it, too
 }
 
 func newReplicator(h *host.Host, log *slog.Logger) *replicator {
@@ -244,6 +246,7 @@ func (k *replicator) take(ctx context.Context, orders replica.Orders) {
 		return
 	}
 	k.hasOrders = true
+	k.isDiskShared = orders.SharedDisk
 	k.cluster = restic.Writer(orders.Cluster, orders.Epoch)
 	for name := range orders.Datasets {
 		k.ensure(ctx, name)

@@ -19,7 +19,7 @@ func (k *replicator) demand() (all space.Demand) {
 	}
 	for _, d := range k.datasets {
 		if o := d.next.Load(); k.isToHave(o.Dataset) {
-			all.Share = !k.host.IsDiskShared
+			all.Share = !k.isDiskShared
 			all.FreeBytes = append(all.FreeBytes, o.DataFreeBytes)
 		}
 	}

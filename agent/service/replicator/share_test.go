@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/clusterd/clusterd/agent/volume/replica"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/volume/space"
 )
@@ -30,6 +31,18 @@ func TestRoomIsReservedOnPrimaryAndStandby(t *testing.T) {
 		})
 		r.until("a pool without copies asks for nothing", func() bool {
 			return reflect.DeepEqual(*r.b.Demand.Load(), space.Demand{})
+		})
+	})
+}
+
+func TestPoolOnASharedDiskTakesNoShare(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.tell()
+		r.replicate("rows")
+		datasets := map[string]replica.Order{"data": {Record: registry.Encode(r.orders["data"])}}
+		r.b.replicator.take(r.b.ctx, replica.Orders{Machine: r.b.ID, SharedDisk: true, Datasets: datasets})
+		r.until("the standby asks for no share", func() bool {
+			return reflect.DeepEqual(*r.b.Demand.Load(), space.Demand{FreeBytes: []int64{0}})
 		})
 	})
 }

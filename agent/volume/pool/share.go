@@ -11,10 +11,6 @@ import (
 	"github.com/clusterd/clusterd/registry/volume/space"
 )
 
-// IsDiskShared says that other machines write to this machine's disk, as in a lab, which leaves this
-// mark. Each pool would take half of the space that the others have left, so none takes a share.
-func IsDiskShared() bool { return exists("/run/shared-disk") }
-
 // Keep sets the free room for which [Pool.Reserve] grows a file, and which [Pool.Shrink] leaves.
 func (p *Pool) Keep(d space.Demand) {
 	p.mu.Lock()
@@ -63,7 +59,7 @@ func (p *Pool) finishGrowth(r *freeSpace) (err error) {
 
 // Foresee returns the space of the pool that [Open] would give, and that of the plain volumes in
 // plainDir. It changes nothing.
-func Foresee(dir, disk, plainDir string) (o space.DiskForecast, err error) {
+func Foresee(dir, disk, plainDir string, isDiskShared bool) (o space.DiskForecast, err error) {
 	p := &Pool{Dir: dir}
 	_, o.PlainBytes, err = statDisk(plainDir)
 	if err != nil {
@@ -86,6 +82,6 @@ func Foresee(dir, disk, plainDir string) (o space.DiskForecast, err error) {
 	}
 	spare, spareErr := p.spareBytes()
 	o.TotalBytes = max(o.TotalBytes+spare, 0)
-	o.Share = !IsDiskShared()
+	o.Share = !isDiskShared
 	return o, errors.Join(err, spareErr)
 }

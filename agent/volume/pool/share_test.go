@@ -76,11 +76,14 @@ func TestGrowthIsFinishedAfterACrash(t *testing.T) {
 
 func TestTheForeseenRoomComes(t *testing.T) {
 	p, disk := newFilePool(t, "10G")
-	unmade, err := Foresee(disk+"/other", "", disk)
+	unmade, err := Foresee(disk+"/other", "", disk, false)
 	if err != nil || !unmade.InFile || unmade.TotalBytes != unmade.PlainBytes-512*mib {
 		t.Errorf("before a pool is made: %+v, %v", unmade, err)
 	}
-	o, err := Foresee(p.Dir, "", disk)
+	if shared, err := Foresee(p.Dir, "", disk, true); err != nil || shared.Visible(0) != space.HeadroomBytes {
+		t.Errorf("on a shared disk: %+v, %v", shared, err)
+	}
+	o, err := Foresee(p.Dir, "", disk, false)
 	must(t, err)
 	p.Keep(space.Demand{Share: true})
 	wantFree(t, p, "as foreseen", o.Visible(0)/mib, o.Visible(0)/mib+512)

@@ -30,6 +30,8 @@ type Orders struct {
 	FenceEnded string           `json:"fenceEnded"` // a file that exists while the machine has fenced its units
 	Pool       string           `json:"pool"`       // the value of Pool=
 	Datasets   map[string]Order `json:"datasets"`
+	// SharedDisk is the value of SharedDisk=.
+	SharedDisk bool `json:"sharedDisk,omitempty"`
 	// Unread says that clusterd has not read Datasets yet, and only asks for reports. The earlier orders
 	// stay in force.
 	Unread bool `json:"unread,omitempty"`

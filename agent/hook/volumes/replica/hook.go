@@ -48,8 +48,9 @@ type Hook struct {
 	forgotten      atomic.Bool // the registry may have lost the reports
 	noSocket       atomic.Bool // the service's socket was missing at the last attempt
 
-	// Pool and Cluster are as in [replica.Orders]. They are set before Run.
+	// Pool, Cluster and SharedDisk are as in [replica.Orders]. They are set before Run.
 	Pool, Cluster string
+	SharedDisk    bool
 	// Relay serves [replica.RelaySocket] until its context ends; nil: nothing does.
 	Relay func(context.Context) error
 

@@ -113,6 +113,7 @@ func (h *Hook) currentOrders() (orders replica.Orders, needed bool) {
 	defer h.mu.Unlock()
 	orders = replica.Orders{Machine: string(h.env.Machine), PKI: h.pki, FenceEnded: h.fenceEnded, Datasets: map[string]replica.Order{}}
 	orders.Secrets, orders.Pool = secrets.Dir(h.env.RunDir), h.Pool
+	orders.SharedDisk = h.SharedDisk
 	orders.Cluster, orders.Epoch = h.Cluster, h.env.Epoch()
 	for name, o := range h.orders {
 		if o = withoutErasures(o, h.env.Epoch()); o == nil {

@@ -6,7 +6,6 @@ import (
 	"github.com/clusterd/clusterd/agent/machine"
 	"github.com/clusterd/clusterd/agent/machine/fence"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/agent/volume/pool"
 	"github.com/clusterd/clusterd/agent/volume/statedir"
 )
 
@@ -26,8 +25,6 @@ type Host struct {
 	// Yield is called by a worker whenever it wakes, without a lock. A simulation makes workers that
 	// wake at one moment take turns, by their names.
 	Yield func(worker string)
-
-	IsDiskShared bool // see [pool.IsDiskShared]
 }
 
 // The workers that go on while the disk hangs, as they call themselves in [Host.Yield].
@@ -45,8 +42,7 @@ func System(dir *store.Dir, address string, port int) (*Host, error) {
 	dirs := statedir.System()
 	return &Host{
 		Storage: Btrfs{}, Peers: tlsPeers{address, port}, Store: dir, Leases: fence.LeasesIn, StateDirs: dirs,
-		Containers:   func() ([]*store.Container, error) { return dirs.WithContainers(dir) },
-		IsDiskShared: pool.IsDiskShared(),
-		BootID:       boot, Random: func(string) uint64 { return rand.Uint64() }, Yield: func(string) {},
+		Containers: func() ([]*store.Container, error) { return dirs.WithContainers(dir) },
+		BootID:     boot, Random: func(string) uint64 { return rand.Uint64() }, Yield: func(string) {},
 	}, nil
 }

@@ -63,6 +63,7 @@ type Config struct {
 	Domain          string            // below which units are found by name
 	OverlayRange    netip.Prefix      // where overlay networks get their addresses from; zero: the default
 	Pool            string            // a disk, or a directory on btrfs, for replicated volumes; empty: the default
+	SharedDisk      bool              // other machines write to the same disk, so the pool takes no fair share of it
 	EventsKeep      time.Duration     // how long events and the audit log are kept
 	EventsMiB       int               // how large they may get
 	KeyPrefix       string            // the prefix of the cluster's records in etcd

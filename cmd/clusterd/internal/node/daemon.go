@@ -271,6 +271,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		return nil, err
 	}
 	d.volumes.PoolDisk = c.Pool
+	d.volumes.SharedDisk = c.SharedDisk
 	d.volumes.LockDir = filepath.Join(c.DataDir, "volume-locks")
 	containers, err := runtime.SystemDir()
 	if err != nil {

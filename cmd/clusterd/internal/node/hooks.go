@@ -108,6 +108,7 @@ func (d *daemon) checkHealth(ctx context.Context, u unit.Name) (extra.Result, er
 func (d *daemon) replicatedHook(env hook.Env) *replica.Hook {
 	h := replica.New(env, d.id.PKI.Path, fence.EndedFile(agent.FenceDir(d.RunDir)), d.containers, d.volumes.NoteChange)
 	h.Pool, h.Cluster = d.Pool, d.id.Credentials.Identity().Cluster
+	h.SharedDisk = d.SharedDisk
 	h.Relay = func(ctx context.Context) error {
 		r := &relay.Relay{Prefix: repository.Prefix, Endpoints: d.controlEndpoints, TLS: d.id.Credentials.ClientTLS(pki.Control)}
 		return r.Serve(ctx, copies.RelaySocket)
