@@ -65,7 +65,7 @@ func (k *replicator) tendSpace(ctx context.Context) {
 		}
 		k.pressure.Store(new(state))
 		pause := max(tidyEvery, 4*time.Since(began))
-		p.Keep(k.demand())
+		p.SetDemand(k.demand())
 		shrunk, stuck := p.Shrink(ctx)
 		if shrunk {
 			pause = 0

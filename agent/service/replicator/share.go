@@ -19,8 +19,8 @@ func (k *replicator) demand() (all space.Demand) {
 	}
 	for _, d := range k.datasets {
 		if o := d.next.Load(); k.isToHave(o.Dataset) {
-			all.Share = !k.isDiskShared
-			all.FreeBytes = append(all.FreeBytes, o.DataFreeBytes)
+			all.FairShare = !k.isDiskShared
+			all.ReservedBytes = append(all.ReservedBytes, o.DataFreeBytes)
 		}
 	}
 	return all
@@ -33,9 +33,9 @@ func (k *replicator) isToHave(o *registry.Dataset) bool {
 
 // keepSpace grows the pool for the present demand, and notes the free room that results.
 func (k *replicator) keepSpace(p host.Pool) error {
-	p.Keep(k.demand())
+	p.SetDemand(k.demand())
 	err := p.Reserve(0)
-	free, unknown := p.Free()
+	free, unknown := p.VisibleFreeBytes()
 	k.freeBytes.Store(free)
 	return cmp.Or(err, unknown)
 }

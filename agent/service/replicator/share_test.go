@@ -13,8 +13,8 @@ func TestRoomIsReservedOnPrimaryAndStandby(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.tell()
 		r.replicate("rows")
-		want := space.Demand{Share: true, FreeBytes: []int64{20 << 30}}
-		r.tell(func(o *registry.Dataset) { o.DataFreeBytes = want.FreeBytes[0] })
+		want := space.Demand{FairShare: true, ReservedBytes: []int64{20 << 30}}
+		r.tell(func(o *registry.Dataset) { o.DataFreeBytes = want.ReservedBytes[0] })
 		for _, m := range []*rigMachine{r.a, r.b} {
 			r.await(m, "it has the room", func(c *registry.DatasetReplica) bool { return c.DataFreeBytes > 0 })
 			if got := *m.Demand.Load(); !reflect.DeepEqual(got, want) {
@@ -40,9 +40,11 @@ func TestPoolOnASharedDiskTakesNoShare(t *testing.T) {
 		r.tell()
 		r.replicate("rows")
 		datasets := map[string]replica.Order{"data": {Record: registry.Encode(r.orders["data"])}}
+		leave := r.b.enter()
 		r.b.replicator.take(r.b.ctx, replica.Orders{Machine: r.b.ID, SharedDisk: true, Datasets: datasets})
+		leave()
 		r.until("the standby asks for no share", func() bool {
-			return reflect.DeepEqual(*r.b.Demand.Load(), space.Demand{FreeBytes: []int64{0}})
+			return reflect.DeepEqual(*r.b.Demand.Load(), space.Demand{ReservedBytes: []int64{0}})
 		})
 	})
 }

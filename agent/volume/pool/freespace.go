@@ -81,10 +81,10 @@ func (p *Pool) Reserve(bytes int64) error {
 	p.takeFor(bytes)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r, err := p.readDemand()
+	r, err := p.readSpaceAndDemand()
 	if p.endShrink != nil && (bytes > 0 || r.growth(0) > 0) {
 		p.endShrink()
-		r, err = p.readDemand()
+		r, err = p.readSpaceAndDemand()
 	}
 	if err != nil {
 		return err
@@ -109,10 +109,10 @@ func (p *Pool) Reserve(bytes int64) error {
 
 // growth is by how much the file is to grow for a reservation.
 func (r freeSpace) growth(bytes int64) int64 {
-	kept := r.keeps(bytes)
-	more := min(bytes+kept+stepBytes-r.free, r.spare) &^ (1<<20 - 1)
+	target := r.targetFreeBytes(bytes)
+	more := min(bytes+target+stepBytes-r.free, r.spare) &^ (1<<20 - 1)
 	urgent := r.free < bytes+minBytes
-	if r.free >= bytes+kept || more < minBytes && !urgent {
+	if r.free >= bytes+target || more < minBytes && !urgent {
 		return 0
 	}
 	return max(more, 0)
@@ -121,9 +121,10 @@ func (r freeSpace) growth(bytes int64) int64 {
 // excess is by how much the file is to shrink next. It never leads to growth.
 func (r freeSpace) excess() int64 {
 	var less int64
-	kept := max(r.keeps(0), r.demand.Largest(math.MaxInt64)) // a reservation that no longer fits keeps its room
-	if r.free-kept >= 2*stepBytes && !r.demand.Unknown {
-		less = r.free - kept - stepBytes
+	// a reservation that no longer fits keeps its room
+	target := max(r.targetFreeBytes(0), r.demand.LargestReservation(math.MaxInt64))
+	if r.free-target >= 2*stepBytes && !r.demand.Unknown {
+		less = r.free - target - stepBytes
 	} else if r.spare < 0 {
 		less = min(r.free-stepBytes, minBytes/2-r.spare)
 	}
@@ -160,6 +161,24 @@ func (p *Pool) allocate(r freeSpace, moreBytes int64) error {
 	return p.fillFile()
 }
 
+// finishGrowth completes a growth that a crash has interrupted, and updates r. The file is then larger than
+// the file system in it, so that neither the disk nor the pool can use the difference. It checks this once
+// for each process, and not while the pool shrinks, which leaves the same difference. p.mu is held.
+func (p *Pool) finishGrowth(r *freeSpace) (err error) {
+	if p.isFilled || p.endShrink != nil {
+		return nil
+	}
+	p.isFilled = true
+	if r.file <= r.size {
+		return nil
+	}
+	if err := p.fillFile(); err != nil {
+		return err
+	}
+	*r, err = p.readSpaceAndDemand()
+	return err
+}
+
 // fillFile makes the file system as large as its file.
 func (p *Pool) fillFile() error {
 	if err := resize(p.device); err != nil {
@@ -175,7 +194,7 @@ func (p *Pool) Shrink(ctx context.Context) (bool, error) {
 	defer cancel()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r, err := p.readDemand()
+	r, err := p.readSpaceAndDemand()
 	if r.spare >= 0 {
 		r.free -= p.promised()
 	}

@@ -185,7 +185,7 @@ func TestTheFilesSizeSettles(t *testing.T) {
 		first.spare += random.Int64N(2) * random.Int64N(30<<30)
 		first.free += random.Int64N(2) * random.Int64N(8<<30)
 		reserved := []int64{random.Int64N(20 << 30), random.Int64N(20 << 30)}
-		first.demand = space.Demand{Share: random.IntN(2) == 0, FreeBytes: reserved[:random.IntN(3)]}
+		first.demand = space.Demand{FairShare: random.IntN(2) == 0, ReservedBytes: reserved[:random.IntN(3)]}
 		r, grew, shrank := first, false, false
 		for range 5 {
 			more, less := r.growth(0), r.excess()

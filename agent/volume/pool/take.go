@@ -37,7 +37,7 @@ func (p *Pool) take(ctx context.Context, bytes int64, savesData bool) {
 // since the answer can take a while.
 func (p *Pool) takeFor(bytes int64) {
 	p.mu.Lock()
-	r, err := p.readDemand()
+	r, err := p.readSpaceAndDemand()
 	lack := r.lack(bytes)
 	isDue := err == nil && lack > 0 && (bytes > 0 || time.Since(p.takenAt) >= takePause)
 	if isDue {
@@ -54,7 +54,7 @@ func (r freeSpace) lack(bytes int64) int64 {
 	if r.free+max(r.spare, 0) < bytes+minBytes {
 		return bytes + minBytes - r.free - r.spare
 	}
-	if wanted := bytes + r.demand.Largest(math.MaxInt64); r.free+max(r.spare, 0) < wanted {
+	if wanted := bytes + r.demand.LargestReservation(math.MaxInt64); r.free+max(r.spare, 0) < wanted {
 		return wanted - r.free - r.spare + minBytes // the file grows by no less
 	}
 	return 0

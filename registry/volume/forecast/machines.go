@@ -87,11 +87,11 @@ func (f *forecast) warnOfSpace(name string, entersPool bool, hadBytes, reservedB
 	size := func(bytes int64) string { return phrase.Size(uint64(bytes)) }
 	primary := f.Stored[name].Primary
 	room, known := f.FreeSpace(name)
-	before := room.Visible(hadBytes)
+	before := room.VisibleFreeBytes(hadBytes)
 	if entersPool {
 		before = room.PlainBytes
 	}
-	switch after := room.Visible(reservedBytes); {
+	switch after := room.VisibleFreeBytes(reservedBytes); {
 	case !known && reservedBytes > hadBytes: // status reports a reservation that is not met
 	case !known:
 		f.add(warning("room", "the free space in @@ may fall: "+primary+" has not reported its space", "", fix), name)

@@ -8,7 +8,7 @@ import (
 )
 
 func TestThePlanWarnsOfLessRoom(t *testing.T) {
-	inFile := space.DiskForecast{PlainBytes: 42 << 30, TotalBytes: 40 << 30, InFile: true, Share: true}
+	inFile := space.DiskForecast{PlainBytes: 42 << 30, TotalBytes: 40 << 30, InFile: true, FairShare: true}
 	for _, tt := range []struct {
 		before, after string
 		room          space.DiskForecast

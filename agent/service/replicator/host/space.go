@@ -11,8 +11,8 @@ import (
 type Space interface {
 	FreeSpace() (int64, error)
 	Take(ctx context.Context, bytes int64, savesData bool)
-	Keep(space.Demand)
-	Free() (int64, error)
+	SetDemand(space.Demand)
+	VisibleFreeBytes() (int64, error)
 	Reclaim(ctx context.Context) error
 	Shrink(ctx context.Context) (bool, error)
 	Limit(subvolume string, bytes int64) (usedBytes int64, err error)

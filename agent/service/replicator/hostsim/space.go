@@ -41,10 +41,10 @@ func (s storage) Take(context.Context, int64, bool) {
 	s.sizeBytes += s.ImageBytes.Swap(0)
 }
 
-// Keep only notes the demand: a simulated pool has a disk of its own.
-func (s storage) Keep(d space.Demand) { s.Demand.Store(&d) }
+// SetDemand only notes the demand: a simulated pool has a disk of its own.
+func (s storage) SetDemand(d space.Demand) { s.Demand.Store(&d) }
 
-func (s storage) Free() (int64, error)                 { return s.FreeSpace() }
+func (s storage) VisibleFreeBytes() (int64, error)     { return s.FreeSpace() }
 func (s storage) Reclaim(context.Context) error        { return s.SyncFS(s.pool) }
 func (s storage) Shrink(context.Context) (bool, error) { return false, nil }
 func (s storage) TidyQuotas() error                    { return nil }
