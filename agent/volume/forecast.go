@@ -13,7 +13,7 @@ import (
 // Forecast answers [volumecalls.LocalForecastCall].
 func (s *Store) Forecast(names []string) volumecalls.DiskForecast {
 	out := volumecalls.DiskForecast{Docker: dockerVolumes("/", names)}
-	if room, err := pool.Forecast(s.dir.PoolDir(), s.PoolDisk, s.dir.Path("volumes"), s.SharedDisk); err == nil {
+	if room, err := pool.Forecast(s.dir.Volumes().PoolDir(), s.PoolDisk, s.dir.Path("volumes"), s.SharedDisk); err == nil {
 		out.FreeSpace = &room
 	}
 	return out

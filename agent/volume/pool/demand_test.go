@@ -34,7 +34,7 @@ func TestAPoolTakesItsShareAndGivesItBack(t *testing.T) {
 	shell(t, disk, "fallocate -l 26G images")
 	wantFree(t, p, "reserved room stays", 10<<10, 11<<10)
 	shell(t, disk, "fallocate -l 3G logs")
-	wantFree(t, p, "unless the registry needs it", 8<<10, 9<<10)
+	wantFree(t, p, "unless the cluster store needs it", 8<<10, 9<<10)
 	p.SetDemand(space.Demand{FairShare: true})
 	wantFree(t, p, "other room goes back", 3584, 4608)
 }

@@ -121,7 +121,7 @@ func (d *daemon) canHavePool() bool {
 	if !requirements.HasPrograms() {
 		return false
 	}
-	err := requirements.CheckKernel(probe.HostView+"/dev", d.containers.PoolDir(), d.Pool)
+	err := requirements.CheckKernel(probe.HostView+"/dev", d.containers.Volumes().PoolDir(), d.Pool)
 	if err != nil {
 		d.log.Warn("this machine takes no replicated volumes", "error", err)
 	}
