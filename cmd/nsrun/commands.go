@@ -103,7 +103,7 @@ func otherVerbs() map[string]string {
 }
 
 // unknown is the error for a verb that doesn't exist.
-func (a *app) unknown(name string) error {
+func (con *console) unknown(name string) error {
 	if why, ok := otherVerbs()[name]; ok {
 		return fmt.Errorf("%s", why)
 	}
@@ -112,7 +112,7 @@ func (a *app) unknown(name string) error {
 		known = append(known, v.name)
 	}
 	if strings.HasPrefix(name, "-") {
-		return fmt.Errorf("no such flag; flags go after the verb; see %s help", a.name)
+		return fmt.Errorf("no such flag; flags go after the verb; see %s help", con.name)
 	}
-	return fmt.Errorf("no such command%s; see %s help", didYouMean(name, a.name+" ", slices.Values(known)), a.name)
+	return fmt.Errorf("no such command%s; see %s help", didYouMean(name, con.name+" ", slices.Values(known)), con.name)
 }

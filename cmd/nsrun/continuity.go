@@ -40,7 +40,7 @@ func (a *app) inherit(s *runtime.Spec, from continuity.Settings) {
 	isMain := from.Container == "" || from.Container == s.Name
 	canKeep := len(s.Layers) > 0 && runtime.Root()
 	name := from.HostName
-	if a.runsBesideAnother(s, name) {
+	if runsBesideAnother(a.dir, s, name) {
 		hash := fnv.New64a()
 		hash.Write([]byte(s.Name + "/" + name))
 		name = fmt.Sprintf("%016x", hash.Sum64())[:len(name)]
@@ -57,11 +57,11 @@ func (a *app) inherit(s *runtime.Spec, from continuity.Settings) {
 
 // runsBesideAnother says whether another container of the unit has its host name. Only a container
 // that a script starts has to read the records for that.
-func (a *app) runsBesideAnother(s *runtime.Spec, hostName string) bool {
+func runsBesideAnother(dir *runtime.Dir, s *runtime.Spec, hostName string) bool {
 	if os.Getenv("SYSTEMD_EXEC_PID") == strconv.Itoa(os.Getpid()) {
 		return os.Getenv("MAINPID") != "" // as in ExecStartPost=
 	}
-	own, _ := a.dir.OfUnit(s.Unit) // the start reports a directory that can't be read
+	own, _ := dir.OfUnit(s.Unit) // the start reports a directory that can't be read
 	return slices.ContainsFunc(own.Containers, func(c *runtime.Container) bool {
 		return c.Live != nil && c.Name != s.Name && c.Details.Hostname == hostName
 	})

@@ -135,7 +135,7 @@ func (a *app) execUnit(args []string) error {
 	if o.spec.Argv[0] == oneoff.Start {
 		return a.startOneOff(unit, o)
 	}
-	switch name, err := a.containerOf(unit); {
+	switch name, err := containerOf(a.dir, unit); {
 	case err != nil:
 		return err
 	case name != "":
@@ -146,7 +146,7 @@ func (a *app) execUnit(args []string) error {
 		return err
 	}
 	// A script may have started one in the meantime, and left no runtime to be seen.
-	if name, err := a.containerOf(unit); err != nil || name != "" {
+	if name, err := containerOf(a.dir, unit); err != nil || name != "" {
 		return cmp.Or(err, noContainerError(unit))
 	}
 	service, err := runtime.InspectService(pid)
@@ -169,7 +169,7 @@ func (a *app) execConfined(args []string) error {
 	if o.spec.Argv[0] == oneoff.Start {
 		return a.startOneOff(unit, o)
 	}
-	name, err := a.containerOf(unit)
+	name, err := containerOf(a.dir, unit)
 	if err != nil {
 		return err
 	}
@@ -180,8 +180,8 @@ func (a *app) execConfined(args []string) error {
 }
 
 // containerOf returns the name of a unit's running container; empty if it has none.
-func (a *app) containerOf(unit string) (string, error) {
-	own, err := a.dir.OfUnit(unit)
+func containerOf(dir *runtime.Dir, unit string) (string, error) {
+	own, err := dir.OfUnit(unit)
 	for _, c := range own.Containers {
 		if c.Running() && !c.Hold {
 			return c.Name, err

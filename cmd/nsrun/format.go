@@ -16,14 +16,14 @@ import (
 
 // show prints values as docker inspect does: by a template, one a line, or all
 // as JSON.
-func (a *app) show(format string, values []any) error {
+func (con *console) show(format string, values []any) error {
 	if format != "" && format != "json" {
-		return a.printEach(a.stdout, format, values)
+		return con.printEach(con.stdout, format, values)
 	}
 	if values == nil {
 		values = []any{}
 	}
-	enc := json.NewEncoder(a.stdout)
+	enc := json.NewEncoder(con.stdout)
 	enc.SetEscapeHTML(false)
 	if format == "" {
 		enc.SetIndent("", "    ")
@@ -34,10 +34,10 @@ func (a *app) show(format string, values []any) error {
 // printEach prints each value with a Go template and a newline. A plain path of
 // fields, with or without json in front, is handled here. Anything more goes to
 // nsrun-image, because linking it here would slow down each start of a container.
-func (a *app) printEach(w io.Writer, format string, values []any) error {
+func (con *console) printEach(w io.Writer, format string, values []any) error {
 	parts, simple := split(format)
 	if !simple {
-		return a.printByHelper(w, format, values)
+		return con.printByHelper(w, format, values)
 	}
 	for _, v := range values {
 		var line strings.Builder
@@ -56,17 +56,17 @@ func (a *app) printEach(w io.Writer, format string, values []any) error {
 }
 
 // table prints rows by ps's table TEMPLATE: titles, then columns as wide as needed.
-func (a *app) table(format string, titles any, rows []any) error {
+func (con *console) table(format string, titles any, rows []any) error {
 	format = strings.TrimSpace(format)
-	w := tabwriter.NewWriter(a.stdout, 10, 1, 3, ' ', 0)
-	if err := a.printEach(w, format, append([]any{titles}, rows...)); err != nil {
+	w := tabwriter.NewWriter(con.stdout, 10, 1, 3, ' ', 0)
+	if err := con.printEach(w, format, append([]any{titles}, rows...)); err != nil {
 		return err
 	}
 	return w.Flush()
 }
 
 // printByHelper makes nsrun-image print values by a template.
-func (a *app) printByHelper(w io.Writer, format string, values []any) error {
+func (con *console) printByHelper(w io.Writer, format string, values []any) error {
 	program, err := imageProgram()
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func (a *app) printByHelper(w io.Writer, format string, values []any) error {
 		}
 	}
 	ask := exec.Command(program, "format", "--", format)
-	ask.Stdin, ask.Stdout, ask.Stderr, ask.Env = &in, w, a.stderr, os.Environ()
+	ask.Stdin, ask.Stdout, ask.Stderr, ask.Env = &in, w, con.stderr, os.Environ()
 	if err := ask.Run(); err != nil {
 		return fmt.Errorf("--format=%s: %w", format, err)
 	}
@@ -205,9 +205,9 @@ func goText(v any) string {
 
 // printOne prints one thing by a template, or as JSON on one line: not in a list,
 // because docker's info and version are not lists.
-func (a *app) printOne(format string, what object) error {
+func (con *console) printOne(format string, what object) error {
 	if format == "json" {
 		format = "{{json .}}"
 	}
-	return a.printEach(a.stdout, format, []any{what})
+	return con.printEach(con.stdout, format, []any{what})
 }

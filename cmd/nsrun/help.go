@@ -12,22 +12,22 @@ import (
 // imageVerbs are those that nsrun-image has, and knows the flags of.
 const imageVerbs = "pull images rmi load save tag history login logout verify prune"
 
-func (a *app) help(args []string) error {
+func (con *console) help(args []string) error {
 	if len(args) > 0 {
 		name, rest := ungroup(args[0], args[1:])
 		if (name == "volume" || name == "network") && len(rest) > 0 {
 			name += " " + rest[0]
 		}
-		return a.helpFor(name)
+		return con.helpFor(name)
 	}
-	fmt.Fprintf(a.stdout, "%s runs containers without a daemon. Started by systemd, it leaves the program to systemd; in a shell it waits for the program.\n\n"+
-		"  %s run busybox echo hello\n  %s run --rootfs /srv/root /bin/sh -c 'id; mount'\n\nCommands:\n", a.name, a.name, a.name)
+	fmt.Fprintf(con.stdout, "%s runs containers without a daemon. Started by systemd, it leaves the program to systemd; in a shell it waits for the program.\n\n"+
+		"  %s run busybox echo hello\n  %s run --rootfs /srv/root /bin/sh -c 'id; mount'\n\nCommands:\n", con.name, con.name, con.name)
 	for _, v := range verbs() {
 		if v.about != "" {
-			fmt.Fprintf(a.stdout, "  %-15s %s\n", v.name, v.about)
+			fmt.Fprintf(con.stdout, "  %-15s %s\n", v.name, v.about)
 		}
 	}
-	fmt.Fprintf(a.stdout, "\nNetworks: bridge (the default for root), none (loopback only; the default for others), host,\ncontainer:NAME, ns:PATH, and those of network create. Exit codes of run and exec: the program's own; 125 nsrun failed, 126 not executable,\n127 not found, 128+n ended by signal n. Without root a container\nhas one id, the caller's own, which is root in there, or --user; and no network but --network=host.\n")
+	fmt.Fprintf(con.stdout, "\nNetworks: bridge (the default for root), none (loopback only; the default for others), host,\ncontainer:NAME, ns:PATH, and those of network create. Exit codes of run and exec: the program's own; 125 nsrun failed, 126 not executable,\n127 not found, 128+n ended by signal n. Without root a container\nhas one id, the caller's own, which is root in there, or --user; and no network but --network=host.\n")
 	return nil
 }
 
@@ -84,29 +84,29 @@ func helpPages() map[string]helpPage {
 	}
 }
 
-func (a *app) helpFor(name string) error {
+func (con *console) helpFor(name string) error {
 	short := strings.NewReplacer(" list", " ls", " remove", " rm").Replace(name)
 	page, ok := helpPages()[short]
 	switch {
 	case !ok:
-		return a.helpWithoutPage(name)
+		return con.helpWithoutPage(name)
 	case page.about == "":
-		fmt.Fprintf(a.stdout, "%s %s %s\n\n%s", a.name, short, page.usage, usage(page.flags))
+		fmt.Fprintf(con.stdout, "%s %s %s\n\n%s", con.name, short, page.usage, usage(page.flags))
 	case page.flags == nil:
-		fmt.Fprintf(a.stdout, "Usage: %s %s %s\n\n%s\n", a.name, short, page.usage, page.about)
+		fmt.Fprintf(con.stdout, "Usage: %s %s %s\n\n%s\n", con.name, short, page.usage, page.about)
 	default:
-		fmt.Fprintf(a.stdout, "Usage: %s %s %s\n\n%s\n\n%s", a.name, short, page.usage, page.about, usage(page.flags))
+		fmt.Fprintf(con.stdout, "Usage: %s %s %s\n\n%s\n\n%s", con.name, short, page.usage, page.about, usage(page.flags))
 	}
 	if page.example != "" {
-		fmt.Fprintf(a.stdout, "\nExample: %s %s\n", a.name, page.example)
+		fmt.Fprintf(con.stdout, "\nExample: %s %s\n", con.name, page.example)
 	}
 	return nil
 }
 
 // helpWithoutPage is for docker's groups of verbs, hidden verbs, and those of nsrun-image.
-func (a *app) helpWithoutPage(name string) error {
+func (con *console) helpWithoutPage(name string) error {
 	if verbs, ok := groups[name]; ok {
-		fmt.Fprintf(a.stdout, "%s %s VERB: %s, or any verb without the word in front\n", a.name, name, strings.Join(slices.Sorted(maps.Keys(verbs)), ", "))
+		fmt.Fprintf(con.stdout, "%s %s VERB: %s, or any verb without the word in front\n", con.name, name, strings.Join(slices.Sorted(maps.Keys(verbs)), ", "))
 		return nil
 	}
 	for _, v := range verbs() {
@@ -114,7 +114,7 @@ func (a *app) helpWithoutPage(name string) error {
 			continue
 		}
 		if !slices.Contains(strings.Fields(imageVerbs), name) {
-			fmt.Fprintf(a.stdout, "Usage: %s %s\n\n%s\n", a.name, v.name, v.about)
+			fmt.Fprintf(con.stdout, "Usage: %s %s\n\n%s\n", con.name, v.name, v.about)
 			return nil
 		}
 		program, err := imageProgram()
@@ -122,9 +122,9 @@ func (a *app) helpWithoutPage(name string) error {
 			return err
 		}
 		ask := exec.Command(program, name, "--help")
-		ask.Args[0] = a.name
-		ask.Stdout, ask.Stderr = a.stdout, a.stderr
+		ask.Args[0] = con.name
+		ask.Stdout, ask.Stderr = con.stdout, con.stderr
 		return ask.Run()
 	}
-	return usageError{a.unknown(name)}
+	return usageError{con.unknown(name)}
 }

@@ -19,29 +19,37 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/escape"
 )
 
-// image returns the image to run, with the signatures that the machine's policy requires.
-func (a *app) image(o *runOptions) (*image.Image, error) {
+// imageFinder finds the images that a container needs, by the machine's policy, and pulls the missing ones.
+type imageFinder struct {
+	*console
+	store *image.Store
+}
+
+func (a *app) images() imageFinder { return imageFinder{console: &a.console, store: a.store} }
+
+// toRun returns the image to run, with the signatures that the machine's policy requires.
+func (f imageFinder) toRun(o *runOptions) (*image.Image, error) {
 	if err := o.checkPull(); err != nil {
 		return nil, err
 	}
-	policy, err := image.PolicyInForce(image.SettingsFile(image.PolicyFile), a.store.Dir())
+	policy, err := image.PolicyInForce(image.SettingsFile(image.PolicyFile), f.store.Dir())
 	if err != nil {
 		return nil, err
 	}
 	if policy.Mistake != nil {
-		fmt.Fprintf(a.stderr, "%s: warning: %v\n", a.name, policy.Mistake)
+		fmt.Fprintf(f.stderr, "%s: warning: %v\n", f.name, policy.Mistake)
 	}
-	img, err := a.findImage(o, policy)
+	img, err := f.find(o, policy)
 	if err != nil || o.explain {
 		return img, err
 	}
-	names, err := policy.Unverified(a.store, o.spec.Image, img)
+	names, err := policy.Unverified(f.store, o.spec.Image, img)
 	if err == nil && len(names) > 0 {
-		if err := a.verifySignatures(names); err != nil {
+		if err := f.verifySignatures(names); err != nil {
 			return nil, err
 		}
 		// Only a verdict counts: the name may have moved to another image meanwhile.
-		if names, err = policy.Unverified(a.store, o.spec.Image, img); len(names) > 0 {
+		if names, err = policy.Unverified(f.store, o.spec.Image, img); len(names) > 0 {
 			err = errors.New("it or its rules changed while its signature was verified; try again")
 		}
 	}
@@ -52,13 +60,13 @@ func (a *app) image(o *runOptions) (*image.Image, error) {
 }
 
 // verifySignatures makes nsrun-image verify the signatures of images.
-func (a *app) verifySignatures(images []*image.Image) error {
+func (f imageFinder) verifySignatures(images []*image.Image) error {
 	program, err := imageProgram()
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(program, "--root", a.store.Dir(), "verify", "--signatures")
-	cmd.Args[0], cmd.Stderr = a.name, escape.Bypass(a.stderr)
+	cmd := exec.Command(program, "--root", f.store.Dir(), "verify", "--signatures")
+	cmd.Args[0], cmd.Stderr = f.name, escape.Bypass(f.stderr)
 	for _, img := range images {
 		cmd.Args = append(cmd.Args, img.Ref)
 	}
@@ -72,13 +80,13 @@ func (a *app) verifySignatures(images []*image.Image) error {
 	return nil
 }
 
-// findImage finds the image to run; one that isn't here is pulled, as docker does. What
+// find finds the image to run; one that isn't here is pulled, as docker does. What
 // the machine's policy refuses is not even looked for.
-func (a *app) findImage(o *runOptions, policy *image.Policy) (_ *image.Image, err error) {
+func (f imageFinder) find(o *runOptions, policy *image.Policy) (_ *image.Image, err error) {
 	if image.IsPlace(o.spec.Image) {
-		return a.imageOfPlace(o, policy)
+		return f.loadFromPlace(o, policy)
 	}
-	if o.spec.Image, err = a.store.Aliased(o.spec.Image); err != nil {
+	if o.spec.Image, err = f.store.Aliased(o.spec.Image); err != nil {
 		return nil, err
 	}
 	ref, err := image.ParseReference(o.spec.Image)
@@ -86,7 +94,7 @@ func (a *app) findImage(o *runOptions, policy *image.Policy) (_ *image.Image, er
 		return nil, err
 	}
 	if o.pull != "always" || o.explain {
-		img, err := a.store.Find(o.spec.Image)
+		img, err := f.store.Find(o.spec.Image)
 		if err == nil && o.platform != "" && !img.Platform.Fits(o.wanted) {
 			err = fmt.Errorf("image %s: %w for %s, only for %s; pull it: nsrun pull --platform %s %s", o.spec.Image, image.ErrNoImage, o.wanted, img.Platform, o.wanted, o.spec.Image)
 		}
@@ -106,10 +114,10 @@ func (a *app) findImage(o *runOptions, policy *image.Policy) (_ *image.Image, er
 	if err := policy.Admit(ref, o.pinned); err != nil {
 		return nil, fmt.Errorf("image %s: %w", o.spec.Image, err)
 	}
-	if _, err := a.pull(o, false); err != nil {
+	if _, err := f.pull(o, false); err != nil {
 		return nil, err
 	}
-	img, err := a.store.Resolve(o.spec.Image)
+	img, err := f.store.Resolve(o.spec.Image)
 	if err == nil && o.platform != "" && !img.Platform.Fits(o.wanted) {
 		return nil, fmt.Errorf("image %s: there is none for --platform=%s, only for %s", o.spec.Image, o.wanted, img.Platform)
 	}
@@ -144,36 +152,36 @@ func (o *runOptions) checkPull() (err error) {
 	return nil
 }
 
-// imageOfPlace loads the image of an archive or a layout unless it is here. It is read
+// loadFromPlace loads the image of an archive or a layout unless it is here. It is read
 // each time: a file may be another one by now.
-func (a *app) imageOfPlace(o *runOptions, policy *image.Policy) (*image.Image, error) {
+func (f imageFinder) loadFromPlace(o *runOptions, policy *image.Policy) (*image.Image, error) {
 	switch {
 	case o.explain || o.pull == "never":
 		return nil, usageError{fmt.Errorf("%s: the archive would have to be read, which --explain and --pull=never forbid; load it first (nsrun load), and name the image", o.spec.Image)}
 	case policy.RequireDigest || o.pinned:
 		return nil, fmt.Errorf("image %s: %w", o.spec.Image, policy.CheckPinned(image.Reference{Registry: "docker.io", Repository: "NAME"}, o.pinned))
 	}
-	name, err := a.pull(o, true)
+	name, err := f.pull(o, true)
 	if err != nil {
 		return nil, err
 	}
-	return a.store.Resolve(name)
+	return f.store.Resolve(name)
 }
 
 // pull makes nsrun-image pull the image, quietly if only its name is wanted.
-func (a *app) pull(o *runOptions, quiet bool) (name string, err error) {
+func (f imageFinder) pull(o *runOptions, quiet bool) (name string, err error) {
 	program, err := imageProgram()
 	if err != nil {
 		return "", err
 	}
-	args := []string{"--root", a.store.Dir(), "pull"}
+	args := []string{"--root", f.store.Dir(), "pull"}
 	if o.platform != "" {
 		args = append(args, "--platform", o.platform)
 	}
 	var out bytes.Buffer
 	cmd := exec.Command(program, append(args, o.spec.Image)...)
-	cmd.Args[0] = a.name
-	cmd.Stdout, cmd.Stderr = escape.Bypass(a.stderr), escape.Bypass(a.stderr)
+	cmd.Args[0] = f.name
+	cmd.Stdout, cmd.Stderr = escape.Bypass(f.stderr), escape.Bypass(f.stderr)
 	if quiet || o.quiet {
 		cmd.Args = append(cmd.Args, "--quiet")
 		cmd.Stdout = &out
@@ -242,13 +250,13 @@ func sibling(name string) (string, error) {
 	return program, nil
 }
 
-// mountedImages finds the images of --mount=type=image as it finds the one that runs: by the
+// toMount finds the images of --mount=type=image as it finds the one that runs: by the
 // same policy, and pulled if need be.
-func (a *app) mountedImages(o *runOptions) (all []*image.Image, err error) {
+func (f imageFinder) toMount(o *runOptions) (all []*image.Image, err error) {
 	for i, m := range o.spec.Images {
 		other := &runOptions{pull: o.pull, explain: o.explain, pinned: o.pinned, quiet: o.quiet}
 		other.spec.Image = m.Image
-		img, err := a.image(other)
+		img, err := f.toRun(other)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", m.Flag(), err)
 		}

@@ -39,8 +39,8 @@ func kernel() string {
 }
 
 // printInfo prints by a template what docker info tells, as far as it applies here.
-func (a *app) printInfo(format string, all []*runtime.Container, running int) error {
-	return a.printOne(format, object{
+func (con *console) printInfo(format string, all []*runtime.Container, running int) error {
+	return con.printOne(format, object{
 		{"ServerVersion", release.Version()}, {"Containers", len(all)}, {"ContainersRunning", running}, {"ContainersPaused", 0},
 		{"ContainersStopped", len(all) - running}, {"Driver", "overlay2"}, {"LoggingDriver", "journald"}, {"CgroupDriver", "systemd"},
 		{"KernelVersion", kernel()}, {"OSType", "linux"}, {"DefaultRuntime", "nsrun"},
@@ -74,7 +74,7 @@ func (a *app) info(args []string) error {
 		ids = "one, the caller's own (no root)"
 	}
 	fmt.Fprintf(a.stdout, "Version: %s\nContainers: %d\n Running: %d\n Stopped: %d\nKernel: %s\nNetworks: %s\nIds: %s\n",
-		release.Version(), len(all), running, len(all)-running, kernel(), a.networks(h), ids)
+		release.Version(), len(all), running, len(all)-running, kernel(), describeNetworkKinds(h), ids)
 	return a.features()
 }
 

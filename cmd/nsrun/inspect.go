@@ -39,7 +39,7 @@ func (a *app) inspect(args []string) error {
 		if o.format != "" {
 			names = append([]string{"--format", o.format}, names...)
 		}
-		return a.inspectVolumes(names)
+		return a.volumes().inspect(names)
 	default:
 		return usageError{fmt.Errorf("--type=%s: use container, image or volume", o.kind)}
 	}

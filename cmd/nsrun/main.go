@@ -25,13 +25,11 @@ func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 // app is one call of the command.
 type app struct {
-	saidRoot bool   // that it lacks root, and why
-	name     string // as it was called: nsrun or docker
+	console
+	saidRoot bool // that it lacks root, and why
 	args     []string
 	dir      *runtime.Dir
 	store    *image.Store
-	stdout   *escape.Results
-	stderr   io.Writer
 }
 
 // usageError is a wrong flag or argument: exit 125, as in docker.
@@ -49,7 +47,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintln(stderr, "nsrun: a container's program is a /proc link to the machine's nsrun; give the container its own program")
 		return runtime.ExitNotExecutable
 	}
-	a := &app{name: "nsrun", stdout: &escape.Results{To: escape.OnTerminal(stdout)}, stderr: escape.To(stderr)}
+	a := &app{console: console{
+		name:   "nsrun",
+		stdout: &escape.Results{To: escape.OnTerminal(stdout)},
+		stderr: escape.To(stderr),
+	}}
 	homeless := a.open()
 	if filepath.Base(args[0]) == "docker" {
 		a.name = "docker"

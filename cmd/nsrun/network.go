@@ -82,8 +82,8 @@ func ofUnitsUser() bool {
 // bySystemd says whether a unit starts us itself, not through a shell.
 func bySystemd() bool { return os.Getenv("SYSTEMD_EXEC_PID") == strconv.Itoa(os.Getpid()) }
 
-// networks says which there are on this machine, for info; the first is the default.
-func (a *app) networks(host runtime.Host) string {
+// describeNetworkKinds says which there are on this machine, for info; the first is the default.
+func describeNetworkKinds(host runtime.Host) string {
 	if !host.Root {
 		return "none (default: loopback only), host; others need root"
 	}

@@ -140,20 +140,17 @@ func checkJoin(j runtime.Join) error {
 	return nil
 }
 
-// definitions is where named networks are kept.
-func (a *app) definitions() network.Definitions { return network.Definitions(a.dir.Path("networks")) }
-
 // rootless are podman's kinds of network for people who can't make a bridge.
 var rootless = []string{"pasta", "slirp4netns"}
 
-// findNetworks looks up the networks that the container is to be on, before anything
+// findAll looks up the networks that the container is to be on, before anything
 // else is looked at or fetched.
-func (a *app) findNetworks(o *runOptions) error {
+func (ns namedNetworks) findAll(o *runOptions) error {
 	if err := o.foldNetworks(); err != nil {
 		return usageError{err}
 	}
 	if file, ok := strings.CutPrefix(o.spec.Network, "container:"); ok && strings.HasSuffix(file, ".container") {
-		return a.findByFile(o, file)
+		return ns.findByFile(o, file)
 	}
 	for i := range o.spec.Bridge.Joins {
 		j := &o.spec.Bridge.Joins[i]
@@ -166,7 +163,7 @@ func (a *app) findNetworks(o *runOptions) error {
 		if slices.Contains(rootless, j.Network) {
 			return usageError{fmt.Errorf("--network=%s: there are bridge, none, host, container:NAME and ns:PATH, and networks of nsrun network create; %s is podman's rootless networking", j.Network, j.Network)}
 		}
-		n, err := a.networkToJoin(j.Network)
+		n, err := ns.findToJoin(j.Network)
 		if err == nil && n.IsOverlay() {
 			err = o.checkOverlay(n, j)
 		}
@@ -182,8 +179,8 @@ func (a *app) findNetworks(o *runOptions) error {
 
 // findByFile looks for the container whose network is to be shared by the Quadlet file
 // that its unit was made of: web.container makes web.service.
-func (a *app) findByFile(o *runOptions, file string) error {
-	all, err := a.dir.List()
+func (ns namedNetworks) findByFile(o *runOptions, file string) error {
+	all, err := ns.dir.List()
 	if err != nil {
 		return err
 	}

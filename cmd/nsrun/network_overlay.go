@@ -18,13 +18,13 @@ const driverOverlay = "overlay"
 // overlayWait is how long an overlay network may take to reach this machine.
 const overlayWait = time.Minute
 
-// findNetwork returns a network by any of its names. An overlay network comes first: the bridge
+// find returns a network by any of its names. An overlay network comes first: the bridge
 // network that its file once described may still be defined.
-func (a *app) findNetwork(name string) (network.Named, error) {
+func (ns namedNetworks) find(name string) (network.Named, error) {
 	if n, ok := network.Overlays.Get(name); ok {
 		return n, nil
 	}
-	n, err := a.definitions().Find(name)
+	n, err := ns.definitions().Find(name)
 	if errors.Is(err, network.ErrNoNetwork) {
 		if n, err := network.Overlays.Find(name); err == nil { // by its id
 			return n, nil
@@ -35,7 +35,7 @@ func (a *app) findNetwork(name string) (network.Named, error) {
 
 // awaitOverlay is network create for the unit of an overlay network. The cluster makes the
 // network; the unit's members start when it is here.
-func (a *app) awaitOverlay(name string) error {
+func (ns namedNetworks) awaitOverlay(name string) error {
 	const instead = "write Driver=overlay in a .network file, and apply it with clusterctl"
 	service := ownUnit()
 	if file, _ := strings.CutSuffix(name, ".network"); service != unitOfNetwork(file) || file == name {
@@ -48,8 +48,8 @@ func (a *app) awaitOverlay(name string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(a.stdout, n.ID)
-	return a.dropAlias(name)
+	fmt.Fprintln(ns.stdout, n.ID)
+	return ns.dropAlias(name)
 }
 
 // isHeld says whether clusterd keeps this machine on an overlay network. The network's definition
@@ -59,17 +59,17 @@ func isHeld(name string) bool {
 	return err == nil && strings.HasSuffix(name, ".network")
 }
 
-// networkToJoin is findNetwork for a container that starts. It waits for a definition that is on its way.
-func (a *app) networkToJoin(name string) (network.Named, error) {
+// findToJoin is find for a container that starts. It waits for a definition that is on its way.
+func (ns namedNetworks) findToJoin(name string) (network.Named, error) {
 	if _, err := network.Overlays.Await(name, overlayWait, func(works bool) bool { return works || !isHeld(name) }); err != nil {
 		return network.Named{}, err
 	}
-	return a.findNetwork(name)
+	return ns.find(name)
 }
 
 // dropAlias takes a file's name from the bridge network that the file described before. Otherwise
 // a container would silently get that network whenever the overlay network is missing.
-func (a *app) dropAlias(file string) error {
+func (ns namedNetworks) dropAlias(file string) error {
 	d, err := network.Open(network.RunDir)
 	if err != nil {
 		return err
@@ -79,12 +79,12 @@ func (a *app) dropAlias(file string) error {
 		return err
 	}
 	defer unlock()
-	old, err := a.definitions().Find(file)
+	old, err := ns.definitions().Find(file)
 	if err != nil || !slices.Contains(old.Aliases, file) {
 		return nil // the usual case
 	}
 	old.Aliases = slices.DeleteFunc(old.Aliases, func(alias string) bool { return alias == file })
-	return a.definitions().Put(old)
+	return ns.definitions().Put(old)
 }
 
 // clusterRunDir is there on a machine of a cluster.

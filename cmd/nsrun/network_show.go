@@ -76,14 +76,14 @@ func networkLsFlags(o *networkLs) []flag {
 	}
 }
 
-// allNetworks returns those of the machine itself, by their kind, then the others.
-func (a *app) allNetworks() ([]network.Named, error) {
+// all returns those of the machine itself, by their kind, then the others.
+func (ns namedNetworks) all() ([]network.Named, error) {
 	all := []network.Named{ // their ids mean nothing, and are always the same
 		{Name: runtime.NetworkBridge, ID: "c032aef90a80aea370596b5cb8f3d9614d4e9b16b5af5bc9f7bed3bf2a51244f"},
 		{Name: runtime.NetworkHost, ID: "27c306888ba62340d4b864aecd6f3aa08f724e3a93d5cda022bdfff054569207"},
 		{Name: runtime.NetworkNone, ID: "e98fea1867a18fb946374092fbeecbe59b0466bae2badd32d061105a0ccfba61"},
 	}
-	others, err := a.definitions().List()
+	others, err := ns.definitions().List()
 	overlays, err2 := network.Overlays.List()
 	if errors.Is(err2, fs.ErrPermission) { // only root has them
 		err2 = nil
@@ -113,12 +113,12 @@ func scopeOf(n network.Named) string {
 	return "local"
 }
 
-func (a *app) listNetworks(args []string) error {
+func (ns namedNetworks) list(args []string) error {
 	o := &networkLs{}
 	if rest, err := parse(networkLsFlags(o), args, true); err != nil || len(rest) > 0 {
 		return errors.Join(err, tooMany(rest))
 	}
-	all, err := a.allNetworks()
+	all, err := ns.all()
 	if err != nil {
 		return err
 	}
@@ -154,18 +154,18 @@ func (a *app) listNetworks(args []string) error {
 	}
 	switch columns, table := strings.CutPrefix(o.format, "table"); {
 	case o.quiet:
-		return a.printEach(a.stdout, "{{.ID}}", rows)
+		return ns.printEach(ns.stdout, "{{.ID}}", rows)
 	case o.format == "json":
-		return a.printEach(a.stdout, "{{json .}}", rows)
+		return ns.printEach(ns.stdout, "{{json .}}", rows)
 	case table && strings.TrimSpace(columns) != "":
-		return a.table(columns, titles, rows)
+		return ns.table(columns, titles, rows)
 	case o.format != "" && !table:
-		return a.printEach(a.stdout, o.format, rows)
+		return ns.printEach(ns.stdout, o.format, rows)
 	}
-	return a.table("{{.ID}}\t{{.Name}}\t{{.Driver}}\t{{.Scope}}", titles, rows)
+	return ns.table("{{.ID}}\t{{.Name}}\t{{.Driver}}\t{{.Scope}}", titles, rows)
 }
 
-func (a *app) inspectNetworks(args []string) error {
+func (ns namedNetworks) inspect(args []string) error {
 	format := ""
 	names, err := parse(append(formatFlags(&format), flag{long: "verbose", short: 'v', set: func(bool) {}}), args, true)
 	if err != nil {
@@ -174,7 +174,7 @@ func (a *app) inspectNetworks(args []string) error {
 	if len(names) == 0 {
 		return errors.New("which network? write its name")
 	}
-	own, err := a.allNetworks()
+	own, err := ns.all()
 	if err != nil {
 		return err
 	}
@@ -187,14 +187,14 @@ func (a *app) inspectNetworks(args []string) error {
 		var n network.Named
 		if i >= 0 {
 			n = own[i]
-		} else if n, err = a.findNetwork(name); err != nil {
+		} else if n, err = ns.find(name); err != nil {
 			errs = append(errs, err)
 			continue
 		}
 		v, err := describeNetwork(n)
 		found, errs = append(found, v), append(errs, err)
 	}
-	return errors.Join(append(errs, a.show(format, found))...)
+	return errors.Join(append(errs, ns.show(format, found))...)
 }
 
 // describeNetwork describes a network in docker's shape.

@@ -15,6 +15,19 @@ import (
 	docker "github.com/clusterd/clusterd/unit/run"
 )
 
+// namedNetworks creates, finds, shows and removes the machine's networks that have names.
+type namedNetworks struct {
+	*console
+	dir *runtime.Dir
+}
+
+func (a *app) networks() namedNetworks { return namedNetworks{console: &a.console, dir: a.dir} }
+
+// definitions is where named networks are kept.
+func (ns namedNetworks) definitions() network.Definitions {
+	return network.Definitions(ns.dir.Path("networks"))
+}
+
 // network is docker network create, ls, rm, inspect and prune.
 func (a *app) network(args []string) error {
 	if len(args) == 0 {
@@ -26,22 +39,22 @@ func (a *app) network(args []string) error {
 	}
 	switch verb {
 	case "create":
-		return a.createNetwork(args)
+		return a.networks().create(args)
 	case "ls", "list":
-		return a.listNetworks(args)
+		return a.networks().list(args)
 	case "rm", "remove":
-		return a.removeNetworks(args)
+		return a.networks().remove(args)
 	case "inspect":
-		return a.inspectNetworks(args)
+		return a.networks().inspect(args)
 	case "prune":
-		return a.pruneNetworks(args)
+		return a.networks().prune(args)
 	case "exists": // podman's
 		names, err := parse(nil, args, true)
 		if err == nil && len(names) != 1 {
 			err = usageError{errors.New("write one name")}
 		}
 		if err == nil {
-			if _, err := a.findNetwork(names[0]); err != nil {
+			if _, err := a.networks().find(names[0]); err != nil {
 				return exitError(1)
 			}
 		}
@@ -85,7 +98,7 @@ func networkCreateFlags(o *networkCreate) []flag {
 // kinds are the names that a network can't have, because they already mean a kind of network.
 var kinds = append([]string{runtime.NetworkNone, runtime.NetworkHost, "container", "ns"}, ownBridge...)
 
-func (a *app) createNetwork(args []string) error {
+func (ns namedNetworks) create(args []string) error {
 	o := &networkCreate{}
 	names, err := parse(networkCreateFlags(o), args, true)
 	switch {
@@ -94,7 +107,7 @@ func (a *app) createNetwork(args []string) error {
 	case len(names) != 1:
 		return usageError{errors.New("write one name: network create NAME")}
 	case o.driver == driverOverlay:
-		return a.awaitOverlay(names[0])
+		return ns.awaitOverlay(names[0])
 	case !store.ValidName(names[0]):
 		return usageError{fmt.Errorf("%q: letters, digits, _ . and - only, two at least, a letter or digit first", names[0])}
 	case slices.Contains(kinds, names[0]):
@@ -115,7 +128,7 @@ func (a *app) createNetwork(args []string) error {
 		return err
 	}
 	defer unlock()
-	all, err := a.definitions().List()
+	all, err := ns.definitions().List()
 	if err != nil {
 		return err
 	}
@@ -123,15 +136,15 @@ func (a *app) createNetwork(args []string) error {
 		differs := o.ignore && !o.describes(all[i])
 		if differs && o.owns(all[i]) {
 			if on, err := d.LiveOn(all[i].ID, runtime.Alive); err == nil && len(on) == 0 {
-				return a.makeNetwork(o, n, slices.Delete(all, i, i+1), d)
+				return ns.define(o, n, slices.Delete(all, i, i+1), d)
 			}
 		}
 		if differs {
-			fmt.Fprintf(a.stderr, "%s: network: note: %s exists with different settings; to change them, remove it first: %s network rm %s\n", a.name, n.Name, a.name, n.Name)
+			fmt.Fprintf(ns.stderr, "%s: network: note: %s exists with different settings; to change them, remove it first: %s network rm %s\n", ns.name, n.Name, ns.name, n.Name)
 		}
-		return a.sameNetwork(all[i], o)
+		return ns.createExisting(all[i], o)
 	}
-	return a.makeNetwork(o, n, all, d)
+	return ns.define(o, n, all, d)
 }
 
 // owns says whether a network is that of the unit which asks: its file may have changed.
@@ -139,15 +152,15 @@ func (o *networkCreate) owns(n network.Named) bool {
 	return len(n.Aliases) > 0 && slices.Equal(n.Aliases, o.aliases)
 }
 
-// makeNetwork gives n its addresses and keeps it, in the place of one that has its name.
-func (a *app) makeNetwork(o *networkCreate, n network.Named, others []network.Named, d *network.Dir) error {
+// define gives n its addresses and keeps it, in the place of one that has its name.
+func (ns namedNetworks) define(o *networkCreate, n network.Named, others []network.Named, d *network.Dir) error {
 	if err := o.shape(&n, others, d); err != nil {
 		return err
 	}
-	if err := a.definitions().Put(n); err != nil {
+	if err := ns.definitions().Put(n); err != nil {
 		return err
 	}
-	fmt.Fprintln(a.stdout, n.ID)
+	fmt.Fprintln(ns.stdout, n.ID)
 	return nil
 }
 
@@ -165,8 +178,8 @@ func (o *networkCreate) describes(n network.Named) bool {
 		wanted.Range == n.Range && wanted.MTU == n.MTU && o.internal == n.Internal && slices.Equal(o.labels, n.Labels)
 }
 
-// sameNetwork is create of a network that is there. It may get another alias.
-func (a *app) sameNetwork(n network.Named, o *networkCreate) error {
+// createExisting is create of a network that is there. It may get another alias.
+func (ns namedNetworks) createExisting(n network.Named, o *networkCreate) error {
 	if !o.ignore {
 		return fmt.Errorf("network with name %s already exists; choose another name, or remove it: nsrun network rm %s", n.Name, n.Name)
 	}
@@ -177,11 +190,11 @@ func (a *app) sameNetwork(n network.Named, o *networkCreate) error {
 		}
 	}
 	if len(n.Aliases) > had {
-		if err := a.definitions().Put(n); err != nil {
+		if err := ns.definitions().Put(n); err != nil {
 			return err
 		}
 	}
-	fmt.Fprintln(a.stdout, n.ID)
+	fmt.Fprintln(ns.stdout, n.ID)
 	return nil
 }
 
@@ -303,14 +316,14 @@ func routes() (all []network.Prefix, err error) {
 	return all, nil
 }
 
-func (a *app) removeNetworks(args []string) error {
+func (ns namedNetworks) remove(args []string) error {
 	force := false
 	names, err := parse(networkRmFlags(&force), args, true)
 	if err != nil {
 		return err
 	}
-	return a.each(names, func(name string) error {
-		err := a.removeNetwork(name)
+	return ns.each(names, func(name string) error {
+		err := ns.removeOne(name)
 		if force && errors.Is(err, network.ErrNoNetwork) {
 			return errNothing
 		}
@@ -325,8 +338,8 @@ func networkRmFlags(force *bool) []flag {
 	}
 }
 
-// removeNetwork forgets a network that no container is on.
-func (a *app) removeNetwork(name string) error {
+// removeOne forgets a network that no container is on.
+func (ns namedNetworks) removeOne(name string) error {
 	if slices.Contains(kinds, name) {
 		return fmt.Errorf("%s: that network is built in, and can't be removed", name)
 	}
@@ -339,8 +352,8 @@ func (a *app) removeNetwork(name string) error {
 		return err
 	}
 	defer unlock()
-	n, err := a.definitions().Find(name)
-	if overlay, e := a.findNetwork(name); e == nil && overlay.IsOverlay() && n.Name != name {
+	n, err := ns.definitions().Find(name)
+	if overlay, e := ns.find(name); e == nil && overlay.IsOverlay() && n.Name != name {
 		return fmt.Errorf("network %s is an overlay network of the cluster, and leaves this machine with its last member; see clusterctl network list", overlay.Name)
 	}
 	if errors.Is(err, network.ErrNoNetwork) { // without Find's advice to make it
@@ -360,25 +373,25 @@ func (a *app) removeNetwork(name string) error {
 		}
 		return fmt.Errorf("network %s is in use by %s; stop that first: nsrun stop %s", n.Name, strings.Join(users, ", "), strings.Join(users, " "))
 	}
-	return a.definitions().Drop(n.Name)
+	return ns.definitions().Drop(n.Name)
 }
 
-// pruneNetworks removes the networks that no container has, running or not. Those that
+// prune removes the networks that no container has, running or not. Those that
 // units made go with their units.
-func (a *app) pruneNetworks(args []string) error {
-	fits, err := a.toPrune(args, "This will remove all custom networks not used by at least one container.")
+func (ns namedNetworks) prune(args []string) error {
+	fits, err := ns.toPrune(args, "This will remove all custom networks not used by at least one container.")
 	if err != nil {
 		return err
 	}
-	return a.removeUnused(fits)
+	return ns.removeUnused(fits)
 }
 
-func (a *app) removeUnused(fits func(*runtime.Container) bool) error {
-	all, err := a.definitions().List()
+func (ns namedNetworks) removeUnused(fits func(*runtime.Container) bool) error {
+	all, err := ns.definitions().List()
 	if err != nil {
 		return err
 	}
-	containers, err := a.dir.List()
+	containers, err := ns.dir.List()
 	if err != nil {
 		return err
 	}
@@ -386,14 +399,14 @@ func (a *app) removeUnused(fits func(*runtime.Container) bool) error {
 	for _, n := range all {
 		used := slices.ContainsFunc(containers, func(c *runtime.Container) bool { return slices.Contains(c.Networks, n.Name) })
 		like := &runtime.Container{Record: runtime.Record{Labels: n.Labels, Created: n.Created}}
-		if used || len(n.Aliases) > 0 || !fits(like) || a.removeNetwork(n.Name) != nil {
+		if used || len(n.Aliases) > 0 || !fits(like) || ns.removeOne(n.Name) != nil {
 			continue
 		}
-		fmt.Fprintf(a.stdout, "%s%s\n", title, n.Name)
+		fmt.Fprintf(ns.stdout, "%s%s\n", title, n.Name)
 		title = ""
 	}
 	if title == "" {
-		fmt.Fprintln(a.stdout)
+		fmt.Fprintln(ns.stdout)
 	}
 	return nil
 }

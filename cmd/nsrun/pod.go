@@ -20,8 +20,8 @@ func podFlags(o *runOptions) []flag {
 	}
 }
 
-// pod puts the container into a pod, or makes it one.
-func (a *app) pod(o *runOptions) error {
+// setUpPod puts the container into a pod, or makes it one.
+func setUpPod(dir *runtime.Dir, o *runOptions) error {
 	s := &o.spec
 	switch {
 	case s.Hold && s.Pod != "":
@@ -45,7 +45,7 @@ func (a *app) pod(o *runOptions) error {
 	); err != nil {
 		return err
 	}
-	c, err := a.findPod(s.Pod)
+	c, err := findPod(dir, s.Pod)
 	if err != nil {
 		return err
 	}
@@ -58,8 +58,8 @@ func (a *app) pod(o *runOptions) error {
 
 // findPod finds a pod by its name, or by what units call it: shop.pod makes
 // shop-pod.service.
-func (a *app) findPod(name string) (*runtime.Container, error) {
-	all, err := a.dir.List()
+func findPod(dir *runtime.Dir, name string) (*runtime.Container, error) {
+	all, err := dir.List()
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func (a *app) findPod(name string) (*runtime.Container, error) {
 	case found != nil:
 		return nil, fmt.Errorf("pod %s: not running; start it first", name)
 	}
-	if c, err := a.dir.Get(name); err == nil {
+	if c, err := dir.Get(name); err == nil {
 		return nil, fmt.Errorf("%s: not a pod; share its namespaces with --network=container:%s and --ipc=container:%s", name, c.Name, c.Name)
 	}
 	return nil, fmt.Errorf("pod %s: not found; in a Quadlet file, name the pod's file in Pod=; otherwise make it: nsrun run --infra --name=%s", name, name)

@@ -1,17 +1,13 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/clusterd/clusterd/agent/image"
 	"github.com/clusterd/clusterd/agent/runtime"
@@ -47,7 +43,7 @@ func (o *pruneOptions) parse(args []string, more ...flag) error {
 }
 
 // toPrune reads the flags of a prune, asks, and returns what the filters let through.
-func (a *app) toPrune(args []string, what string) (fits func(*runtime.Container) bool, err error) {
+func (con *console) toPrune(args []string, what string) (fits func(*runtime.Container) bool, err error) {
 	o := &pruneOptions{}
 	if err := o.parse(args); err != nil {
 		return nil, err
@@ -55,7 +51,7 @@ func (a *app) toPrune(args []string, what string) (fits func(*runtime.Container)
 	if fits, err = o.filter(time.Now()); err != nil {
 		return nil, err
 	}
-	return fits, a.confirm(o, what)
+	return fits, con.confirm(o, what)
 }
 
 // pruneContainers removes containers that have ended.
@@ -129,10 +125,10 @@ func labelled(labels []string, want string) bool {
 	return false
 }
 
-// pruneVolumes removes volumes no container has: those without a name of their
+// prune removes volumes no container has: those without a name of their
 // own, as docker does, and with --all the others. What a unit made stays, as its networks
 // do: the unit may only be stopped, and then no container has it.
-func (a *app) pruneVolumes(args []string) error {
+func (vs namedVolumes) prune(args []string) error {
 	o := &pruneOptions{}
 	if err := o.parse(args); err != nil {
 		return err
@@ -141,26 +137,26 @@ func (a *app) pruneVolumes(args []string) error {
 	if o.all {
 		which = "all volumes that no container uses and no unit made"
 	}
-	if err := a.confirm(o, "This will remove "+which+", with their data, and the partial copies of interrupted moves."); err != nil {
+	if err := vs.confirm(o, "This will remove "+which+", with their data, and the partial copies of interrupted moves."); err != nil {
 		return err
 	}
-	bytes, err := a.removeVolumes(o.all, o.filters)
-	more, partialErr := a.removePartialCopies(o)
-	fmt.Fprintln(a.stdout, "Total reclaimed space:", image.FormatSize(bytes+more))
+	bytes, err := vs.removeUnused(o.all, o.filters)
+	more, partialErr := vs.removePartialCopies(o)
+	fmt.Fprintln(vs.stdout, "Total reclaimed space:", image.FormatSize(bytes+more))
 	return errors.Join(err, partialErr)
 }
 
 // removePartialCopies removes what interrupted moves of volumes have left. No filter selects them.
-func (a *app) removePartialCopies(o *pruneOptions) (bytes int64, err error) {
+func (vs namedVolumes) removePartialCopies(o *pruneOptions) (bytes int64, err error) {
 	if len(o.filters) > 0 {
 		return 0, nil
 	}
-	names, err := a.dir.PartialCopies().List()
+	names, err := vs.dir.PartialCopies().List()
 	for _, name := range names {
-		own := store.DiskBytes(a.dir.PartialCopies().Dir(name))
-		switch failed := a.dir.PartialCopies().Remove(name); {
+		own := store.DiskBytes(vs.dir.PartialCopies().Dir(name))
+		switch failed := vs.dir.PartialCopies().Remove(name); {
 		case failed == nil:
-			fmt.Fprintf(a.stdout, "Deleted partial copy: %s%s\n", store.PartialPrefix, name)
+			fmt.Fprintf(vs.stdout, "Deleted partial copy: %s%s\n", store.PartialPrefix, name)
 			bytes += own
 		case !errors.Is(failed, store.ErrReceiving):
 			err = errors.Join(err, failed)
@@ -169,8 +165,8 @@ func (a *app) removePartialCopies(o *pruneOptions) (bytes int64, err error) {
 	return bytes, err
 }
 
-func (a *app) removeVolumes(all bool, filters []string) (bytes int64, err error) {
-	volumes, err := a.dir.Volumes().List()
+func (vs namedVolumes) removeUnused(all bool, filters []string) (bytes int64, err error) {
+	volumes, err := vs.dir.Volumes().List()
 	if err != nil {
 		return 0, err
 	}
@@ -189,15 +185,15 @@ func (a *app) removeVolumes(all bool, filters []string) (bytes int64, err error)
 			continue
 		}
 		own := store.DiskBytes(v.Dir)
-		if err := a.dir.Volumes().Remove(v.Name); err != nil {
+		if err := vs.dir.Volumes().Remove(v.Name); err != nil {
 			errs = append(errs, err)
 			continue
 		}
-		fmt.Fprintf(a.stdout, "%s%s\n", title, v.Name)
+		fmt.Fprintf(vs.stdout, "%s%s\n", title, v.Name)
 		title, bytes = "", bytes+own
 	}
 	if title == "" {
-		fmt.Fprintln(a.stdout)
+		fmt.Fprintln(vs.stdout)
 	}
 	return bytes, errors.Join(errs...)
 }
@@ -224,10 +220,11 @@ func (a *app) pruneSystem(args []string) error {
 		return err
 	}
 	bytes, err := a.removeStopped(fits)
-	partial, partialErr := a.removePartialCopies(o)
-	bytes, err = bytes+partial, errors.Join(err, partialErr, a.removeUnused(fits))
+	partial, partialErr := a.volumes().removePartialCopies(o)
+	bytes += partial
+	err = errors.Join(err, partialErr, a.networks().removeUnused(fits))
 	if o.volumes {
-		more, volumesErr := a.removeVolumes(false, nil)
+		more, volumesErr := a.volumes().removeUnused(false, nil)
 		bytes, err = bytes+more, errors.Join(err, volumesErr)
 	}
 	program, lookErr := imageProgram()
@@ -243,26 +240,4 @@ func (a *app) pruneSystem(args []string) error {
 	cmd.Args[0] = a.name
 	cmd.Stdout, cmd.Stderr = a.stdout, escape.Bypass(a.stderr)
 	return errors.Join(err, cmd.Run())
-}
-
-// errSayIt says that nobody is there to be asked.
-var errSayIt = errors.New("there is no terminal to ask for confirmation; add --force")
-
-// errNo says that the answer was no, which is not a failure.
-var errNo = exitError(0)
-
-// confirm asks, on a terminal, whether to go on.
-func (a *app) confirm(o *pruneOptions, warning string) error {
-	if o.force {
-		return nil
-	}
-	if _, err := unix.IoctlGetTermios(int(os.Stdin.Fd()), unix.TCGETS); err != nil {
-		return errSayIt
-	}
-	fmt.Fprintf(a.stderr, "WARNING! %s\nAre you sure you want to continue? [y/N] ", warning)
-	answer, _ := bufio.NewReader(os.Stdin).ReadString('\n')
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer == "y" || answer == "yes" {
-		return nil
-	}
-	return errNo
 }

@@ -33,10 +33,10 @@ func (a *app) runParsed(o *runOptions, rest []string) (err error) {
 	if err := a.resumeUnit(o); err != nil {
 		return err
 	}
-	if err := a.pod(o); err != nil {
+	if err := setUpPod(a.dir, o); err != nil {
 		return err
 	}
-	if err := errors.Join(a.findNetworks(o), runtime.IgnoreReloadSignals()); err != nil {
+	if err := errors.Join(a.networks().findAll(o), runtime.IgnoreReloadSignals()); err != nil {
 		return err
 	}
 	o.spec.ID = store.NewID()
@@ -57,7 +57,7 @@ func (a *app) runParsed(o *runOptions, rest []string) (err error) {
 			return usageError{fmt.Errorf("no image; write: %s run [FLAG…] IMAGE [COMMAND…]", a.name)}
 		}
 		o.spec.Image, rest = rest[0], rest[1:]
-		if img, err = a.image(o); err != nil {
+		if img, err = a.images().toRun(o); err != nil {
 			return err
 		}
 	}
@@ -78,7 +78,7 @@ func (a *app) start(o *runOptions, img *image.Image, command []string) (code int
 	if err := o.complete(a.dir, img, command); err != nil {
 		return 0, err
 	}
-	mounted, err := a.mountedImages(o)
+	mounted, err := a.images().toMount(o)
 	if err != nil {
 		return 0, err
 	}
@@ -114,7 +114,7 @@ func (a *app) start(o *runOptions, img *image.Image, command []string) (code int
 	}
 	a.dir.UseLeases(mountLeases{leases{a.store, img}, mounted})
 	if o.spec.Network == runtime.NetworkBridge {
-		a.dir.UseNetwork(&connector{networks: string(a.definitions())})
+		a.dir.UseNetwork(&connector{networks: string(a.networks().definitions())})
 	}
 	a.dir.UseReader(dialReader)
 	undo, err := o.writeID()

@@ -20,29 +20,6 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/escape"
 )
 
-// each does something to every container named. The first error doesn't hold up
-// the others. Names that were dealt with are printed, as docker does, except those
-// for which do returns errNothing. None are printed into the log of a unit.
-func (a *app) each(names []string, do func(name string) error) error {
-	if len(names) == 0 {
-		return errors.New("no container given; write its name")
-	}
-	var errs []error
-	for _, name := range names {
-		switch err := do(name); {
-		case err == nil && bySystemd():
-		case err == nil:
-			fmt.Fprintln(a.stdout, name)
-		case !errors.Is(err, errNothing):
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// errNothing says that there was nothing to do, which counts as success.
-var errNothing = errors.New("nothing to do")
-
 func stopFlags(limit *time.Duration, signal, unit *string, deaf *bool) []flag {
 	return []flag{
 		{long: "deaf", set: boolean(deaf), about: "only containers that ignore TERM, for which systemd would wait until its timeout"},

@@ -9,8 +9,17 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/store"
 )
+
+// namedVolumes creates, shows and prunes the machine's volumes.
+type namedVolumes struct {
+	*console
+	dir *runtime.Dir
+}
+
+func (a *app) volumes() namedVolumes { return namedVolumes{console: &a.console, dir: a.dir} }
 
 // volume is docker volume create, ls, rm, inspect and prune.
 func (a *app) volume(args []string) error {
@@ -23,9 +32,9 @@ func (a *app) volume(args []string) error {
 	}
 	switch verb {
 	case "create":
-		return a.createVolume(args)
+		return a.volumes().create(args)
 	case "ls", "list":
-		return a.listVolumes(args)
+		return a.volumes().list(args)
 	case "rm", "remove":
 		force := false
 		names, err := parse(volumeRmFlags(&force), args, true)
@@ -44,9 +53,9 @@ func (a *app) volume(args []string) error {
 			return err
 		})
 	case "inspect":
-		return a.inspectVolumes(args)
+		return a.volumes().inspect(args)
 	case "prune":
-		return a.pruneVolumes(args)
+		return a.volumes().prune(args)
 	case "help", "--help", "-h":
 		return a.help([]string{"volume"})
 	}
@@ -107,7 +116,7 @@ func volumeOption(at *[]string) func(string) error {
 	}
 }
 
-func (a *app) createVolume(args []string) error {
+func (vs namedVolumes) create(args []string) error {
 	o := volumeOptions{}
 	names, err := parse(volumeCreateFlags(&o), args, true)
 	switch {
@@ -124,10 +133,10 @@ func (a *app) createVolume(args []string) error {
 		return usageError{fmt.Errorf("%q: letters, digits, _ . and - only, two at least, a letter or digit first", o.name)}
 	}
 	o.about.Created = time.Now().UTC().Truncate(time.Second)
-	if err := a.dir.Volumes().Create(o.name, o.about, o.uid, o.gid); err != nil {
+	if err := vs.dir.Volumes().Create(o.name, o.about, o.uid, o.gid); err != nil {
 		return err
 	}
-	fmt.Fprintln(a.stdout, o.name)
+	fmt.Fprintln(vs.stdout, o.name)
 	return nil
 }
 
@@ -168,22 +177,22 @@ func volumeFits(v store.NamedVolume, filters []string) (bool, error) {
 	return true, nil
 }
 
-func (a *app) listVolumes(args []string) error {
+func (vs namedVolumes) list(args []string) error {
 	quiet, filters := false, []string(nil)
 	if _, err := parse(volumeLsFlags(&quiet, &filters), args, false); err != nil {
 		return err
 	}
-	all, err := a.dir.Volumes().List()
+	all, err := vs.dir.Volumes().List()
 	if err != nil {
 		return err
 	}
-	w := tabwriter.NewWriter(a.stdout, 0, 8, 4, ' ', 0)
+	w := tabwriter.NewWriter(vs.stdout, 0, 8, 4, ' ', 0)
 	if !quiet {
 		fmt.Fprintln(w, "DRIVER\tVOLUME NAME")
 	}
 	for _, v := range all {
 		if v.Unreadable != nil {
-			fmt.Fprintf(a.stderr, "%s: volume: warning: %v\n", a.name, v.Unreadable)
+			fmt.Fprintf(vs.stderr, "%s: volume: warning: %v\n", vs.name, v.Unreadable)
 		}
 		fits, err := volumeFits(v, filters)
 		if err != nil {
@@ -201,7 +210,7 @@ func (a *app) listVolumes(args []string) error {
 	return w.Flush()
 }
 
-func (a *app) inspectVolumes(args []string) error {
+func (vs namedVolumes) inspect(args []string) error {
 	format := ""
 	names, err := parse(formatFlags(&format), args, true)
 	if err != nil {
@@ -210,7 +219,7 @@ func (a *app) inspectVolumes(args []string) error {
 	if len(names) == 0 {
 		return errors.New("which volume? write its name")
 	}
-	all, err := a.dir.Volumes().List()
+	all, err := vs.dir.Volumes().List()
 	if err != nil {
 		return err
 	}
@@ -225,7 +234,7 @@ func (a *app) inspectVolumes(args []string) error {
 		}
 		errs = append(errs, err)
 	}
-	return errors.Join(append(errs, a.show(format, found))...)
+	return errors.Join(append(errs, vs.show(format, found))...)
 }
 
 // aboutVolume is what inspect shows.
