@@ -41,7 +41,7 @@ func (p *project) decidePaths() {
 		}
 	}
 	for _, s := range p.services {
-		s.forcePaths(project)
+		s.xCluster.forcePaths(project)
 	}
 	if len(users) > 0 {
 		project.Neighbours = p.neighbours()
@@ -95,34 +95,34 @@ func bundledAs(name string) string {
 }
 
 // mountBeside mounts what has become of a path.
-func (s *service) mountBeside(at compose.Place, name string, v types.ServiceVolumeConfig) {
-	switch d := s.p.paths[name]; {
+func (m mounter) mountBeside(at compose.Place, name string, v types.ServiceVolumeConfig) {
+	switch d := m.p.paths[name]; {
 	case d.Err != nil:
 		return
 	case d.Kind == paths.Secret:
 		mode := types.FileMode(d.Files[0].Mode | 0o444)
-		s.secretFile(at, s.p.secret(at, "path."+paths.Slug(name), d.Files[0].Content), types.FileReferenceConfig{Target: v.Target, Mode: &mode})
+		m.secretFile(at, m.p.secret(at, "path."+paths.Slug(name), d.Files[0].Content), types.FileReferenceConfig{Target: v.Target, Mode: &mode})
 	case d.Kind == paths.Files:
-		if s.mountOwned(at, name, v) {
+		if m.mountOwned(at, name, v) {
 			return
 		}
 		v.ReadOnly, v.Bind = true, nil
-		s.bind(at, "./"+bundledAs(name), v)
+		m.bind(at, "./"+bundledAs(name), v)
 	default: // a directory of the host is filled from the image only if a named volume binds it
-		s.checkSeedOwner(at, name, v)
-		v.Volume = &types.ServiceVolumeVolume{NoCopy: !s.isFilled(v), Subpath: d.Sub}
-		s.volume(at, d.Volume, v)
+		m.checkSeedOwner(at, name, v)
+		v.Volume = &types.ServiceVolumeVolume{NoCopy: !m.isFilled(v), Subpath: d.Sub}
+		m.volume(at, d.Volume, v)
 	}
 }
 
 // withInner adds a mount for each volume that is inside a mounted path, unless another mount covers it.
-func (s *service) withInner(mounts []types.ServiceVolumeConfig) []types.ServiceVolumeConfig {
+func (m mounter) withInner(mounts []types.ServiceVolumeConfig) []types.ServiceVolumeConfig {
 	for _, v := range mounts {
 		name, ok := besideFile(v)
 		if !ok {
 			continue
 		}
-		for _, inner := range paths.Apart(name, s.p.paths) {
+		for _, inner := range paths.Apart(name, m.p.paths) {
 			rest, _ := paths.Below(name, inner)
 			target := path.Join(v.Target, rest)
 			mounts = slices.DeleteFunc(slices.Clone(mounts), func(other types.ServiceVolumeConfig) bool { return other.Type == ofImage && other.Target == target })
@@ -140,25 +140,25 @@ func (s *service) withInner(mounts []types.ServiceVolumeConfig) []types.ServiceV
 
 // mountPoints adds the places for other mounts to the files that travel. Those are read-only, so the
 // runtime can't create them.
-func (s *service) mountPoints(mounts []types.ServiceVolumeConfig) {
+func (m mounter) mountPoints(mounts []types.ServiceVolumeConfig) {
 	points := map[string]bool{} // whether it is a file
 	for _, v := range mounts {
 		name, ok := besideFile(v)
-		points[v.Target] = ok && s.p.paths[name].IsFile
+		points[v.Target] = ok && m.p.paths[name].IsFile
 	}
-	for _, tmpfs := range s.Tmpfs {
+	for _, tmpfs := range m.Tmpfs {
 		target, _, _ := strings.Cut(tmpfs, ":")
 		points[target] = false
 	}
-	for _, ref := range s.Secrets {
+	for _, ref := range m.Secrets {
 		points[ref.Target] = true
 	}
-	for _, ref := range s.Configs {
+	for _, ref := range m.Configs {
 		points[ref.Target] = true
 	}
 	for _, v := range mounts {
 		name, ok := besideFile(v)
-		if !ok || s.p.paths[name].Kind != paths.Files {
+		if !ok || m.p.paths[name].Kind != paths.Files {
 			continue
 		}
 		for target, isFile := range points {
@@ -168,8 +168,8 @@ func (s *service) mountPoints(mounts []types.ServiceVolumeConfig) {
 				if !isFile {
 					f.Mode = fs.ModeDir | 0o755
 				}
-				if _, exists := s.p.files[f.Path]; !exists {
-					s.p.files[f.Path] = f
+				if _, exists := m.p.files[f.Path]; !exists {
+					m.p.files[f.Path] = f
 				}
 			}
 		}

@@ -43,17 +43,17 @@ func (s *service) conditions() {
 		}
 	}
 	switch d, demanded := s.p.demands[s.Name]; {
-	case d.healthy && s.checkIsDisabled():
+	case d.healthy && isCheckDisabled(&s.ServiceConfig):
 		s.p.fail(s.at("healthcheck"), "it is disabled, but another service depends on this one with service_healthy", "write service_started there")
 	case d.healthy && !s.job:
 		s.set(s.at("healthcheck"), unit.ComposeSection, composed.KeyMustBeHealthy, "yes")
 	case demanded && !d.required:
 		s.set(s.place, unit.ComposeSection, composed.KeyOptional, "yes")
 	}
-	s.keepStartTimeout()
+	s.imageVolumes.keepStartTimeout()
 }
 
-func (s *service) checkIsDisabled() bool {
+func isCheckDisabled(s *types.ServiceConfig) bool {
 	h := s.HealthCheck
 	return h != nil && (h.Disable || len(h.Test) > 0 && h.Test[0] == "NONE")
 }

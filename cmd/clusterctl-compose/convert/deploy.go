@@ -20,7 +20,7 @@ const replicasMax = 10_000
 // count finds out how many copies of the service run, and whether it is a job.
 func (s *service) count() {
 	s.replicas, s.global, s.job = s.GetScale(), strings.HasPrefix(s.Deploy.Mode, "global"), strings.HasSuffix(s.Deploy.Mode, "-job")
-	for _, l := range s.cluster {
+	for _, l := range s.xCluster.lines {
 		if n, err := strconv.Atoi(l.Value); l.Key == "Instances" && err == nil {
 			s.replicas = n
 		} else if l.Key == "Instances" {
@@ -29,7 +29,7 @@ func (s *service) count() {
 			s.global, _ = run.ParseBool(l.Value)
 		}
 	}
-	s.cluster = slices.DeleteFunc(s.cluster, func(l line) bool { return l.Key == "Instances" })
+	s.xCluster.lines = slices.DeleteFunc(s.xCluster.lines, func(l line) bool { return l.Key == "Instances" })
 	if n, given := s.p.request.Scale[s.Name]; given {
 		if s.replicas = n; n > 1 && s.ContainerName != "" {
 			s.p.fail(s.at("container_name"), "replicas can't have the same name", "remove it")
@@ -51,7 +51,7 @@ func (s *service) count() {
 
 // shape decides which units the service has. Its mounts are known by then.
 func (s *service) shape() {
-	s.numbered = s.areSeparateUnits()
+	s.numbered = s.naming.areSeparateUnits()
 	if s.global {
 		s.set(s.at("deploy.mode"), cluster, "Global", "yes")
 	}

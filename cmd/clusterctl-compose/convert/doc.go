@@ -4,6 +4,9 @@
 // for those, so a flag means the same here as in clusterctl run. Each line remembers its key. A key
 // that nothing here takes is named in a warning, also one that a later compose-go adds.
 //
+// [Project] lists the steps. Each service is converted by a value of type service, which has a part for each
+// larger subject, such as its mounts, its networks and its routes.
+//
 // It leaves loading to package model, paths beside the file to package paths, proxies' labels to
 // package routes, and checking the units to clusterctl.
 //

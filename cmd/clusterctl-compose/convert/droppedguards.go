@@ -12,7 +12,7 @@ import (
 // and that its Route in x-cluster lacks. The unit shows no trace of them.
 func (p *project) noteDroppedGuards(wishes []routes.Wish) {
 	for _, s := range p.services {
-		own := s.ownRules()
+		own := s.xCluster.ownRules()
 		for _, w := range wishes {
 			rules := own
 			if w.Service != s.Name { // another service's labels guard only the requests that they name
@@ -21,7 +21,7 @@ func (p *project) noteDroppedGuards(wishes []routes.Wish) {
 					continue
 				}
 			}
-			if s.hasOwnSites() || w.IsGuarded() {
+			if s.xCluster.hasOwnSites() || w.IsGuarded() {
 				p.out.DroppedGuards = append(p.out.DroppedGuards, unprotect.Dropped(rules, w.Route.Path, describeGuards(w)...)...)
 			}
 		}

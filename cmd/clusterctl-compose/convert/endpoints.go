@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"github.com/clusterd/clusterd/unit"
 	"github.com/clusterd/clusterd/unit/app/composed"
 )
@@ -24,11 +26,14 @@ var (
 
 // endpoints decides what the names of the services resolve to.
 func (p *project) endpoints() {
-	tracksAddresses := slices.ContainsFunc(p.services, (*service).isSentinel) && !p.announcesNames()
-	discoverer := slices.IndexFunc(p.services, func(s *service) bool { return discovers.MatchString(s.program()) })
+	hasSentinel := slices.ContainsFunc(p.services, func(s *service) bool { return isSentinel(&s.ServiceConfig) })
+	tracksAddresses := hasSentinel && !p.announcesNames()
+	discoverer := slices.IndexFunc(p.services, func(s *service) bool {
+		return discovers.MatchString(programOf(&s.ServiceConfig))
+	})
 	for i, s := range p.services {
 		at := s.at("deploy.endpoint_mode")
-		if scrapes.MatchString(s.program()) && s.NetworkMode == "" {
+		if scrapes.MatchString(programOf(&s.ServiceConfig)) && s.NetworkMode == "" {
 			s.seeReplicas()
 		}
 		switch mode := s.Deploy.EndpointMode; {
@@ -37,7 +42,7 @@ func (p *project) endpoints() {
 		case mode != "" && mode != "vip":
 			p.noEffect(at, "write vip or dnsrr")
 		case mode == "vip", s.NetworkMode != "":
-		case tracksAddresses && isRedis.MatchString(s.program()) && !s.isSentinel():
+		case tracksAddresses && isRedis.MatchString(programOf(&s.ServiceConfig)) && !isSentinel(&s.ServiceConfig):
 			// Sentinel would know a former primary by two addresses, and later make it a replica of itself.
 			s.resolveDirectly("; Sentinel needs that, and deploy.endpoint_mode: vip turns it off")
 		case s.hasReplicas() && discoverer >= 0 && discoverer != i:
@@ -63,8 +68,8 @@ func (s *service) resolveDirectly(why string) {
 	s.p.decide("names", "%s resolves to its containers' own addresses, which change when they move%s", s.Name, why)
 }
 
-// program is the last part of the image's name, or the service's name if it only has build.
-func (s *service) program() string {
+// programOf is the last part of the image's name, or the service's name if it only has build.
+func programOf(s *types.ServiceConfig) string {
 	if s.Image == "" {
 		return s.Name
 	}
@@ -74,9 +79,9 @@ func (s *service) program() string {
 }
 
 // isSentinel says whether a service runs the Sentinel of Redis or Valkey.
-func (s *service) isSentinel() bool {
-	words := slices.Concat([]string{s.Name, s.program()}, s.Entrypoint, s.Command)
-	isOfRedis := s.Build != nil || isRedis.MatchString(strings.TrimSuffix(s.program(), "-sentinel"))
+func isSentinel(s *types.ServiceConfig) bool {
+	words := slices.Concat([]string{s.Name, programOf(s)}, s.Entrypoint, s.Command)
+	isOfRedis := s.Build != nil || isRedis.MatchString(strings.TrimSuffix(programOf(s), "-sentinel"))
 	return isOfRedis && strings.Contains(strings.Join(words, " "), "sentinel")
 }
 

@@ -88,20 +88,43 @@ func (p *project) extensionOf(extensions types.Extensions, key ...string) (lines
 	return lines
 }
 
-func (s *service) readExtension() { s.cluster = s.p.extensionOf(s.Extensions, "services", s.Name) }
+// clusterSettings is the x-cluster of a service, merged with those of the volumes that it mounts.
+type clusterSettings struct {
+	p           *project
+	serviceName string
 
-// extends says whether x-cluster has a key.
-func (s *service) extends(key string) bool { return hasKey(s.cluster, key) }
+	lines      []line            // own and inherited, merged
+	own        []line            // the service's; set with the first inherited
+	inherited  map[string][]line // by volume
+	mountOrder []string          // the keys of inherited
+}
+
+func (s *service) readExtension() {
+	s.xCluster.lines = s.p.extensionOf(s.Extensions, "services", s.Name)
+}
+
+// has says whether x-cluster has a key.
+func (x *clusterSettings) has(key string) bool { return hasKey(x.lines, key) }
+
+// value returns the last value of a key.
+func (x *clusterSettings) value(key string) (last string) {
+	for _, l := range x.lines {
+		if l.Key == key {
+			last = l.Value
+		}
+	}
+	return last
+}
 
 // hasDataPolicy says that x-cluster has Data for all the service's volumes, and not just for some paths.
-func (s *service) hasDataPolicy() bool {
-	return slices.ContainsFunc(s.cluster, func(l line) bool { return l.Key == "Data" && !strings.Contains(l.Value, "/") })
+func (x *clusterSettings) hasDataPolicy() bool {
+	return slices.ContainsFunc(x.lines, func(l line) bool { return l.Key == "Data" && !strings.Contains(l.Value, "/") })
 }
 
 // isFreshPath says that Data: fresh in x-cluster names a path of the machine, or one above it.
 func (s *service) isFreshPath(source string) bool {
 	text := "[" + cluster + "]\n"
-	for _, l := range s.cluster {
+	for _, l := range s.xCluster.lines {
 		if l.Key == "Data" && strings.Contains(l.Value, "/") {
 			text += "Data=" + l.Value + "\n"
 		}
@@ -116,14 +139,14 @@ func (s *service) isFreshPath(source string) bool {
 }
 
 // forcePaths notes what x-cluster says about paths beside the file.
-func (s *service) forcePaths(project paths.Project) {
-	for _, l := range s.cluster {
+func (x *clusterSettings) forcePaths(project paths.Project) {
+	for _, l := range x.lines {
 		switch kind, name := pathKeys[l.Key], path.Clean(l.Value); {
 		case kind == "":
 		case project.Uses[name] == nil:
-			s.p.fail(l.place, "no service mounts "+l.Value+" from beside the compose file", "write the path as it stands in volumes, such as ./data")
+			x.p.fail(l.place, "no service mounts "+l.Value+" from beside the compose file", "write the path as it stands in volumes, such as ./data")
 		case cmp.Or(project.Forced[name], kind) != kind:
-			s.p.fail(l.place, l.Value+" is in both Volumes and Files", "keep one of them")
+			x.p.fail(l.place, l.Value+" is in both Volumes and Files", "keep one of them")
 		default:
 			project.Forced[name] = kind
 		}
@@ -132,14 +155,14 @@ func (s *service) forcePaths(project paths.Project) {
 
 // applyExtension puts the keys of x-cluster in the place of those that the service has got otherwise.
 func (s *service) applyExtension() {
-	s.checkInherited()
-	for _, l := range s.cluster {
-		addsUp := l.Key == "MachineMetadata" && l.Value != "" || l.Key == "Route" && !s.hasOwnSites()
+	s.xCluster.checkInherited()
+	for _, l := range s.xCluster.lines {
+		addsUp := l.Key == "MachineMetadata" && l.Value != "" || l.Key == "Route" && !s.xCluster.hasOwnSites()
 		if !addsUp {
 			s.drop(cluster, l.Key)
 		}
 	}
-	for _, l := range s.cluster {
+	for _, l := range s.xCluster.lines {
 		if slices.Contains([]string{"MachineOf", "After", "Conflicts", "Replaces"}, l.Key) {
 			l.Value = s.p.unitsOf(l.Value)
 		}

@@ -13,21 +13,21 @@ import (
 )
 
 // inherit notes the x-cluster of a volume that the service mounts.
-func (s *service) inherit(volume string) {
-	if s.inherited == nil {
-		s.own, s.inherited = s.cluster, map[string][]line{}
+func (x *clusterSettings) inherit(volume string) {
+	if x.inherited == nil {
+		x.own, x.inherited = x.lines, map[string][]line{}
 	}
-	if _, known := s.inherited[volume]; known {
+	if _, known := x.inherited[volume]; known {
 		return
 	}
-	s.mountOrder = append(s.mountOrder, volume)
-	s.inherited[volume] = s.p.extensionOf(s.p.Volumes[volume].Extensions, "volumes", volume)
-	for _, l := range s.inherited[volume] {
+	x.mountOrder = append(x.mountOrder, volume)
+	x.inherited[volume] = x.p.extensionOf(x.p.Volumes[volume].Extensions, "volumes", volume)
+	for _, l := range x.inherited[volume] {
 		if slices.Contains(serviceKeys, l.Key) {
-			s.p.fail(l.place, "it is not for a volume", "write it in the service")
+			x.p.fail(l.place, "it is not for a volume", "write it in the service")
 		}
 	}
-	s.cluster, _ = s.mergeExtensions()
+	x.lines, _ = x.merge()
 }
 
 // strictness ranks the values of the keys that protect data; more is stricter.
@@ -63,14 +63,14 @@ func optionsOf(l line) (_ unit.Options, valid bool) {
 	return o, err == nil
 }
 
-// mergeExtensions returns one x-cluster for the service and its volumes. The order of its mounts
+// merge returns one x-cluster for the service and its volumes. The order of its mounts
 // matters only in a conflict.
 // Conflicts are pairs of values of which neither is stricter, unless the service decides.
-func (s *service) mergeExtensions() (merged []line, conflicts [][2]line) {
-	merged = slices.Clone(s.own)
-	for _, volume := range slices.Sorted(maps.Keys(s.inherited)) {
+func (x *clusterSettings) merge() (merged []line, conflicts [][2]line) {
+	merged = slices.Clone(x.own)
+	for _, volume := range slices.Sorted(maps.Keys(x.inherited)) {
 		earlier := len(merged)
-		for _, l := range s.inherited[volume] {
+		for _, l := range x.inherited[volume] {
 			sameKey := func(other line) bool { return other.Key == l.Key }
 			i := slices.IndexFunc(merged[:earlier], sameKey)
 			if i < 0 {
@@ -90,7 +90,7 @@ func (s *service) mergeExtensions() (merged []line, conflicts [][2]line) {
 			case l.Key == "Backup":
 				times := append(unit.Backup{Calendar: merged[i].Value}.Calendars(), unit.Backup{Calendar: l.Value}.Calendars()...)
 				merged[i].Value = strings.Join(slices.Compact(slices.Sorted(slices.Values(times))), "; ")
-			case i < len(s.own):
+			case i < len(x.own):
 			case sum != "":
 				merged[i].Value = sum
 			case slices.ContainsFunc(merged, func(other line) bool { return sameKey(other) && other.Value == l.Value }):
@@ -98,21 +98,21 @@ func (s *service) mergeExtensions() (merged []line, conflicts [][2]line) {
 				merged = append(merged, l)
 			default:
 				conflicts = append(conflicts, [2]line{merged[i], l})
-				merged[i] = s.firstInherited(l.Key)
+				merged[i] = x.firstInherited(l.Key)
 			}
 		}
 	}
-	if slices.ContainsFunc(slices.Collect(maps.Values(s.inherited)), countsOnDefaultLoss) && !hasKey(s.own, "MaxLoss") {
+	if slices.ContainsFunc(slices.Collect(maps.Values(x.inherited)), countsOnDefaultLoss) && !hasKey(x.own, "MaxLoss") {
 		merged = slices.DeleteFunc(merged, func(l line) bool { return replicationOf(l).MaxLoss > unit.MaxLossDefault })
 	}
 	return merged, conflicts
 }
 
 // firstInherited returns a key's line from the first mounted volume that has the key.
-func (s *service) firstInherited(key string) line {
-	for _, volume := range s.mountOrder {
-		if i := slices.IndexFunc(s.inherited[volume], func(l line) bool { return l.Key == key }); i >= 0 {
-			return s.inherited[volume][i]
+func (x *clusterSettings) firstInherited(key string) line {
+	for _, volume := range x.mountOrder {
+		if i := slices.IndexFunc(x.inherited[volume], func(l line) bool { return l.Key == key }); i >= 0 {
+			return x.inherited[volume][i]
 		}
 	}
 	return line{}
@@ -164,37 +164,37 @@ func isList(key string) bool {
 }
 
 // checkInherited reports volumes whose settings can't be merged.
-func (s *service) checkInherited() {
-	merged, conflicts := s.mergeExtensions()
-	s.checkInheritedKeep(merged)
+func (x *clusterSettings) checkInherited() {
+	merged, conflicts := x.merge()
+	x.checkInheritedKeep(merged)
 	for _, pair := range conflicts {
 		if i := slices.IndexFunc(pair[:], isWrongLimit); i >= 0 {
 			fix := "write it as in " + pair[i].Key + ": 10G"
-			s.p.fail(pair[i].place, pair[i].Value+" is not a size from 16M to 1P", fix)
+			x.p.fail(pair[i].place, pair[i].Value+" is not a size from 16M to 1P", fix)
 			continue
 		}
 		key := pair[0].Key
-		what := fmt.Sprintf("the volumes of the service %s have both %s and %s", s.Name, pair[0].Value, pair[1].Value)
+		what := fmt.Sprintf("the volumes of the service %s have both %s and %s", x.serviceName, pair[0].Value, pair[1].Value)
 		fix := "they share one " + key + "; give them the same value, or set it in the x-cluster of the service"
 		if protectsData(key) {
-			s.p.fail(pair[1].place, what, fix)
+			x.p.fail(pair[1].place, what, fix)
 		} else {
-			s.p.warn(pair[1].place, what+", so it gets "+s.firstInherited(key).Value, fix)
+			x.p.warn(pair[1].place, what+", so it gets "+x.firstInherited(key).Value, fix)
 		}
 	}
 }
 
 // checkInheritedKeep refuses one volume's BackupKeep if it would delete the backups of another.
-func (s *service) checkInheritedKeep(merged []line) {
+func (x *clusterSettings) checkInheritedKeep(merged []line) {
 	i := slices.IndexFunc(merged, func(l line) bool { return l.Key == "BackupKeep" })
-	if i < 0 || hasKey(s.own, "BackupKeep") {
+	if i < 0 || hasKey(x.own, "BackupKeep") {
 		return
 	}
-	for _, volume := range slices.Sorted(maps.Keys(s.inherited)) {
+	for _, volume := range slices.Sorted(maps.Keys(x.inherited)) {
 		isSchedule := func(l line) bool { return l.Key == "Backup" && l.Value != unit.NoBackup }
-		asksForBackups := slices.ContainsFunc(slices.Concat(s.own, s.inherited[volume]), isSchedule)
-		if asksForBackups && !hasKey(s.inherited[volume], "BackupKeep") {
-			s.p.fail(merged[i].place, fmt.Sprintf("it would also delete backups of %s, another volume of the service %s", volume, s.Name),
+		asksForBackups := slices.ContainsFunc(slices.Concat(x.own, x.inherited[volume]), isSchedule)
+		if asksForBackups && !hasKey(x.inherited[volume], "BackupKeep") {
+			x.p.fail(merged[i].place, fmt.Sprintf("it would also delete backups of %s, another volume of the service %s", volume, x.serviceName),
 				"give them the same value, or set it in the x-cluster of the service")
 		}
 	}

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/types"
-
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/replaced"
 )
 
@@ -43,8 +41,8 @@ func (p *project) leaveOut() {
 	found := replaced.Find(p.Services)
 	nothingRemains := len(found) == len(p.Services)
 	for _, name := range slices.Sorted(maps.Keys(found)) {
-		s, kind := &service{ServiceConfig: p.Services[name], p: p}, found[name]
-		s.Deploy = cmp.Or(s.Deploy, &types.DeployConfig{})
+		s := p.unreadService(p.Services[name])
+		kind := found[name]
 		delete(p.Services, name)
 		p.decide("left out", "%s is left out, since it needs docker's socket: %s", name, replacement(kind))
 		if nothingRemains {
@@ -67,8 +65,7 @@ func (p *project) heedOtherProfiles() {
 	found := replaced.Find(p.AllServices())
 	for _, name := range slices.Sorted(maps.Keys(p.DisabledServices)) {
 		if found[name].IsProxy() {
-			s := &service{ServiceConfig: p.DisabledServices[name], p: p}
-			s.Deploy = cmp.Or(s.Deploy, &types.DeployConfig{})
+			s := p.unreadService(p.DisabledServices[name])
 			p.leaveOutProxy(s)
 			if len(s.EnvFiles) > 0 { // those of other profiles are not read
 				p.left.unread = cmp.Or(p.left.unread, name+" may protect it with its env_file")
@@ -101,9 +98,10 @@ func (s *service) takeOver() {
 }
 
 // doubt says why a route of the service needs the user's confirmation; empty if it doesn't.
-func (s *service) doubt() string {
-	if enabled := s.Labels["traefik.enable"]+s.Deploy.Labels["traefik.enable"] != ""; s.p.left.needsEnable && !enabled {
-		return cmp.Or(s.p.left.unread, "Traefik would not serve it without the label traefik.enable")
+func (pub *publisher) doubt() string {
+	enabled := pub.Labels["traefik.enable"]+pub.Deploy.Labels["traefik.enable"] != ""
+	if pub.p.left.needsEnable && !enabled {
+		return cmp.Or(pub.p.left.unread, "Traefik would not serve it without the label traefik.enable")
 	}
-	return s.p.left.unread
+	return pub.p.left.unread
 }

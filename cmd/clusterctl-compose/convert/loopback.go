@@ -21,15 +21,19 @@ func (p *project) deployed() *compose.Deployed {
 
 func (s *service) now() compose.DeployedService { return s.p.deployed().Services[s.Name] }
 
+// colocation decides whether a service must, and can, run on the same machine as another one. Services
+// may rely on that to reach each other by localhost or host-gateway.
+type colocation struct{ *service }
+
 // keepTogether puts the services that may reach each other through their machine on the same one.
 // A stack of Swarm can't rely on that.
 func (p *project) keepTogether() {
 	if p.swarm != "" {
 		return
 	}
-	if !slices.ContainsFunc(p.services, (*service).callsMachine) {
+	if !slices.ContainsFunc(p.services, func(s *service) bool { return s.colocation.callsMachine() }) {
 		for _, s := range p.services {
-			if slices.ContainsFunc(s.Ports, isOnLoopback) && s.listensOnMachine() {
+			if slices.ContainsFunc(s.Ports, isOnLoopback) && s.colocation.listensOnMachine() {
 				p.decide("machine", "%s publishes on loopback, which only programs on its machine reach; MachineID in x-cluster chooses that machine", s.Name)
 			}
 		}
@@ -39,16 +43,18 @@ func (p *project) keepTogether() {
 	if len(members) < 2 {
 		return
 	}
-	lead := slices.MaxFunc(members, func(a, b *service) int { return cmp.Compare(a.weight(), b.weight()) })
-	machine, together := cmp.Or(lead.home(), lead.now().Machine), []string{}
+	lead := slices.MaxFunc(members, func(a, b *service) int {
+		return cmp.Compare(a.colocation.weight(), b.colocation.weight())
+	})
+	machine, together := cmp.Or(lead.colocation.home(), lead.now().Machine), []string{}
 	for _, s := range members {
 		if s == lead {
 			continue
 		}
-		if why, fix := s.keptFrom(lead, machine); why != "" {
+		if why, fix := s.colocation.keptFrom(lead, machine); why != "" {
 			p.warn(s.at(), s.Name+" and "+lead.Name+" may not reach each other by localhost or host-gateway, since "+why, "if they need to, "+fix)
-		} else if !s.isSteered() {
-			machine, together = cmp.Or(machine, s.home()), append(together, s.Name)
+		} else if !s.colocation.isSteered() {
+			machine, together = cmp.Or(machine, s.colocation.home()), append(together, s.Name)
 			s.set(s.at(), cluster, "MachineOf", lead.names()[0]+".service")
 		}
 	}
@@ -64,7 +70,7 @@ func (p *project) machineSharers() (members []*service) {
 		chosen[name] = true
 	}
 	for _, s := range p.services {
-		usesPorts := s.callsMachine() || s.listensOnMachine()
+		usesPorts := s.colocation.callsMachine() || s.colocation.listensOnMachine()
 		if !usesPorts || s.replicas == 0 || s.global {
 			continue
 		}
@@ -77,28 +83,29 @@ func (p *project) machineSharers() (members []*service) {
 }
 
 // keptFrom says why a service can't follow another to its machine, which may be unknown.
-func (s *service) keptFrom(lead *service, machine string) (why, fix string) {
-	home := s.home()
+func (c colocation) keptFrom(lead *service, machine string) (why, fix string) {
+	home := c.home()
 	switch {
-	case s.replicas > 1 || lead.replicas > 1:
+	case c.replicas > 1 || lead.replicas > 1:
 		return "replicas run on several machines", "give both the same MachineID in x-cluster"
-	case s.extends("MachineOf"), s.extends("MachineID") && s.value("MachineID") == lead.value("MachineID"):
-	case s.isSteered():
+	case c.xCluster.has("MachineOf"),
+		c.xCluster.has("MachineID") && c.xCluster.value("MachineID") == lead.xCluster.value("MachineID"):
+	case c.isSteered():
 		return "each has its own placement", "keep constraints, MachineID, Conflicts and Copies in only one of them"
 	case home == "" || machine == "" || home == machine:
-	case len(s.volumes)+len(s.imagePaths) > 0:
-		return s.Name + " has its data on " + home, "run clusterctl volume move " + strings.Join(s.volumeNames(), " ") + " " + machine + " --stop, and apply again"
+	case len(c.volumes)+len(c.imageVolumes.paths) > 0:
+		return c.Name + " has its data on " + home, "run clusterctl volume move " + strings.Join(c.volumeNames(), " ") + " " + machine + " --stop, and apply again"
 	default:
-		return s.Name + " has its data or devices on " + home, "bring those to " + machine + ", and give both that MachineID in x-cluster"
+		return c.Name + " has its data or devices on " + home, "bring those to " + machine + ", and give both that MachineID in x-cluster"
 	}
 	return "", ""
 }
 
 // weight is highest for the service that is hardest to move. The others follow that one.
-func (s *service) weight() (w int) {
-	hasPath := slices.ContainsFunc(s.lines, func(l line) bool { return l.Key == "HostPath" && unit.HoldsData(strings.Trim(l.Value, "\"")) })
-	mayLead := !s.isOneOff() && s.replicas == 1 && !s.extends("MachineOf")
-	for _, counts := range []bool{mayLead, s.isSteered(), !s.job, hasPath || len(s.Devices) > 0, len(s.volumeNames()) > 0, !s.callsMachine()} {
+func (c colocation) weight() (w int) {
+	hasPath := slices.ContainsFunc(c.lines, func(l line) bool { return l.Key == "HostPath" && unit.HoldsData(strings.Trim(l.Value, "\"")) })
+	mayLead := !c.isOneOff() && c.replicas == 1 && !c.xCluster.has("MachineOf")
+	for _, counts := range []bool{mayLead, c.isSteered(), !c.job, hasPath || len(c.Devices) > 0, len(c.volumeNames()) > 0, !c.callsMachine()} {
 		if w *= 2; counts {
 			w++
 		}
@@ -107,49 +114,39 @@ func (s *service) weight() (w int) {
 }
 
 // home is the machine that the service can't leave without a loss; empty: there is none.
-func (s *service) home() string {
-	if now := s.now(); now.Machine != "" && (now.Stays || len(s.p.request.ImageVolumes[s.Name].Unkept) > 0) {
+func (c colocation) home() string {
+	if now := c.now(); now.Machine != "" && (now.Stays || len(c.p.request.ImageVolumes[c.Name].Unkept) > 0) {
 		return now.Machine
 	}
-	for _, name := range s.volumeNames() {
-		if at := s.p.request.VolumePlaces[name]; at.Machine != "" && !s.hasDataPolicy() {
+	for _, name := range c.volumeNames() {
+		if at := c.p.request.VolumePlaces[name]; at.Machine != "" && !c.xCluster.hasDataPolicy() {
 			return at.Machine
 		}
 	}
 	return ""
 }
 
-func (s *service) volumeNames() (names []string) {
-	for _, name := range slices.Concat(s.volumes, s.imageVolumes()) {
+func (c colocation) volumeNames() (names []string) {
+	for _, name := range slices.Concat(c.volumes, c.imageVolumes.all()) {
 		names = append(names, strings.TrimSuffix(name, ".volume"))
 	}
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
-// value is that of a key in x-cluster.
-func (s *service) value(key string) (last string) {
-	for _, l := range s.cluster {
-		if l.Key == key {
-			last = l.Value
-		}
-	}
-	return last
-}
-
 // isSteered says whether the file itself chooses the service's machine.
-func (s *service) isSteered() bool {
-	return len(s.Deploy.Placement.Constraints) > 0 || slices.ContainsFunc(strings.Fields("MachineID MachineOf MachineMetadata Conflicts Copies"), s.extends)
+func (c colocation) isSteered() bool {
+	return len(c.Deploy.Placement.Constraints) > 0 || slices.ContainsFunc(strings.Fields("MachineID MachineOf MachineMetadata Conflicts Copies"), c.xCluster.has)
 }
 
 // callsMachine says whether the service has a name or address for its own machine.
-func (s *service) callsMachine() bool {
-	return slices.ContainsFunc(s.lines, func(l line) bool {
+func (c colocation) callsMachine() bool {
+	return slices.ContainsFunc(c.lines, func(l line) bool {
 		return l.Key == "Network" && l.Value == "host" || l.Key == "AddHost" && strings.HasSuffix(l.Value, ":host-gateway")
 	})
 }
 
-func (s *service) listensOnMachine() bool {
-	return s.has(container.Section, "PublishPort") && slices.ContainsFunc(s.Ports, func(p types.ServicePortConfig) bool { return p.Published != "" })
+func (c colocation) listensOnMachine() bool {
+	return c.has(container.Section, "PublishPort") && slices.ContainsFunc(c.Ports, func(p types.ServicePortConfig) bool { return p.Published != "" })
 }
 
 func isOnLoopback(p types.ServicePortConfig) bool {

@@ -6,11 +6,13 @@ import (
 	"maps"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/clusterd/clusterd/cmd/clusterctl-compose/model"
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/paths"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/unit"
@@ -18,6 +20,9 @@ import (
 	"github.com/clusterd/clusterd/unit/run"
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
+
+// mounter converts a service's mounts: named volumes, paths of the machine, and paths beside the compose file.
+type mounter struct{ *service }
 
 // allMounts returns the service's mounts with those of volumes_from. A volume that only binds a
 // path is that path, and an anonymous one gets a name, because compose keeps it over updates.
@@ -28,7 +33,7 @@ func (s *service) allMounts(from []string) (all []types.ServiceVolumeConfig) {
 		switch bound := slices.ContainsFunc(strings.Split(options["o"], ","), func(o string) bool { return o == "bind" || o == "rbind" }); {
 		case v.Type != types.VolumeTypeVolume:
 		case bound && options["device"] != "":
-			s.inherit(v.Source)
+			s.xCluster.inherit(v.Source)
 			for _, other := range otherKeys(s.p.Volumes[v.Source], "name driver driver_opts") {
 				s.p.noEffect(s.p.At("volumes", v.Source, other), "")
 			}
@@ -58,50 +63,50 @@ func (s *service) allMounts(from []string) (all []types.ServiceVolumeConfig) {
 			}
 		}
 	}
-	return s.withImageVolumes(all)
+	return s.imageVolumes.addTo(all)
 }
 
 // anonymous begins the key that an anonymous volume gets. No key of the file has a slash.
 const anonymous = "/"
 
-func (s *service) mounts() {
-	mounts := s.withInner(s.allMounts(nil))
-	s.mountPoints(mounts)
+func (m mounter) addAll() {
+	mounts := m.withInner(m.allMounts(nil))
+	m.mountPoints(mounts)
 	for _, v := range mounts {
-		at := s.item("volumes", v.Target)
-		s.mountOptions(at, v)
+		at := m.item("volumes", v.Target)
+		m.checkOptions(at, v)
 		switch name, beside := besideFile(v); {
 		case strings.Index(v.Target, ":/") == 1:
-			s.p.fail(at, "compose takes "+v.Target[:2]+" for a drive of Windows", "give the volume a name of two letters or more")
+			m.p.fail(at, "compose takes "+v.Target[:2]+" for a drive of Windows", "give the volume a name of two letters or more")
 		case v.Type == ofImage:
-			s.mountOfImage(v)
+			m.imageVolumes.mount(v)
 		case beside:
-			s.mountBeside(at, name, v)
+			m.mountBeside(at, name, v)
 		case v.Type == types.VolumeTypeBind:
-			s.hostPath(at, s.p.Abs(v.Source), v)
+			m.hostPath(at, m.p.Abs(v.Source), v)
 		case v.Type == types.VolumeTypeVolume:
-			s.volume(at, s.namedVolume(v.Source), v)
+			m.volume(at, m.namedVolume(v.Source), v)
 		case v.Type == types.VolumeTypeTmpfs && v.Tmpfs != nil:
-			s.mount(at, v, option("tmpfs-size", number(v.Tmpfs.Size)), option("tmpfs-mode", strings.TrimPrefix(fmt.Sprintf("%o", v.Tmpfs.Mode), "0")))
+			m.mount(at, v, option("tmpfs-size", number(v.Tmpfs.Size)), option("tmpfs-mode", strings.TrimPrefix(fmt.Sprintf("%o", v.Tmpfs.Mode), "0")))
 		case v.Type == types.VolumeTypeImage && v.Image != nil:
-			s.mount(at, v, option("source", v.Source), option("subpath", v.Image.SubPath))
+			m.mount(at, v, option("source", v.Source), option("subpath", v.Image.SubPath))
 		default:
-			s.mount(at, v, option("source", v.Source))
+			m.mount(at, v, option("source", v.Source))
 		}
 	}
-	s.each("tmpfs", "tmpfs", s.Tmpfs...)
-	s.each("shm_size", "shm-size", number(s.ShmSize))
-	if s.ReadOnly {
-		s.flags(s.at("read_only"), "read-only", "read-only-tmpfs=false")
+	m.each("tmpfs", "tmpfs", m.Tmpfs...)
+	m.each("shm_size", "shm-size", number(m.ShmSize))
+	if m.ReadOnly {
+		m.flags(m.at("read_only"), "read-only", "read-only-tmpfs=false")
 	}
 }
 
-func (s *service) mountOptions(at compose.Place, v types.ServiceVolumeConfig) {
+func (m mounter) checkOptions(at compose.Place, v types.ServiceVolumeConfig) {
 	if v.Bind != nil && v.Bind.SELinux != "" {
-		s.p.warn(at, "the options z and Z have no effect", "SELinux labels are not used")
+		m.p.warn(at, "the options z and Z have no effect", "SELinux labels are not used")
 	}
 	for _, key := range slices.Concat(otherKeys(v.Bind, "selinux propagation create_host_path"), otherKeys(v.Volume, "nocopy subpath"), otherKeys(v, "type source target read_only bind volume tmpfs image")) {
-		s.p.warn(at, "the option "+key+" has no effect", "remove it")
+		m.p.warn(at, "the option "+key+" has no effect", "remove it")
 	}
 }
 
@@ -113,18 +118,18 @@ func option(name, value string) string {
 }
 
 // mount adds a mount in the long form. Empty options are left out.
-func (s *service) mount(at compose.Place, v types.ServiceVolumeConfig, options ...string) {
+func (m mounter) mount(at compose.Place, v types.ServiceVolumeConfig, options ...string) {
 	if options = slices.Concat([]string{"type=" + v.Type}, options, []string{"target=" + v.Target}); v.ReadOnly {
 		options = append(options, "readonly")
 	}
 	if slices.ContainsFunc(options, func(o string) bool { return strings.Contains(o, ",") }) {
-		s.p.fail(at, "a path with a comma can't be mounted like this", "rename it")
+		m.p.fail(at, "a path with a comma can't be mounted like this", "rename it")
 	}
-	s.flags(at, "mount="+strings.Join(slices.DeleteFunc(options, func(o string) bool { return o == "" }), ","))
+	m.flags(at, "mount="+strings.Join(slices.DeleteFunc(options, func(o string) bool { return o == "" }), ","))
 }
 
 // bind adds a mount in the short form, if its paths allow that.
-func (s *service) bind(at compose.Place, source string, v types.ServiceVolumeConfig, options ...string) {
+func (m mounter) bind(at compose.Place, source string, v types.ServiceVolumeConfig, options ...string) {
 	if v.Bind != nil && v.Bind.Propagation != "" {
 		options = append(options, v.Bind.Propagation)
 	}
@@ -132,66 +137,66 @@ func (s *service) bind(at compose.Place, source string, v types.ServiceVolumeCon
 		options = append(options, "ro")
 	}
 	if strings.Contains(source+v.Target, ":") {
-		s.p.fail(at, "a path with a colon can't be mounted", "rename it")
+		m.p.fail(at, "a path with a colon can't be mounted", "rename it")
 	}
-	s.flags(at, "volume="+strings.TrimSuffix(source+":"+v.Target+":"+strings.Join(options, ","), ":"))
+	m.flags(at, "volume="+strings.TrimSuffix(source+":"+v.Target+":"+strings.Join(options, ","), ":"))
 }
 
 // volume mounts a named volume, or an anonymous one.
-func (s *service) volume(at compose.Place, name string, v types.ServiceVolumeConfig) {
-	if s.p.isExternal(name) && !slices.Contains(s.volumes, name) {
-		s.set(at, cluster, unit.ExternalVolumeKey, name)
+func (m mounter) volume(at compose.Place, name string, v types.ServiceVolumeConfig) {
+	if m.p.isExternal(name) && !slices.Contains(m.volumes, name) {
+		m.set(at, cluster, unit.ExternalVolumeKey, name)
 	}
 	if name != "" {
-		s.volumes = append(s.volumes, name)
+		m.volumes = append(m.volumes, name)
 	}
 	v.Type, v.Bind, v.Volume = types.VolumeTypeVolume, nil, cmp.Or(v.Volume, &types.ServiceVolumeVolume{})
 	switch {
 	case name == "" || v.Volume.Subpath != "":
-		s.mount(at, v, option("source", name), option("volume-subpath", v.Volume.Subpath), map[bool]string{true: "volume-nocopy"}[v.Volume.NoCopy])
+		m.mount(at, v, option("source", name), option("volume-subpath", v.Volume.Subpath), map[bool]string{true: "volume-nocopy"}[v.Volume.NoCopy])
 	case v.Volume.NoCopy:
-		s.bind(at, name, v, "nocopy")
+		m.bind(at, name, v, "nocopy")
 	default:
-		s.bind(at, name, v)
+		m.bind(at, name, v)
 	}
 }
 
 // namedVolume returns what a unit calls the volume of a key.
-func (s *service) namedVolume(key string) string {
+func (m mounter) namedVolume(key string) string {
 	if short, ok := strings.CutPrefix(key, anonymous); ok {
-		return compose.ServiceVolumes(s.p.Name) + short
+		return compose.ServiceVolumes(m.p.Name) + short
 	} else if key == "" {
 		return ""
 	}
-	c, at := s.p.Volumes[key], s.p.At("volumes", key)
-	s.inherit(key)
+	c, at := m.p.Volumes[key], m.p.At("volumes", key)
+	m.xCluster.inherit(key)
 	for _, other := range otherKeys(c, "name external driver driver_opts") {
-		s.p.noEffect(s.p.At("volumes", key, other), "")
+		m.p.noEffect(m.p.At("volumes", key, other), "")
 	}
 	if c.External {
 		return c.Name
 	}
 	if c.Driver != "" && c.Driver != "local" {
-		s.p.fail(s.p.At("volumes", key, "driver"), "there are no volume plugins", "remove it, and write x-cluster: {Copies: 2} for data that survives its machine, or mount the storage on the machines and bind its path")
+		m.p.fail(m.p.At("volumes", key, "driver"), "there are no volume plugins", "remove it, and write x-cluster: {Copies: 2} for data that survives its machine, or mount the storage on the machines and bind its path")
 	}
-	name := s.p.own(c.Name)
+	name := m.p.own(c.Name)
 	if len(c.DriverOpts) == 0 {
 		return name
 	}
 	t := &text{place: at}
 	t.set(at, "Volume", "VolumeName", words(name))
 	for _, option := range slices.Sorted(maps.Keys(c.DriverOpts)) {
-		at := s.p.At("volumes", key, "driver_opts", option)
+		at := m.p.At("volumes", key, "driver_opts", option)
 		if setting, known := map[string]string{"type": "Type", "device": "Device", "o": "Options"}[option]; !known {
-			s.p.noEffect(at, "")
+			m.p.noEffect(at, "")
 		} else if value := c.DriverOpts[option]; strings.ContainsAny(value, "\r\n\\") {
-			s.p.fail(at, "it has a line break or a backslash", "write it on one line, with slashes")
+			m.p.fail(at, "it has a line break or a backslash", "write it on one line, with slashes")
 		} else {
-			t.set(at, "Volume", setting, container.Literal(s.driverOption(key, option, value)))
+			t.set(at, "Volume", setting, container.Literal(m.driverOption(key, option, value)))
 		}
 	}
-	file := s.p.Name + "_" + key + ".volume"
-	s.p.add(file, "", t)
+	file := m.p.Name + "_" + key + ".volume"
+	m.p.add(file, "", t)
 	return file
 }
 
@@ -211,7 +216,7 @@ func (p *project) isDeclared(volume string) bool {
 func (p *project) leftBehind() {
 	var mounted []string
 	for _, s := range p.services {
-		for _, name := range slices.Concat(s.volumes, s.imageVolumes()) {
+		for _, name := range slices.Concat(s.volumes, s.imageVolumes.all()) {
 			mounted = append(mounted, strings.TrimSuffix(name, ".volume"))
 		}
 	}
@@ -231,33 +236,33 @@ func (p *project) leftBehind() {
 
 // runsWithout says that the service is running with a mount, and without a setting for it that only
 // matters at the first start. To add that now would restart it for nothing.
-func (s *service) runsWithout(mount, setting string) bool {
-	now := s.now()
+func (m mounter) runsWithout(mount, setting string) bool {
+	now := m.now()
 	return now.Active && strings.Contains(now.Text, mount) && !strings.Contains(now.Text, setting)
 }
 
 // isFilled says whether a bind mount stands for a named volume, which gets the image's files while it is empty.
-func (s *service) isFilled(v types.ServiceVolumeConfig) bool {
+func (m mounter) isFilled(v types.ServiceVolumeConfig) bool {
 	if v.Volume == nil || v.Volume.NoCopy {
 		return false
 	}
 	if _, beside := besideFile(v); beside {
-		return !s.now().Active || !strings.Contains(s.now().Text, ":"+v.Target+":nocopy")
+		return !m.now().Active || !strings.Contains(m.now().Text, ":"+v.Target+":nocopy")
 	}
-	mount := s.p.Abs(v.Source) + ":" + v.Target
-	return !s.runsWithout(mount, mount+":copy")
+	mount := m.p.Abs(v.Source) + ":" + v.Target
+	return !m.runsWithout(mount, mount+":copy")
 }
 
 // hostPath mounts a path of the machine.
-func (s *service) hostPath(at compose.Place, source string, v types.ServiceVolumeConfig) {
+func (m mounter) hostPath(at compose.Place, source string, v types.ServiceVolumeConfig) {
 	if err := run.CheckSource(source); err != nil {
-		s.refuseSource(at, source, err)
+		m.refuseSource(at, source, err)
 		return
 	}
-	if s.isFilled(v) {
-		s.bind(at, source, v, "copy")
+	if m.isFilled(v) {
+		m.bind(at, source, v, "copy")
 	} else {
-		s.bind(at, source, v)
+		m.bind(at, source, v)
 	}
 	top, _, _ := strings.Cut(source[1:], "/")
 	if top == "proc" || top == "sys" {
@@ -268,16 +273,32 @@ func (s *service) hostPath(at compose.Place, source string, v types.ServiceVolum
 	switch {
 	case v.Bind == nil || !bool(v.Bind.CreateHostPath) || top == "dev", source == "/etc/localtime":
 	case source == "/etc/timezone":
-		s.p.decide("machine", "/etc/timezone must exist on the machine, and newer systems lack it; there, set TZ in environment instead")
+		m.p.decide("machine", "/etc/timezone must exist on the machine, and newer systems lack it; there, set TZ in environment instead")
 	case top == "etc" && !paths.IsOwnConfiguration(source):
-		s.p.decide("machine", "%s must exist on the machine; docker would create a directory in its place", source)
-	case top != "etc" || !s.runsWithout("Volume="+source+":", "RequiresMountsFor="+quoted+"\n"):
-		s.set(at, "Unit", "RequiresMountsFor", quoted)
+		m.p.decide("machine", "%s must exist on the machine; docker would create a directory in its place", source)
+	case top != "etc" || !m.runsWithout("Volume="+source+":", "RequiresMountsFor="+quoted+"\n"):
+		m.set(at, "Unit", "RequiresMountsFor", quoted)
 	}
-	if !s.global && !s.isFreshPath(source) {
-		s.set(at, cluster, "HostPath", quoted)
+	if !m.global && !m.isFreshPath(source) {
+		m.set(at, cluster, "HostPath", quoted)
 	}
 	if strings.HasPrefix(v.Source, "~") {
-		s.p.warn(at, v.Source+" is "+source+" on the machine, after your home directory here", "write the path itself")
+		m.p.warn(at, v.Source+" is "+source+" on the machine, after your home directory here", "write the path itself")
 	}
+}
+
+// credentials matches mount options that have a password or a key, as those of cifs and ceph.
+var credentials = regexp.MustCompile(`(?i)(pass|secret|key)[a-z0-9_]*=`)
+
+// driverOption returns a volume's option, with placeholders if it has credentials. Other values stay,
+// since the cluster reads from them whether the volume is a bind mount.
+func (m mounter) driverOption(volume, option, value string) string {
+	if !credentials.MatchString(value) {
+		return value
+	}
+	keys := []string{"volumes", volume, "driver_opts", option}
+	hidden := m.p.Trace(option+"="+value, keys...).Replace(func(p model.Part) string {
+		return m.arguments.placeholder(m.p.At(keys...), paths.Slug(volume)+"."+p.Variable, p.Text)
+	})
+	return strings.TrimPrefix(hidden, option+"=")
 }

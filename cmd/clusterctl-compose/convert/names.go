@@ -88,7 +88,7 @@ func (p *project) indexLinks(byName map[string]*service) {
 }
 
 // hostAlias is the service's hostname if HostName= doesn't make it a name on the network.
-func (s *service) hostAlias() string {
+func hostAlias(s *types.ServiceConfig) string {
 	notLabel := func(part string) bool { return !unit.IsLabel(part) }
 	parts := strings.Split(strings.ToLower(s.Hostname), ".")
 	if hasDomain := len(parts) > 1 || s.DomainName != ""; !hasDomain || slices.ContainsFunc(parts, notLabel) {

@@ -92,76 +92,79 @@ func (p *project) bridge(t *text, key string, c types.NetworkConfig) {
 	}
 }
 
+// networking converts a service's networks, its names on them, and its published ports.
+type networking struct{ *service }
+
 // isOnOverlay says whether the service has joined an overlay network.
-func (s *service) isOnOverlay() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(s.Networks)), func(key string) bool { return s.p.networks[key].overlay })
+func (nw networking) isOnOverlay() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(nw.Networks)), func(key string) bool { return nw.p.networks[key].overlay })
 }
 
-func (s *service) network() {
-	at, mode := s.at("network_mode"), s.NetworkMode
+func (nw networking) addAll() {
+	at, mode := nw.at("network_mode"), nw.NetworkMode
 	other, joins := strings.CutPrefix(mode, types.ServicePrefix)
 	if name, ok := strings.CutPrefix(mode, types.ContainerPrefix); ok {
-		if other, joins = s.p.named.containers[name]; !joins {
-			s.p.fail(at, "no service of this project has the container_name "+name, "put both into one project, and write service:NAME")
+		if other, joins = nw.p.named.containers[name]; !joins {
+			nw.p.fail(at, "no service of this project has the container_name "+name, "put both into one project, and write service:NAME")
 			return
 		}
 	}
 	if joins {
-		s.flags(at, "network="+s.host(at, other)+container.Suffix)
+		nw.flags(at, "network="+nw.host(at, other)+container.Suffix)
 	} else if mode != "" {
-		s.flags(at, "network="+mode)
+		nw.flags(at, "network="+mode)
 	}
-	named := s.join()
-	if s.ContainerName != "" && !named {
-		s.p.noEffect(s.at("container_name"), "it is a name on a network, and the service is on none")
+	named := nw.join()
+	if nw.ContainerName != "" && !named {
+		nw.p.noEffect(nw.at("container_name"), "it is a name on a network, and the service is on none")
 	}
-	s.each("hostname", "hostname", strings.Trim(s.Hostname+"."+s.DomainName, "."))
-	if s.Hostname == "" && s.DomainName != "" {
-		s.drop(container.Section, "HostName")
-		s.p.noEffect(s.at("domainname"), "it needs hostname")
-	} else if s.DomainName != "" {
-		s.p.warn(s.at("domainname"), "it becomes part of the host name, which docker leaves short", "remove it if the program needs the short name")
+	nw.each("hostname", "hostname", strings.Trim(nw.Hostname+"."+nw.DomainName, "."))
+	if nw.Hostname == "" && nw.DomainName != "" {
+		nw.drop(container.Section, "HostName")
+		nw.p.noEffect(nw.at("domainname"), "it needs hostname")
+	} else if nw.DomainName != "" {
+		nw.p.warn(nw.at("domainname"), "it becomes part of the host name, which docker leaves short", "remove it if the program needs the short name")
 	}
 	if joins {
-		for _, key := range otherKeys(s.ServiceConfig, "") {
+		for _, key := range otherKeys(nw.ServiceConfig, "") {
 			if slices.Contains(strings.Fields("ports expose extra_hosts dns dns_opt dns_search mac_address"), key) {
-				s.p.noEffect(s.at(key), "the network belongs to "+other+", so write it there")
+				nw.p.noEffect(nw.at(key), "the network belongs to "+other+", so write it there")
 			}
 		}
 		return
 	}
-	s.each("mac_address", "mac-address", s.MacAddress)
-	s.each("extra_hosts", "add-host", slices.Sorted(slices.Values(s.ExtraHosts.AsList(":")))...)
-	if s.isOnOverlay() && len(s.DNS) > 0 {
-		s.p.noEffect(s.at("dns"), "on an overlay network, the cluster's name server asks those of the machine")
+	nw.each("mac_address", "mac-address", nw.MacAddress)
+	nw.each("extra_hosts", "add-host", slices.Sorted(slices.Values(nw.ExtraHosts.AsList(":")))...)
+	if nw.isOnOverlay() && len(nw.DNS) > 0 {
+		nw.p.noEffect(nw.at("dns"), "on an overlay network, the cluster's name server asks those of the machine")
 	} else {
-		s.each("dns", "dns", s.DNS...)
+		nw.each("dns", "dns", nw.DNS...)
 	}
-	s.each("dns_opt", "dns-option", s.DNSOpts...)
-	s.each("dns_search", "dns-search", s.DNSSearch...)
-	s.each("expose", "expose", s.Expose...)
-	s.ports()
-	s.sharedPorts()
+	nw.each("dns_opt", "dns-option", nw.DNSOpts...)
+	nw.each("dns_search", "dns-search", nw.DNSSearch...)
+	nw.each("expose", "expose", nw.Expose...)
+	nw.ports()
+	nw.sharedPorts()
 }
 
 // join adds the service's networks, and says whether it has a name on one.
-func (s *service) join() (named bool) {
+func (nw networking) join() (named bool) {
 	members := map[string]types.ServiceNetworkConfig{}
-	for key, member := range s.Networks {
+	for key, member := range nw.Networks {
 		members[key] = *cmp.Or(member, &types.ServiceNetworkConfig{})
 	}
 	// The first network answers a name, and on a shared one other projects may have the same names.
 	shared := func(key string) int {
-		return map[bool]int{true: 1}[s.p.Networks[key].Name != s.p.Name+"_"+key]
+		return map[bool]int{true: 1}[nw.p.Networks[key].Name != nw.p.Name+"_"+key]
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(members), func(a, b string) int {
 		return cmp.Or(members[b].GatewayPriority-members[a].GatewayPriority, members[b].Priority-members[a].Priority, shared(a)-shared(b), strings.Compare(a, b))
 	}) {
-		n, member, known := s.p.network(key), members[key], "aliases priority gw_priority use_service_name_alias"
+		n, member, known := nw.p.network(key), members[key], "aliases priority gw_priority use_service_name_alias"
 		var options []string
 		if n.overlay || n.bridge {
 			named = true
-			for _, alias := range s.aliasesOn(key, member) {
+			for _, alias := range nw.aliasesOn(key, member) {
 				options = append(options, "alias="+alias)
 			}
 		}
@@ -169,24 +172,24 @@ func (s *service) join() (named bool) {
 			known += " ipv4_address ipv6_address mac_address"
 			options = slices.DeleteFunc(append(options, option("ip", member.Ipv4Address), option("ip6", member.Ipv6Address), option("mac", member.MacAddress)), func(o string) bool { return o == "" })
 		}
-		s.flags(s.at("networks", key), "network="+strings.TrimSuffix(n.name+":"+strings.Join(options, ","), ":"))
+		nw.flags(nw.at("networks", key), "network="+strings.TrimSuffix(n.name+":"+strings.Join(options, ","), ":"))
 		for _, other := range otherKeys(member, known) {
-			s.p.noEffect(s.at("networks", key, other), map[string]string{"ipv4_address": "on a shared network, use the service's name, whose address never changes"}[other])
+			nw.p.noEffect(nw.at("networks", key, other), map[string]string{"ipv4_address": "on a shared network, use the service's name, whose address never changes"}[other])
 		}
 	}
 	return named
 }
 
 // aliases returns the names by which docker's other containers would find the service.
-func (s *service) aliases(member types.ServiceNetworkConfig) (names []string) {
-	all := slices.Concat([]string{s.Name, s.ContainerName}, member.Aliases)
+func (nw networking) aliases(member types.ServiceNetworkConfig) (names []string) {
+	all := slices.Concat([]string{nw.Name, nw.ContainerName}, member.Aliases)
 	if member.UseServiceNameAlias != nil && !*member.UseServiceNameAlias {
 		all = all[1:]
 	}
-	if s.ContainerName == "" && s.replicas >= 1 {
-		all = append(all, s.replicaName("1"))
+	if nw.ContainerName == "" && nw.replicas >= 1 {
+		all = append(all, nw.replicaName("1"))
 	}
-	all = slices.Concat(all, s.p.named.linkedAs[s.Name], []string{s.hostAlias()})
+	all = slices.Concat(all, nw.p.named.linkedAs[nw.Name], []string{hostAlias(&nw.ServiceConfig)})
 	for _, name := range all {
 		if name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
@@ -201,7 +204,7 @@ func (s *service) replicaName(number string) string { return s.p.Name + "-" + s.
 // replica returns the service's text with the name of another replica than the first.
 func (s *service) replica(number string) *text {
 	t := &text{s.place, slices.Clone(s.lines)}
-	s.mountImageVolumes(t, number)
+	s.imageVolumes.writeMounts(t, number)
 	s.separateVolumes(t, number)
 	s.fillTemplates(t, number)
 	for i, l := range t.lines {
@@ -216,20 +219,20 @@ func (s *service) replica(number string) *text {
 const hostBinding = "com.docker.network.bridge.host_binding_ipv4"
 
 // defaultAddress is the hostBinding of the service's networks; empty: they have none.
-func (s *service) defaultAddress() (address string) {
-	for _, key := range slices.Sorted(maps.Keys(s.Networks)) {
-		address = cmp.Or(address, s.p.Networks[key].DriverOpts[hostBinding])
+func (nw networking) defaultAddress() (address string) {
+	for _, key := range slices.Sorted(maps.Keys(nw.Networks)) {
+		address = cmp.Or(address, nw.p.Networks[key].DriverOpts[hostBinding])
 	}
 	return address
 }
 
-func (s *service) ports() {
-	if len(s.Ports) > 0 && (s.NetworkMode == "host" || s.NetworkMode == "none") {
-		s.p.noEffect(s.at("ports"), "network_mode is "+s.NetworkMode)
+func (nw networking) ports() {
+	if len(nw.Ports) > 0 && (nw.NetworkMode == "host" || nw.NetworkMode == "none") {
+		nw.p.noEffect(nw.at("ports"), "network_mode is "+nw.NetworkMode)
 		return
 	}
 	// compose-go has taken ranges apart, and a unit has no room for 10,000 lines.
-	for ports := s.Ports; len(ports) > 0; {
+	for ports := nw.Ports; len(ports) > 0; {
 		first, n := ports[0], 1
 		outside, err := strconv.Atoi(first.Published)
 		for ; err == nil && n < len(ports); n++ {
@@ -238,20 +241,20 @@ func (s *service) ports() {
 			}
 		}
 		from, to := strings.TrimPrefix(first.Published, "0"), strconv.Itoa(int(first.Target))
-		at := s.item("ports", to)
+		at := nw.item("ports", to)
 		if n > 1 {
 			from, to = fmt.Sprintf("%d-%d", outside, outside+n-1), fmt.Sprintf("%d-%d", first.Target, ports[n-1].Target)
 		}
 		for _, other := range otherKeys(first, "mode host_ip target published protocol") {
-			s.p.warn(at, "the option "+other+" has no effect", "remove it")
+			nw.p.warn(at, "the option "+other+" has no effect", "remove it")
 		}
-		address := cmp.Or(first.HostIP, s.defaultAddress())
+		address := cmp.Or(first.HostIP, nw.defaultAddress())
 		if strings.Contains(address, ":") {
 			address = "[" + address + "]"
 		}
-		s.flags(at, "publish="+strings.TrimLeft(address+":"+from+":", ":")+strings.TrimSuffix(to+"/"+cmp.Or(first.Protocol, "tcp"), "/tcp"))
-		if ip, err := netip.ParseAddr(first.HostIP); err == nil && !ip.IsUnspecified() && !ip.IsLoopback() && !s.extends("MachineID") && !s.extends("Address") {
-			s.p.warn(at, "only the machine with the address "+first.HostIP+" can publish this port", "leave the address out, or add MachineID or Address to x-cluster")
+		nw.flags(at, "publish="+strings.TrimLeft(address+":"+from+":", ":")+strings.TrimSuffix(to+"/"+cmp.Or(first.Protocol, "tcp"), "/tcp"))
+		if ip, err := netip.ParseAddr(first.HostIP); err == nil && !ip.IsUnspecified() && !ip.IsLoopback() && !nw.xCluster.has("MachineID") && !nw.xCluster.has("Address") {
+			nw.p.warn(at, "only the machine with the address "+first.HostIP+" can publish this port", "leave the address out, or add MachineID or Address to x-cluster")
 		}
 		ports = ports[n:]
 	}

@@ -32,52 +32,55 @@ var notForOneOffs = map[string]string{
 
 func flagPlace(name string) compose.Place { return compose.Place{File: "--" + name} }
 
+// oneOffRun turns a service into the single container of compose run, with that command's flags.
+type oneOffRun struct{ *service }
+
 // isOneOff says whether the service stands for its one-off copy.
 func (s *service) isOneOff() bool {
 	return s.p.request.OneOff != nil && s.p.request.OneOff.Service == s.Name
 }
 
-// applyRunFlags changes the service of a one-off copy before it is converted.
-func (s *service) applyRunFlags() {
-	if !s.isOneOff() {
+// applyFlags changes the service of a one-off copy before it is converted.
+func (run oneOffRun) applyFlags() {
+	if !run.isOneOff() {
 		return
 	}
-	o := s.p.request.OneOff
-	if len(s.PostStart)+len(s.PreStop) > 0 {
-		s.p.decide(oneOffKind, "post_start and pre_stop of %s are not run", s.Name)
+	o := run.p.request.OneOff
+	if len(run.PostStart)+len(run.PreStop) > 0 {
+		run.p.decide(oneOffKind, "post_start and pre_stop of %s are not run", run.Name)
 	}
-	s.PostStart, s.PreStop, s.Logging, s.MacAddress, s.StdinOpen, s.Tty = nil, nil, nil, "", false, false
+	run.PostStart, run.PreStop, run.Logging, run.MacAddress, run.StdinOpen, run.Tty = nil, nil, nil, "", false, false
 	if o.HasCommand || o.Entrypoint != nil {
-		s.Command = nil
+		run.Command = nil
 	}
 	if o.Entrypoint != nil {
-		if err := s.Entrypoint.DecodeMapstructure(*o.Entrypoint); err != nil {
-			s.p.fail(flagPlace("entrypoint"), err.Error(), "close its quotes")
+		if err := run.Entrypoint.DecodeMapstructure(*o.Entrypoint); err != nil {
+			run.p.fail(flagPlace("entrypoint"), err.Error(), "close its quotes")
 		}
 	}
-	s.User, s.WorkingDir = cmp.Or(o.User, s.User), cmp.Or(o.WorkDir, s.WorkingDir)
-	s.CapAdd, s.CapDrop = append(except(s.CapAdd, o.CapDrop), o.CapAdd...), append(except(s.CapDrop, o.CapAdd), o.CapDrop...)
+	run.User, run.WorkingDir = cmp.Or(o.User, run.User), cmp.Or(o.WorkDir, run.WorkingDir)
+	run.CapAdd, run.CapDrop = append(except(run.CapAdd, o.CapDrop), o.CapAdd...), append(except(run.CapDrop, o.CapAdd), o.CapDrop...)
 	for _, label := range o.Labels {
 		name, value, _ := strings.Cut(label, "=")
-		s.Labels = s.Labels.Add(name, value)
+		run.Labels = run.Labels.Add(name, value)
 	}
 	if len(o.Publish) > 0 {
-		s.Ports = nil
+		run.Ports = nil
 	}
 	for _, text := range o.Publish {
 		ports, err := types.ParsePortConfig(text)
-		if s.Ports = append(s.Ports, ports...); err != nil {
-			s.p.fail(flagPlace("publish"), err.Error(), "write for example 8080:80")
+		if run.Ports = append(run.Ports, ports...); err != nil {
+			run.p.fail(flagPlace("publish"), err.Error(), "write for example 8080:80")
 		}
 	}
 	for _, text := range o.Volumes {
-		s.addRunVolume(text)
+		run.addVolume(text)
 	}
-	variables, err := model.ReadEnvFiles(s.p.Environment, o.EnvFiles)
+	variables, err := model.ReadEnvFiles(run.p.Environment, o.EnvFiles)
 	if err != nil {
-		s.p.fail(flagPlace("env-from-file"), err.Error(), "name a file with lines of NAME=value")
+		run.p.fail(flagPlace("env-from-file"), err.Error(), "name a file with lines of NAME=value")
 	}
-	s.p.out.Variables = types.NewMappingWithEquals(o.Variables).Resolve(s.p.Environment.Resolve).ToMapping().Merge(variables).Values()
+	run.p.out.Variables = types.NewMappingWithEquals(o.Variables).Resolve(run.p.Environment.Resolve).ToMapping().Merge(variables).Values()
 }
 
 func except(list, unwanted []string) []string {
@@ -87,26 +90,26 @@ func except(list, unwanted []string) []string {
 // oneOffKind marks the lines of the plan that are about the copy alone.
 const oneOffKind = "run"
 
-func (s *service) addRunVolume(text string) {
+func (run oneOffRun) addVolume(text string) {
 	v, err := format.ParseVolume(text)
 	if err != nil {
-		s.p.fail(flagPlace("volume"), err.Error(), "write for example data:/data")
+		run.p.fail(flagPlace("volume"), err.Error(), "write for example data:/data")
 		return
 	}
-	if below, _ := filepath.Rel(s.p.Dir, v.Source); filepath.IsLocal(below) { // as from $PWD
+	if below, _ := filepath.Rel(run.p.Dir, v.Source); filepath.IsLocal(below) { // as from $PWD
 		v.Source = "./" + below
 	}
 	_, isLocal := besideFile(v)
-	switch _, declared := s.p.Volumes[v.Source]; {
+	switch _, declared := run.p.Volumes[v.Source]; {
 	case isLocal && !v.ReadOnly:
-		s.p.fail(flagPlace("volume"), "the container runs on a machine, and can't write to "+v.Source+" here", "add :ro to send the files along, and redirect the command's output to get data back")
+		run.p.fail(flagPlace("volume"), "the container runs on a machine, and can't write to "+v.Source+" here", "add :ro to send the files along, and redirect the command's output to get data back")
 	case v.Type == types.VolumeTypeBind && !isLocal:
-		s.p.decide(oneOffKind, "%s is a path of the container's machine, not of this computer", v.Source)
+		run.p.decide(oneOffKind, "%s is a path of the container's machine, not of this computer", v.Source)
 	case v.Type == types.VolumeTypeVolume && v.Source != "" && !declared:
-		s.p.Volumes = maps.Collect(maps.All(s.p.Volumes)) // it may be nil
-		s.p.Volumes[v.Source] = types.VolumeConfig{Name: v.Source}
+		run.p.Volumes = maps.Collect(maps.All(run.p.Volumes)) // it may be nil
+		run.p.Volumes[v.Source] = types.VolumeConfig{Name: v.Source}
 	}
-	s.Volumes = append(slices.DeleteFunc(s.Volumes, func(own types.ServiceVolumeConfig) bool { return path.Clean(own.Target) == path.Clean(v.Target) }), v)
+	run.Volumes = append(slices.DeleteFunc(run.Volumes, func(own types.ServiceVolumeConfig) bool { return path.Clean(own.Target) == path.Clean(v.Target) }), v)
 }
 
 // keepOnlyOneOff reduces the converted project to the copy, and to what must be built or stored for it.
@@ -120,7 +123,7 @@ func (p *project) keepOnlyOneOff() {
 		p.fail(p.At("services", o.Service), "the service is left out of the project, so it can't be run", "see its line in clusterctl apply --dry-run")
 		return
 	}
-	t := s.oneOffText(o)
+	t := s.oneOff.unitText(o)
 	named := map[string]bool{}
 	image := ""
 	for _, l := range t.lines {
@@ -139,38 +142,38 @@ func (p *project) keepOnlyOneOff() {
 	p.add(s.stem+"-run-"+o.ID+container.Suffix, s.Name, t)
 }
 
-// oneOffText derives the copy from the finished lines of its service.
-func (s *service) oneOffText(o *compose.OneOff) *text {
-	t := &text{place: s.place}
-	t.set(s.place, "Unit", "Description", "compose run "+s.Name)
-	runs := slices.Contains(o.Launched, unit.Name(s.names()[0]+".service"))
-	for _, l := range s.lines {
-		if s.keepsInOneOff(&l, o, runs) {
+// unitText derives the copy from the finished lines of its service.
+func (run oneOffRun) unitText(o *compose.OneOff) *text {
+	t := &text{place: run.place}
+	t.set(run.place, "Unit", "Description", "compose run "+run.Name)
+	runs := slices.Contains(o.Launched, unit.Name(run.names()[0]+".service"))
+	for _, l := range run.lines {
+		if run.keeps(&l, o, runs) {
 			t.lines = append(t.lines, l)
 		}
 	}
-	s.fillTemplates(t, "1")
+	run.fillTemplates(t, "1")
 	if !o.NoDeps {
-		t.set(s.place, unit.ComposeSection, composed.KeyService, s.Name+"-run-"+o.ID)
+		t.set(run.place, unit.ComposeSection, composed.KeyService, run.Name+"-run-"+o.ID)
 	}
 	// These services have a volume of that name on each of their machines.
 	switch {
-	case len(s.volumes) == 0:
-	case s.global:
+	case len(run.volumes) == 0:
+	case run.global:
 		t.drop(cluster, "Data")
-		t.set(s.place, cluster, "Data", "fresh")
-	case runs && (s.hasDataPolicy() || s.isTemplate()):
-		t.set(s.place, cluster, "MachineOf", s.names()[0]+".service")
+		t.set(run.place, cluster, "Data", "fresh")
+	case runs && (run.xCluster.hasDataPolicy() || run.isTemplate()):
+		t.set(run.place, cluster, "MachineOf", run.names()[0]+".service")
 	}
-	t.set(s.place, container.Section, "HealthCmd", "none")
-	t.set(s.place, container.Section, "Annotation", oneoff.Annotation)
-	t.set(s.place, cluster, "MayExit", "yes")
+	t.set(run.place, container.Section, "HealthCmd", "none")
+	t.set(run.place, container.Section, "Annotation", oneoff.Annotation)
+	t.set(run.place, cluster, "MayExit", "yes")
 	return t
 }
 
-// keepsInOneOff says whether the copy gets a line of its service, and adapts it. runs says that
+// keeps says whether the copy gets a line of its service, and adapts it. runs says that
 // the service itself is started.
-func (s *service) keepsInOneOff(l *line, o *compose.OneOff, runs bool) bool {
+func (run oneOffRun) keeps(l *line, o *compose.OneOff, runs bool) bool {
 	if slices.Contains(strings.Fields(notForOneOffs[l.Section]), l.Key) {
 		return false
 	}
@@ -181,12 +184,12 @@ func (s *service) keepsInOneOff(l *line, o *compose.OneOff, runs bool) bool {
 		return o.ServicePorts || len(o.Publish) > 0
 	case "Secret":
 		_, variable, _ := strings.Cut(l.Value, ",type=env,target=")
-		return variable == "" || !slices.ContainsFunc(s.p.out.Variables, func(v string) bool { return strings.HasPrefix(v, variable+"=") })
+		return variable == "" || !slices.ContainsFunc(run.p.out.Variables, func(v string) bool { return strings.HasPrefix(v, variable+"=") })
 	case "Copies", "MaxLoss", "Backup", "BackupSecret", "BackupKeep", "DataMax", "DataFree":
 		return !runs // the copy then joins the service's group, whose settings it must not change
 	case "MachineOf": // it would wait for ever for a unit that is stopped
 		isStopped := func(name string) bool {
-			return strings.HasPrefix(name, s.p.Name+"-") && !slices.Contains(o.Launched, unit.Name(name))
+			return strings.HasPrefix(name, run.p.Name+"-") && !slices.Contains(o.Launched, unit.Name(name))
 		}
 		l.Value = strings.Join(slices.DeleteFunc(strings.Fields(l.Value), isStopped), " ")
 		return l.Value != ""

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
 )
 
 // defaultPrivileges gives a service with the machine's user IDs what docker grants by default, and
@@ -12,7 +14,7 @@ func (s *service) defaultPrivileges() {
 	isHost := func(key string) bool { return s.p.Networks[key].Name == "host" }
 	onHost := s.NetworkMode == "host" || slices.ContainsFunc(slices.Collect(maps.Keys(s.Networks)), isHost)
 	wantsRaw := !namesCapability(s.CapDrop, "NET_RAW")
-	wantsSetuid := s.securityOption("no-new-privileges") == ""
+	wantsSetuid := securityOption(&s.ServiceConfig, "no-new-privileges") == ""
 	if onHost || s.UserNSMode == "host" {
 		if wantsRaw && !namesCapability(s.CapAdd, "NET_RAW") {
 			s.flags(s.place, "cap-add=NET_RAW")
@@ -26,7 +28,8 @@ func (s *service) defaultPrivileges() {
 		}
 		return
 	}
-	if profile := s.securityOption("seccomp"); wantsSetuid && profile != "" && !strings.HasSuffix(profile, "unconfined") {
+	profile := securityOption(&s.ServiceConfig, "seccomp")
+	if wantsSetuid && profile != "" && !strings.HasSuffix(profile, "unconfined") {
 		s.p.warn(s.item("security_opt", profile), "with its own profile, setuid programs such as sudo gain no privileges", "add no-new-privileges:false to allow that, or no-new-privileges:true")
 	}
 	switch _, owner, joins := strings.Cut(s.NetworkMode, ":"); {
@@ -46,7 +49,7 @@ func namesCapability(list []string, name string) bool {
 }
 
 // securityOption returns the item of security_opt with a name; empty if there is none.
-func (s *service) securityOption(name string) string {
+func securityOption(s *types.ServiceConfig, name string) string {
 	for _, option := range s.SecurityOpt {
 		if strings.HasPrefix(option, name) {
 			return option

@@ -23,10 +23,10 @@ func (s *service) process() {
 	case len(s.Entrypoint) == 0 || s.Entrypoint[0] == "" && len(s.Entrypoint) == 1:
 		s.set(s.at("entrypoint"), container.Section, "Entrypoint", "")
 	default:
-		s.flags(s.at("entrypoint"), "entrypoint="+jsonList(s.hideWords(s.Entrypoint, "entrypoint")))
+		s.flags(s.at("entrypoint"), "entrypoint="+jsonList(s.arguments.hideWords(s.Entrypoint, "entrypoint")))
 	}
 	if len(s.Command) > 0 {
-		s.set(s.at("command"), container.Section, "Exec", words(s.hideWords(s.Command, "command")...))
+		s.set(s.at("command"), container.Section, "Exec", words(s.arguments.hideWords(s.Command, "command")...))
 	}
 	s.each("working_dir", "workdir", s.WorkingDir)
 	s.each("user", "user", s.User)
@@ -80,9 +80,9 @@ func (s *service) hooks(key, setting string, hooks []types.ServiceHook) {
 		}
 		for _, name := range slices.Sorted(maps.Keys(hook.Environment)) {
 			keys := []string{key, strconv.Itoa(i), "environment", name}
-			flags = append(flags, "--env="+s.hideWord(name+"="+*hook.Environment[name], keys))
+			flags = append(flags, "--env="+s.arguments.hideWord(name+"="+*hook.Environment[name], keys))
 		}
-		command := s.hideWords(hook.Command, key, strconv.Itoa(i), "command")
+		command := s.arguments.hideWords(hook.Command, key, strconv.Itoa(i), "command")
 		name := "systemd-%N"
 		if s.isTemplate() {
 			name = "systemd-%p_%i"
@@ -102,8 +102,8 @@ func (s *service) labels() {
 		s.set(s.at("labels"), container.Section, "AutoUpdate", words(policy))
 		delete(labels, "io.containers.autoupdate")
 	}
-	s.metadata("labels", "label", labels)
-	s.metadata("annotations", "annotation", s.Annotations)
+	s.arguments.addMetadata("labels", "label", labels)
+	s.arguments.addMetadata("annotations", "annotation", s.Annotations)
 }
 
 func (s *service) logging() {
@@ -121,12 +121,12 @@ func (s *service) health() {
 	if h == nil {
 		return
 	}
-	if s.checkIsDisabled() {
+	if isCheckDisabled(&s.ServiceConfig) {
 		s.flags(s.at("healthcheck"), "no-healthcheck")
 		return
 	}
 	if len(h.Test) > 0 {
-		s.flags(s.at("healthcheck.test"), "health-cmd="+jsonList(s.hideWords(h.Test, "healthcheck.test")))
+		s.flags(s.at("healthcheck.test"), "health-cmd="+jsonList(s.arguments.hideWords(h.Test, "healthcheck.test")))
 	}
 	for _, d := range []struct {
 		key   string

@@ -59,7 +59,7 @@ func Project(ctx context.Context, r compose.Request) *compose.Project {
 	p.indexNames()
 	p.decidePaths()
 	for _, s := range p.services {
-		s.mounts()
+		s.mounts.addAll()
 		s.shape()
 	}
 	p.leftBehind()

@@ -23,20 +23,26 @@ const (
 	declined
 )
 
+// publisher decides which routes of a service's labels are published, and writes or reports each one.
+type publisher struct {
+	*service
+	consent consent
+}
+
 // readConsent takes publishKey out of x-cluster.
-func (s *service) readConsent() {
-	for _, l := range s.cluster {
+func (pub *publisher) readConsent() {
+	for _, l := range pub.xCluster.lines {
 		switch value := strings.ToLower(l.Value); {
 		case l.Key != publishKey:
 		case value == "true", value == "yes":
-			s.consent = max(s.consent, requested)
+			pub.consent = max(pub.consent, requested)
 		case value == "false", value == "no":
-			s.consent = declined
+			pub.consent = declined
 		default:
-			s.p.fail(l.place, "it is neither true nor false", "write true to publish the routes of the service's labels")
+			pub.p.fail(l.place, "it is neither true nor false", "write true to publish the routes of the service's labels")
 		}
 	}
-	s.cluster = slices.DeleteFunc(s.cluster, func(l line) bool { return l.Key == publishKey })
+	pub.xCluster.lines = slices.DeleteFunc(pub.xCluster.lines, func(l line) bool { return l.Key == publishKey })
 }
 
 func (p *project) declared() declare.List {
@@ -47,22 +53,22 @@ func (p *project) declared() declare.List {
 }
 
 // hold says why a route that could be published is not; empty if it is.
-func (s *service) hold(w routes.Wish) (why, fix string) {
-	switch policy := s.p.declared().Meaning(declare.Publish, ""); {
-	case s.hasOwnSites():
+func (pub *publisher) hold(w routes.Wish) (why, fix string) {
+	switch policy := pub.p.declared().Meaning(declare.Publish, ""); {
+	case pub.xCluster.hasOwnSites():
 		return "Route in x-cluster takes its place", ""
-	case s.consent == declined:
+	case pub.consent == declined:
 		return "the service has Publish: false", ""
-	case s.consent == requested:
-	case s.doubt() != "":
-		return s.doubt(), askToPublish
+	case pub.consent == requested:
+	case pub.doubt() != "":
+		return pub.doubt(), askToPublish
 	case policy == declare.Always:
 	case policy != "":
 		return "this cluster publishes only on request", askToPublish
-	case len(s.p.left.proxies) == 0 && !s.isPublished(w):
+	case len(pub.p.left.proxies) == 0 && !pub.isPublished(w):
 		return "its proxy is not in this project, and may protect it in a way that labels don't show", askToPublish
 	case w.Declared && !w.Sticky: // an admin has removed its obstacle; no declaration covers a cookie
-	case s.isDeployed() && !s.isPublished(w): // an earlier conversion may have withheld it
+	case pub.isDeployed() && !pub.isPublished(w): // an earlier conversion may have withheld it
 		return "the service is deployed without it", askToPublish
 	}
 	return "", ""
@@ -70,8 +76,8 @@ func (s *service) hold(w routes.Wish) (why, fix string) {
 
 // isPublished says whether a service has a route already. A new guard on a host of the project counts,
 // too: to hold it back would take the host's other routes with it.
-func (s *service) isPublished(w routes.Wish) bool {
-	for name, deployed := range s.p.deployed().Services {
+func (pub *publisher) isPublished(w routes.Wish) bool {
+	for name, deployed := range pub.p.deployed().Services {
 		for text := range strings.Lines(deployed.Text) {
 			value, isRoute := strings.CutPrefix(text, "Route=")
 			if !isRoute {
@@ -79,7 +85,7 @@ func (s *service) isPublished(w routes.Wish) bool {
 			}
 			rules, _ := route.ParseLine(strings.Fields(strings.ReplaceAll(value, "%%", "%"))) // the cluster has accepted it
 			for _, r := range rules {
-				isSame := name == s.Name && r.Route == w.Route
+				isSame := name == pub.Name && r.Route == w.Route
 				if isSame || w.IsGuarded() && r.Host == w.Route.Host {
 					return true
 				}
@@ -89,21 +95,21 @@ func (s *service) isPublished(w routes.Wish) bool {
 	return false
 }
 
-func (s *service) isDeployed() bool {
-	_, is := s.p.deployed().Services[s.Name]
+func (pub *publisher) isDeployed() bool {
+	_, is := pub.p.deployed().Services[pub.Name]
 	return is
 }
 
 // hasOwnSites says whether Route in x-cluster takes the place of the labels. TCP routes alone only add to them.
-func (s *service) hasOwnSites() bool {
-	rules := s.ownRules()
+func (x *clusterSettings) hasOwnSites() bool {
+	rules := x.ownRules()
 	isSite := func(r route.Rule) bool { return !r.Host.IsTCP() }
-	return s.extends("Route") && (len(rules) == 0 || slices.ContainsFunc(rules, isSite))
+	return x.has("Route") && (len(rules) == 0 || slices.ContainsFunc(rules, isSite))
 }
 
 // ownRules returns the routes of x-cluster. Their mistakes are reported with those of the unit.
-func (s *service) ownRules() (all []route.Rule) {
-	for _, l := range s.cluster {
+func (x *clusterSettings) ownRules() (all []route.Rule) {
+	for _, l := range x.lines {
 		if l.Key == "Route" {
 			rules, _ := route.ParseLine(strings.Fields(strings.ReplaceAll(l.Value, "%%", "%")))
 			all = append(all, rules...)

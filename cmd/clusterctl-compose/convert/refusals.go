@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"github.com/clusterd/clusterd/cmd/clusterctl-compose/replaced"
 	"github.com/clusterd/clusterd/cmd/internal/compose"
 	"github.com/clusterd/clusterd/unit/lib/suggest"
@@ -27,7 +29,7 @@ var privilegedWays = []way{
 }
 
 // wayFor returns the fix for the service's image.
-func (s *service) wayFor(ways []way, otherwise string) string {
+func wayFor(s *types.ServiceConfig, ways []way, otherwise string) string {
 	for _, w := range ways {
 		if slices.ContainsFunc(strings.Fields(w.images), func(word string) bool { return strings.Contains(s.Image, word) }) {
 			return w.fix
@@ -38,12 +40,12 @@ func (s *service) wayFor(ways []way, otherwise string) string {
 
 func (s *service) refuseSocket(at compose.Place) {
 	s.p.fail(at, "docker's socket is not available: it would give the container root access to its machine",
-		s.wayFor(socketWays, "remove it; a program that only lists containers, such as a dashboard, usually runs without it"))
+		wayFor(&s.ServiceConfig, socketWays, "remove it; a program that only lists containers, such as a dashboard, usually runs without it"))
 }
 
-func (s *service) refuseSource(at compose.Place, source string, err error) {
+func (m mounter) refuseSource(at compose.Place, source string, err error) {
 	if replaced.IsSocket(source) {
-		s.refuseSocket(at)
+		m.refuseSocket(at)
 		return
 	}
 	what, fix := suggest.Split(err)
@@ -52,13 +54,13 @@ func (s *service) refuseSource(at compose.Place, source string, err error) {
 	} else if source == "/" {
 		fix += ", or run a monitor of the machine as a plain service with Global=yes"
 	}
-	s.p.fail(at, what, s.wayFor(socketWays[1:], fix))
+	m.p.fail(at, what, wayFor(&m.ServiceConfig, socketWays[1:], fix))
 }
 
 // refusals are the keys without which a service would not do its work.
 func (s *service) refusals() {
 	if s.Privileged {
-		s.p.fail(s.at("privileged"), "there are no privileged containers", s.wayFor(privilegedWays, "name what it needs in cap_add, devices and volumes"))
+		s.p.fail(s.at("privileged"), "there are no privileged containers", wayFor(&s.ServiceConfig, privilegedWays, "name what it needs in cap_add, devices and volumes"))
 	}
 	if s.UseAPISocket {
 		s.refuseSocket(s.at("use_api_socket"))

@@ -12,39 +12,43 @@ import (
 	"github.com/clusterd/clusterd/unit/volume/implicit"
 )
 
+// unitNaming decides which units a service's replicas become: one without a number, numbered ones, or the
+// instances of a template. It keeps the names that the cluster has, since a new name replaces a replica.
+type unitNaming struct{ *service }
+
 // hasUnit says that the cluster has the unit with the service's stem and this ending.
-func (s *service) hasUnit(ending string) bool {
-	_, ofOther := s.p.Services[s.Name+ending]
-	return s.p.request.Deployed.Units[s.stem+ending+".service"] && (ending == "" || !ofOther)
+func (n unitNaming) hasUnit(ending string) bool {
+	_, ofOther := n.p.Services[n.Name+ending]
+	return n.p.request.Deployed.Units[n.stem+ending+".service"] && (ending == "" || !ofOther)
 }
 
 // isFirstBare decides whether the first replica's unit has no number. A new name would replace
 // that replica, so it keeps the one that it has.
-func (s *service) isFirstBare() bool {
-	hasNumber := s.hasUnit("@") || s.hasUnit("-1")
+func (n unitNaming) isFirstBare() bool {
+	hasNumber := n.hasUnit("@") || n.hasUnit("-1")
 	switch {
-	case s.replicas == 0, s.global, s.job:
-		return s.replicas <= 1
-	case s.replicas == 1:
-		return s.hasUnit("") || !hasNumber || s.isJoined()
+	case n.replicas == 0, n.global, n.job:
+		return n.replicas <= 1
+	case n.replicas == 1:
+		return n.hasUnit("") || !hasNumber || n.isJoined()
 	case hasNumber:
 		return false
 	}
-	return s.hasBareVolume() || s.hasUnit("") && !s.needsTemplate()
+	return n.hasBareVolume() || n.hasUnit("") && !n.needsTemplate()
 }
 
 // needsTemplate says that the service has a key that works only for instances.
-func (s *service) needsTemplate() bool {
-	placement, update := s.Deploy.Placement, s.Deploy.UpdateConfig
-	spreads := len(placement.Preferences) > 0 || placement.MaxReplicas == 1 || s.extends("Spread")
+func (n unitNaming) needsTemplate() bool {
+	placement, update := n.Deploy.Placement, n.Deploy.UpdateConfig
+	spreads := len(placement.Preferences) > 0 || placement.MaxReplicas == 1 || n.xCluster.has("Spread")
 	inBatches := update != nil && update.Parallelism != nil && *update.Parallelism != 1
-	return spreads || inBatches || s.extends("MinAvailable")
+	return spreads || inBatches || n.xCluster.has("MinAvailable")
 }
 
 // isJoined says that another service shares a namespace of this one, whose unit it names.
-func (s *service) isJoined() bool {
-	for _, other := range s.p.Services {
-		if ref := types.ServicePrefix + s.Name; other.NetworkMode == ref || other.Ipc == ref || other.NetworkMode == types.ContainerPrefix+s.ContainerName {
+func (n unitNaming) isJoined() bool {
+	for _, other := range n.p.Services {
+		if ref := types.ServicePrefix + n.Name; other.NetworkMode == ref || other.Ipc == ref || other.NetworkMode == types.ContainerPrefix+n.ContainerName {
 			return true
 		}
 	}
@@ -57,20 +61,20 @@ func (s *service) ownVolume(target string) string {
 }
 
 // hasBareVolume says that the service has left data when it ran alone.
-func (s *service) hasBareVolume() bool {
+func (n unitNaming) hasBareVolume() bool {
 	exists := func(target string) bool {
-		has := s.p.request.Volumes
-		return slices.Contains(has, s.ownVolume(target)) || slices.Contains(has, implicit.Name(s.stem, target))
+		has := n.p.request.Volumes
+		return slices.Contains(has, n.ownVolume(target)) || slices.Contains(has, implicit.Name(n.stem, target))
 	}
-	return slices.ContainsFunc(s.p.request.ImageVolumes[s.Name].Paths, exists) ||
-		slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool { return v.Source == "" && exists(v.Target) })
+	return slices.ContainsFunc(n.p.request.ImageVolumes[n.Name].Paths, exists) ||
+		slices.ContainsFunc(n.Volumes, func(v types.ServiceVolumeConfig) bool { return v.Source == "" && exists(v.Target) })
 }
 
 // sharedVolumes are those that all replicas mount.
 func (s *service) sharedVolumes() []string {
 	return slices.DeleteFunc(slices.Clone(s.volumes), func(name string) bool {
 		isOwn := func(v types.ServiceVolumeConfig) bool { return name == s.ownVolume(v.Target) }
-		return s.hasDataPolicy() || slices.ContainsFunc(s.Volumes, isOwn)
+		return s.xCluster.hasDataPolicy() || slices.ContainsFunc(s.Volumes, isOwn)
 	})
 }
 
@@ -90,44 +94,44 @@ func (s *service) separateVolumes(t *text, number string) {
 }
 
 // areSeparateUnits decides between units and a template for the replicas.
-func (s *service) areSeparateUnits() bool {
-	if s.bare {
-		return s.replicas > 1
+func (n unitNaming) areSeparateUnits() bool {
+	if n.bare {
+		return n.replicas > 1
 	}
-	return len(s.sharedVolumes()) > 0 && !s.hasVolumesOnEachMachine()
+	return len(n.sharedVolumes()) > 0 && !n.hasVolumesOnEachMachine()
 }
 
 // hasVolumesOnEachMachine says that replicas which must run apart each get their machine's volume
 // of a name, as in Swarm.
-func (s *service) hasVolumesOnEachMachine() bool {
-	at := s.at("deploy.placement.max_replicas_per_node")
-	if s.Deploy.Placement.MaxReplicas != 1 || s.hasUnit("-1") {
+func (n unitNaming) hasVolumesOnEachMachine() bool {
+	at := n.at("deploy.placement.max_replicas_per_node")
+	if n.Deploy.Placement.MaxReplicas != 1 || n.hasUnit("-1") {
 		return false
 	}
-	for _, name := range s.volumes {
-		copies := len(slices.DeleteFunc(slices.Clone(s.p.request.Volumes), func(other string) bool { return other != name }))
+	for _, name := range n.volumes {
+		copies := len(slices.DeleteFunc(slices.Clone(n.p.request.Volumes), func(other string) bool { return other != name }))
 		switch {
 		case strings.HasSuffix(name, ".volume"): // a file server, which they share in Swarm too
 			return false
-		case !s.isOnlyUserOf(name):
-			s.p.fail(at, "the replicas can't run apart, since "+name+" is on one machine", "give the service a named volume that no other mounts, or remove this key")
+		case !n.isOnlyUserOf(name):
+			n.p.fail(at, "the replicas can't run apart, since "+name+" is on one machine", "give the service a named volume that no other mounts, or remove this key")
 			return true
-		case copies == 1 && !s.hasUnit("@"):
-			s.p.fail(at, "the data in "+name+" is on one machine, and replicas elsewhere would begin without it", "give the volume a new name to begin empty, or remove this key to share it")
+		case copies == 1 && !n.hasUnit("@"):
+			n.p.fail(at, "the data in "+name+" is on one machine, and replicas elsewhere would begin without it", "give the volume a new name to begin empty, or remove this key to share it")
 			return true
 		}
 	}
-	s.p.decide("replicas", "each replica of %s has its own %s, on its machine", s.Name, strings.Join(s.volumes, ", "))
+	n.p.decide("replicas", "each replica of %s has its own %s, on its machine", n.Name, strings.Join(n.volumes, ", "))
 	return true
 }
 
 // isOnlyUserOf says that a volume is a named one of the file, and that no other service mounts it.
-func (s *service) isOnlyUserOf(name string) bool {
+func (n unitNaming) isOnlyUserOf(name string) bool {
 	mounts := func(other *service) bool {
 		return slices.ContainsFunc(other.allMounts(nil), func(v types.ServiceVolumeConfig) bool {
-			c, named := s.p.Volumes[v.Source]
-			return named && (c.Name == name || s.p.own(c.Name) == name)
+			c, named := n.p.Volumes[v.Source]
+			return named && (c.Name == name || n.p.own(c.Name) == name)
 		})
 	}
-	return mounts(s) && !slices.ContainsFunc(s.p.services, func(other *service) bool { return other != s && mounts(other) })
+	return mounts(n.service) && !slices.ContainsFunc(n.p.services, func(other *service) bool { return other != n.service && mounts(other) })
 }

@@ -32,7 +32,7 @@ func (p *project) routes() {
 	byName := map[string]*service{}
 	for _, s := range slices.Concat(p.services, p.left.proxies) {
 		byName[s.Name] = s
-		seen.Services = append(seen.Services, routes.Service{Name: s.Name, Aliases: s.otherNames(), Labels: routes.MergeLabels(s.Labels, s.Deploy.Labels), Variables: s.Environment.ToMapping()})
+		seen.Services = append(seen.Services, routes.Service{Name: s.Name, Aliases: s.publisher.otherNames(), Labels: routes.MergeLabels(s.Labels, s.Deploy.Labels), Variables: s.Environment.ToMapping()})
 		if slices.ContainsFunc(slices.Collect(maps.Keys(s.Deploy.Labels)), func(key string) bool { return !strings.HasPrefix(key, "traefik.") && !strings.HasPrefix(key, "caddy") }) {
 			p.noEffect(s.at("deploy.labels"), "only those of Traefik and Caddy are read")
 		}
@@ -40,27 +40,27 @@ func (p *project) routes() {
 	wishes := seen.Read()
 	for i, w := range wishes {
 		s := byName[w.Service]
-		w.Port = cmp.Or(w.Port, s.lowestPort())
-		w.ClusterCertificate = w.ClusterCertificate && !s.extends("RouteCertificate")
-		w.Obstacle = cmp.Or(w.Obstacle, s.unroutable(w))
+		w.Port = cmp.Or(w.Port, lowestPort(&s.ServiceConfig))
+		w.ClusterCertificate = w.ClusterCertificate && !s.xCluster.has("RouteCertificate")
+		w.Obstacle = cmp.Or(w.Obstacle, s.publisher.unroutable(w))
 		wishes[i] = w
 	}
-	wishes = routes.Settle(wishes, func(w routes.Wish) (why, fix string) { return byName[w.Service].hold(w) })
+	wishes = routes.Settle(wishes, func(w routes.Wish) (why, fix string) { return byName[w.Service].publisher.hold(w) })
 	ports := defaultPorts(wishes)
 	for _, w := range wishes {
 		if s := byName[w.Service]; w.Obstacle == "" {
-			s.publishRoute(w, ports[w.Service])
+			s.publisher.publishRoute(w, ports[w.Service])
 		} else {
-			s.reportWithheld(w, wishes)
+			s.publisher.reportWithheld(w, wishes)
 		}
 	}
 	p.noteDroppedGuards(wishes)
 }
 
 // otherNames are those by which a proxy could call the service.
-func (s *service) otherNames() []string {
-	names := []string{s.ContainerName, s.Hostname, s.p.Name + "_" + s.Name, s.p.Name + "-" + s.Name + "-1"}
-	for _, member := range s.Networks {
+func (pub *publisher) otherNames() []string {
+	names := []string{pub.ContainerName, pub.Hostname, pub.p.Name + "_" + pub.Name, pub.p.Name + "-" + pub.Name + "-1"}
+	for _, member := range pub.Networks {
 		if member != nil {
 			names = append(append(names, member.Aliases...), member.Ipv4Address)
 		}
@@ -72,7 +72,7 @@ func (s *service) otherNames() []string {
 func (p *project) readProxyFile(inside string) ([]byte, error) {
 	source := ""
 	if len(p.left.proxies) == 1 {
-		source = p.left.proxies[0].sourceOf(path.Join("/", inside))
+		source = p.left.proxies[0].publisher.sourceOf(path.Join("/", inside))
 	}
 	if source == "" {
 		return nil, errors.New("no proxy of this project mounts " + inside + " from beside the compose file")
@@ -82,14 +82,14 @@ func (p *project) readProxyFile(inside string) ([]byte, error) {
 }
 
 // sourceOf returns the file on this computer that the container has at a path; empty: none.
-func (s *service) sourceOf(inside string) (source string) {
-	for _, ref := range s.Secrets {
+func (pub *publisher) sourceOf(inside string) (source string) {
+	for _, ref := range pub.Secrets {
 		if target := cmp.Or(ref.Target, ref.Source); inside == target || inside == "/run/secrets/"+target {
-			return s.p.Secrets[ref.Source].File
+			return pub.p.Secrets[ref.Source].File
 		}
 	}
 	closest := ""
-	for _, v := range s.Volumes {
+	for _, v := range pub.Volumes {
 		target := path.Clean(v.Target)
 		if !strings.HasPrefix(inside+"/", target+"/") || len(target) < len(closest) {
 			continue
@@ -116,25 +116,25 @@ func defaultPorts(wishes []routes.Wish) map[string]uint16 {
 }
 
 // unroutable says why the ingress can't serve a wish; empty if it can.
-func (s *service) unroutable(w routes.Wish) string {
+func (pub *publisher) unroutable(w routes.Wish) string {
 	switch {
-	case slices.Contains(s.p.left.proxies, s):
+	case slices.Contains(pub.p.left.proxies, pub.service):
 		return "the service is left out"
-	case w.Route.Host.IsWildcard() && !s.extends("RouteCertificate"):
+	case w.Route.Host.IsWildcard() && !pub.xCluster.has("RouteCertificate"):
 		return "a wildcard needs RouteCertificate in x-cluster"
-	case s.job:
+	case pub.job:
 		return "the service is a job"
 	case !w.Forwards():
-	case strings.Contains(s.NetworkMode, ":"):
+	case strings.Contains(pub.NetworkMode, ":"):
 		return "the network belongs to another service, so the route must be that one's"
-	case s.NetworkMode == "none":
+	case pub.NetworkMode == "none":
 		return "the service has no network"
 	}
 	return ""
 }
 
 // lowestPort is the one that Traefik would choose; 0 if only the image names ports.
-func (s *service) lowestPort() uint16 {
+func lowestPort(s *types.ServiceConfig) uint16 {
 	var ports []uint16
 	for _, p := range s.Ports {
 		if p.Protocol != "udp" {
@@ -152,74 +152,74 @@ func (s *service) lowestPort() uint16 {
 	return slices.Min(ports)
 }
 
-func (s *service) publishRoute(w routes.Wish, defaultPort uint16) {
-	at, rule := s.placeOfWish(w.Key), route.Rule{Route: w.Route, Options: w.Options}
+func (pub *publisher) publishRoute(w routes.Wish, defaultPort uint16) {
+	at, rule := pub.placeOfWish(w.Key), route.Rule{Route: w.Route, Options: w.Options}
 	hasDefaultPort := w.Forwards() && w.Port == defaultPort
 	if hasDefaultPort {
 		rule.Port = 0
 	}
 	value := strings.ReplaceAll(rule.String(), "%", "%%")
-	if !slices.ContainsFunc(s.lines, func(l line) bool { return l.Key == "Route" && l.Value == value }) {
-		s.set(at, cluster, "Route", value)
+	if !slices.ContainsFunc(pub.lines, func(l line) bool { return l.Key == "Route" && l.Value == value }) {
+		pub.set(at, cluster, "Route", value)
 	}
 	if hasDefaultPort {
-		s.routePort(at, w)
+		pub.routePort(at, w)
 	}
 	if w.Users != "" {
-		s.p.secret(at, strings.TrimPrefix(w.Password, s.p.Name+"-"), []byte(w.Users))
+		pub.p.secret(at, strings.TrimPrefix(w.Password, pub.p.Name+"-"), []byte(w.Users))
 	}
 	for _, n := range w.Notes {
-		s.p.warnings.add(s.placeOfWish(n.Key), n.Text)
+		pub.p.warnings.add(pub.placeOfWish(n.Key), n.Text)
 	}
-	target := "leads to " + s.Name
+	target := "leads to " + pub.Name
 	if !w.Forwards() {
 		target, rule.Redirect = "redirects to "+string(w.Redirect), ""
 	}
-	s.p.decide("route", "https://%s %s", w.Route, strings.TrimSuffix(target+", with "+rule.Options.String(), ", with "))
+	pub.p.decide("route", "https://%s %s", w.Route, strings.TrimSuffix(target+", with "+rule.Options.String(), ", with "))
 }
 
-func (s *service) reportWithheld(w routes.Wish, all []routes.Wish) {
-	at := s.placeOfWish(w.Key)
-	inDoubt := w.Held && s.doubt() != ""
-	confirmed := slices.ContainsFunc(s.ownRules(), func(r route.Rule) bool { return r.Route == w.Route })
+func (pub *publisher) reportWithheld(w routes.Wish, all []routes.Wish) {
+	at := pub.placeOfWish(w.Key)
+	inDoubt := w.Held && pub.doubt() != ""
+	confirmed := slices.ContainsFunc(pub.xCluster.ownRules(), func(r route.Rule) bool { return r.Route == w.Route })
 	switch {
-	case slices.Contains(s.p.left.proxies, s):
-		s.p.decide("no route", "%s of %s is not published, since that service is left out", w.Name(), s.Name)
+	case slices.Contains(pub.p.left.proxies, pub.service):
+		pub.p.decide("no route", "%s of %s is not published, since that service is left out", w.Name(), pub.Name)
 	case inDoubt && confirmed:
-		s.routePort(at, w)
-		s.p.decide("route", "https://%s leads to %s", w.Route, s.Name)
-	case s.hasOwnSites() && !inDoubt:
-		s.p.noEffect(at, "Route in x-cluster takes its place")
-	case s.consent == declined:
-		s.p.decide("no route", "%s of %s is not published, since it has Publish: false", w.Name(), s.Name)
+		pub.routePort(at, w)
+		pub.p.decide("route", "https://%s leads to %s", w.Route, pub.Name)
+	case pub.xCluster.hasOwnSites() && !inDoubt:
+		pub.p.noEffect(at, "Route in x-cluster takes its place")
+	case pub.consent == declined:
+		pub.p.decide("no route", "%s of %s is not published, since it has Publish: false", w.Name(), pub.Name)
 	case !w.Held && slices.ContainsFunc(all, func(other routes.Wish) bool { return other.Obstacle == "" && other.Route == w.Route }):
-		s.p.noEffect(at, "the ingress redirects plain HTTP to HTTPS")
+		pub.p.noEffect(at, "the ingress redirects plain HTTP to HTTPS")
 	default:
-		s.p.decide("no route", "%s of %s is not published", w.Name(), s.Name)
-		s.p.warn(at, w.Name()+" is not published: "+w.Obstacle, cmp.Or(w.Fix, "see clusterctl help labels"))
+		pub.p.decide("no route", "%s of %s is not published", w.Name(), pub.Name)
+		pub.p.warn(at, w.Name()+" is not published: "+w.Obstacle, cmp.Or(w.Fix, "see clusterctl help labels"))
 	}
 }
 
 // routePort writes a wish's port, or else how its proxy would choose among those of the image.
-func (s *service) routePort(at compose.Place, w routes.Wish) {
+func (pub *publisher) routePort(at compose.Place, w routes.Wish) {
 	switch {
-	case s.has(cluster, "RoutePort"), s.extends("RoutePort"), s.has(unit.ComposeSection, "DefaultPort"):
+	case pub.has(cluster, "RoutePort"), pub.xCluster.has("RoutePort"), pub.has(unit.ComposeSection, "DefaultPort"):
 	case w.Port != 0:
-		s.set(at, cluster, "RoutePort", strconv.Itoa(int(w.Port)))
+		pub.set(at, cluster, "RoutePort", strconv.Itoa(int(w.Port)))
 	case w.Key == "VIRTUAL_HOST":
-		s.set(at, unit.ComposeSection, "DefaultPort", "http")
+		pub.set(at, unit.ComposeSection, "DefaultPort", "http")
 	default:
-		s.set(at, unit.ComposeSection, "DefaultPort", "lowest")
+		pub.set(at, unit.ComposeSection, "DefaultPort", "lowest")
 	}
 }
 
-func (s *service) placeOfWish(key string) compose.Place {
-	if _, given := s.Deploy.Labels[key]; given {
-		return s.at("deploy.labels", key)
-	} else if _, given := s.Labels[key]; given {
-		return s.at("labels", key)
-	} else if _, given := s.Environment[key]; !given { // another service's label for the same site
-		return s.at("labels")
+func (pub *publisher) placeOfWish(key string) compose.Place {
+	if _, given := pub.Deploy.Labels[key]; given {
+		return pub.at("deploy.labels", key)
+	} else if _, given := pub.Labels[key]; given {
+		return pub.at("labels", key)
+	} else if _, given := pub.Environment[key]; !given { // another service's label for the same site
+		return pub.at("labels")
 	}
-	return s.at("environment", key)
+	return pub.at("environment", key)
 }

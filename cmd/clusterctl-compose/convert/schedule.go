@@ -13,12 +13,12 @@ const scheduleKey = "OnCalendar"
 
 // readSchedule takes the times out of x-cluster. The replicas are counted by then.
 func (s *service) readSchedule() {
-	for _, l := range s.cluster {
+	for _, l := range s.xCluster.lines {
 		if l.Key == scheduleKey && l.Value != "" {
 			s.schedule, s.job = append(s.schedule, l), true
 		}
 	}
-	s.cluster = slices.DeleteFunc(s.cluster, func(l line) bool { return l.Key == scheduleKey })
+	s.xCluster.lines = slices.DeleteFunc(s.xCluster.lines, func(l line) bool { return l.Key == scheduleKey })
 	if s.schedule != nil && s.replicas > 1 {
 		s.p.fail(s.schedule[0].place, "a scheduled job has no replicas", "remove them, or write deploy.mode: global to run it on each machine")
 	}

@@ -118,7 +118,7 @@ func (s *service) object(kind string, use types.FileReferenceConfig, object type
 		f.Path, f.Mode = fmt.Sprintf("%s.%o", f.Path, *use.Mode), modeOf(*use.Mode)
 	}
 	s.p.files[f.Path] = f
-	s.bind(at, "./"+f.Path, types.ServiceVolumeConfig{Target: use.Target, ReadOnly: true})
+	s.mounts.bind(at, "./"+f.Path, types.ServiceVolumeConfig{Target: use.Target, ReadOnly: true})
 }
 
 // readObject returns the content of a secret or a config.

@@ -17,22 +17,22 @@ import (
 
 // checkSeedOwner warns if the service's user can't write to a path that is about to become a volume.
 // The volume keeps the path's owner, which Docker Desktop hides from containers.
-func (s *service) checkSeedOwner(at compose.Place, name string, v types.ServiceVolumeConfig) {
-	user, _, _ := strings.Cut(s.User, ":")
+func (m mounter) checkSeedOwner(at compose.Place, name string, v types.ServiceVolumeConfig) {
+	user, _, _ := strings.Cut(m.User, ":")
 	mayBeRoot := slices.Contains([]string{"", "0", "root"}, user)
-	if mayBeRoot || v.ReadOnly || slices.Contains(s.p.request.Volumes, s.p.paths[name].Volume) {
+	if mayBeRoot || v.ReadOnly || slices.Contains(m.p.request.Volumes, m.p.paths[name].Volume) {
 		return
 	}
 	shown := paths.Shown(name)
-	info, err := os.Stat(s.p.Abs(name))
+	info, err := os.Stat(m.p.Abs(name))
 	if err != nil { // package paths has reported any other cause
-		s.p.warn(at, shown+" does not exist, so it will belong to root, and the user "+user+" can't write to it",
+		m.p.warn(at, shown+" does not exist, so it will belong to root, and the user "+user+" can't write to it",
 			"before the first apply, create it here with that owner")
 		return
 	}
 	stat := info.Sys().(*syscall.Stat_t)
-	if (ownership{stat.Uid, stat.Gid, info.Mode()}).deniesWrites(s.User, s.GroupAdd) {
-		s.p.warn(at, fmt.Sprintf("%s keeps its owner %d:%d in the volume, so the user %s can't write to it", shown, stat.Uid, stat.Gid, user),
+	if (ownership{stat.Uid, stat.Gid, info.Mode()}).deniesWrites(m.User, m.GroupAdd) {
+		m.p.warn(at, fmt.Sprintf("%s keeps its owner %d:%d in the volume, so the user %s can't write to it", shown, stat.Uid, stat.Gid, user),
 			"before the first apply, give it that user's ID with chown -R, or mount it with :ro")
 	}
 }

@@ -13,18 +13,18 @@ import (
 
 // aliasesOn returns the service's names on a network. A separate copy shares an external network
 // with its original, so its names there have its prefix. The name server adds that for its services.
-func (s *service) aliasesOn(key string, member types.ServiceNetworkConfig) []string {
-	names := s.aliases(member)
-	if !s.p.request.Separate || !bool(s.p.Networks[key].External) {
+func (nw networking) aliasesOn(key string, member types.ServiceNetworkConfig) []string {
+	names := nw.aliases(member)
+	if !nw.p.request.Separate || !bool(nw.p.Networks[key].External) {
 		return names
 	}
-	s.p.decide("network", "%s is shared, so other projects find this copy's services there only as %s", key, scope.Name(s.p.Name, "NAME"))
-	if unit.IsLabel(strings.ToLower(s.Hostname)) && !slices.Contains(names, s.Hostname) {
-		names = append(names, s.Hostname) // see unit.File.NetworkNames
+	nw.p.decide("network", "%s is shared, so other projects find this copy's services there only as %s", key, scope.Name(nw.p.Name, "NAME"))
+	if unit.IsLabel(strings.ToLower(nw.Hostname)) && !slices.Contains(names, nw.Hostname) {
+		names = append(names, nw.Hostname) // see unit.File.NetworkNames
 	}
 	for i, name := range names {
-		if _, hasPrefix := scope.ShortObject(s.p.Name, name); !hasPrefix {
-			names[i] = scope.Object(s.p.Name, name)
+		if _, hasPrefix := scope.ShortObject(nw.p.Name, name); !hasPrefix {
+			names[i] = scope.Object(nw.p.Name, name)
 		}
 	}
 	return names

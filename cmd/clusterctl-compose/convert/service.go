@@ -15,45 +15,63 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/suggest"
 )
 
-// service is one service on its way to a unit.
+// service is one service on its way to a unit. It has the state that all steps of the conversion share,
+// and converts the simple keys itself. Each larger subject has a part with its own type.
 type service struct {
 	types.ServiceConfig
 	text
 	p *project
 
-	stem       string // of its units' names
-	cluster    []line // of x-cluster: own and inherited, merged
-	own        []line
-	inherited  map[string][]line // by volume
-	mountOrder []string          // the keys of inherited
-	volumes    []string          // named ones that it mounts
-	replicas   int
-	global     bool
-	job        bool
-	consent    consent
-	arguments  map[string]string // the values of its secrets of type=argument, by target
-	schedule   []line            // of a job that a timer starts
+	stem     string   // of its units' names
+	volumes  []string // named ones that it mounts
+	replicas int
+	global   bool
+	job      bool
+	schedule []line // of a job that a timer starts
 	// numbered says that its replicas are separate units, because they share a volume. The instances
 	// of a template would have one on each machine.
 	numbered bool
 	// bare says that the first replica has no number. Further ones are then separate units too.
 	bare bool
-	// imagePaths are the VOLUME paths of its image for which each replica gets a volume.
-	imagePaths []string
-	postponed  bool // one of them gets none yet, to spare it a restart
+
+	xCluster     clusterSettings
+	arguments    secretArguments
+	colocation   colocation
+	imageVolumes imageVolumes
+	mounts       mounter
+	naming       unitNaming
+	networking   networking
+	oneOff       oneOffRun
+	publisher    publisher
+}
+
+// unreadService returns a service of which no key has been read yet. A service that is left out stays so.
+func (p *project) unreadService(c types.ServiceConfig) *service {
+	s := &service{ServiceConfig: c, p: p}
+	s.Deploy = cmp.Or(s.Deploy, &types.DeployConfig{})
+	s.xCluster = clusterSettings{p: p, serviceName: c.Name}
+	s.arguments.service = s
+	s.colocation.service = s
+	s.imageVolumes.service = s
+	s.mounts.service = s
+	s.naming.service = s
+	s.networking.service = s
+	s.oneOff.service = s
+	s.publisher.service = s
+	return s
 }
 
 func (p *project) newService(c types.ServiceConfig) *service {
-	s := &service{ServiceConfig: c, p: p, stem: p.Name + "-" + strings.ReplaceAll(c.Name, ".", "-")}
-	s.Deploy = cmp.Or(s.Deploy, &types.DeployConfig{})
+	s := p.unreadService(c)
+	s.stem = p.Name + "-" + strings.ReplaceAll(c.Name, ".", "-")
 	s.place = s.at()
 	s.set(s.place, "Unit", "Description", c.Name+" of "+p.Name)
-	s.applyRunFlags()
+	s.oneOff.applyFlags()
 	s.readExtension()
-	s.readConsent()
+	s.publisher.readConsent()
 	s.count()
 	s.readSchedule()
-	s.bare = s.isFirstBare()
+	s.bare = s.naming.isFirstBare()
 	return s
 }
 
@@ -133,7 +151,7 @@ func (s *service) convert() {
 	s.process()
 	s.environment()
 	s.secretsAndConfigs()
-	s.network()
+	s.networking.addAll()
 	s.isolation()
 	s.resources()
 	s.health()

@@ -65,7 +65,7 @@ func swarmKey(s types.ServiceConfig) string {
 // defaultRestart is the policy of a service that names none.
 func (s *service) defaultRestart() string {
 	hasPolicy := s.Restart != "" || s.Deploy.RestartPolicy != nil
-	runsOnce := s.job || s.extends("MayExit")
+	runsOnce := s.job || s.xCluster.has("MayExit")
 	if s.p.swarm == "" || hasPolicy || runsOnce {
 		return ""
 	}
