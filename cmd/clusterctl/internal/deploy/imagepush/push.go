@@ -36,7 +36,7 @@ type Push struct {
 	Build   string // see api.ImagePush
 	Copies  int
 	Keep    time.Duration
-	Timeout time.Duration // for machines to report their copies
+	Timeout time.Duration // for machines to report their replicas
 
 	Architecture string // required, unless it is that of most machines, which is only preferred; empty: that one
 }

@@ -39,7 +39,7 @@ func (inv *Inventory) AssumeSecret(name string) {
 	inv.secrets = append(inv.secrets, api.Secret{Name: name})
 }
 
-// isDeployer is false if the cluster doesn't tell, or if the caller's sets have no grant and no volume.
+// isDeployer is false if the cluster doesn't tell, or if the caller's applications have no grant and no volume.
 func isDeployer(ctx context.Context, client *api.Client) bool {
 	list, err := rpc.Do(ctx, client, appcalls.ListGrantsCall, api.None{})
 	if err != nil || len(list.Grants) == 0 {

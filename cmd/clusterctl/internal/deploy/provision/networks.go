@@ -53,7 +53,7 @@ func (p *Plan) createNetwork(ctx context.Context, n compose.Network, why string)
 	return nil
 }
 
-// networkRequest launches the network as a set would, so that a set can adopt it as it is.
+// networkRequest launches the network as an application would, so that an application can adopt it as it is.
 func networkRequest(n compose.Network, why string) api.Apply {
 	hash := unit.HashOf(n.Text)
 	return api.Apply{Files: map[unit.Hash][]byte{hash: n.Text}, Changes: []api.Change{{Name: n.Unit, File: hash, Target: api.TargetLaunched}}, Why: why}

@@ -10,7 +10,7 @@ import (
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 )
 
-// Plan is the part of a set's Needs that the cluster lacks. The zero Plan has nothing to do.
+// Plan is the part of an application's Needs that the cluster lacks. The zero Plan has nothing to do.
 type Plan struct {
 	// Repositories are the secrets for backups that Do has stored.
 	Repositories []string
@@ -77,7 +77,7 @@ func (p *Plan) Each(visit func(kind, name, action string)) {
 	}
 }
 
-// Do carries out the plan, and reports each filled volume to w. It changes no unit of the set.
+// Do carries out the plan, and reports each filled volume to w. It changes no unit of the application.
 // Secrets come last, so that a seed that fails leaves their values as they were.
 func (p *Plan) Do(ctx context.Context, why string, w io.Writer) error {
 	for _, n := range p.networks {

@@ -45,7 +45,7 @@ func (p *Plan) AddSeeds(ctx context.Context, seeds []compose.Seed, steps deploy.
 	if err != nil || len(due) == 0 {
 		return err
 	}
-	// Without a machine, the answer to an admin is that the volume is not found.
+	// Without a machine, the response to an admin is that the volume is not found.
 	_, err = api.PlanVolumeImportCall.At(due[0].Volume).Do(ctx, p.client, api.VolumeImport{})
 	if api.ExitCode(err) == api.ExitRefused {
 		for _, s := range due {
@@ -123,7 +123,7 @@ func (p *Plan) knownVolumes(ctx context.Context) (map[string]bool, error) {
 // fill imports a seed. The machine creates the volume in one step, once it has the whole archive,
 // and refuses that if the volume has content by then.
 func (p *Plan) fill(ctx context.Context, s placedSeed, w io.Writer) error {
-	// A release claims only volumes that don't exist yet, and the set's deployers can use no others.
+	// A release claims only volumes that don't exist yet, and the application's deployers can use no others.
 	if _, err := rpc.Do(ctx, p.client, appcalls.AddGrantCall,
 		appcalls.Grant{Set: p.set, GrantItems: appcalls.GrantItems{Volumes: []string{s.Volume}}}); err != nil {
 		return err
@@ -144,7 +144,7 @@ func (p *Plan) fill(ctx context.Context, s placedSeed, w io.Writer) error {
 		return nil
 	}
 	// The machine's own advice, to replace the content, would be wrong here.
-	if known, _ := p.knownVolumes(ctx); known[s.Volume] { // without an answer, the first error stands
+	if known, _ := p.knownVolumes(ctx); known[s.Volume] { // without a response, the first error stands
 		return api.Conflict("the volume has been created meanwhile, and stays as it is; run the command again")
 	}
 	return err

@@ -36,7 +36,7 @@ func (c *Compose) AddVolumes(ctx context.Context, client *api.Client) error {
 }
 
 // ReadWithDeployed converts a project, and again if its units depend on what the cluster has. Only a
-// first conversion tells which set that is.
+// first conversion tells which application that is.
 func (c *Compose) ReadWithDeployed(ctx context.Context, client *api.Client) error {
 	declared, err := rpc.Do(ctx, client, declare.ListCall, api.None{})
 	if err != nil {

@@ -46,7 +46,7 @@ const (
 	restartedMax   = 10 * time.Second
 )
 
-// ExplainCutOff says how far the changes got when their answer is lost, because the command
+// ExplainCutOff says how far the changes got when their response is lost, because the command
 // was interrupted or clusterd ended. Other errors are returned unchanged.
 func ExplainCutOff(ctx context.Context, client *api.Client, request api.Apply, err error) error {
 	interrupted := ctx.Err() != nil

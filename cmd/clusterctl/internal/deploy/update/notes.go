@@ -52,7 +52,7 @@ func NoteOutdated(p *cli.Program, units []api.Unit, all bool) {
 }
 
 // noteInstances says which instances keep the text they have, though their template got
-// a new one. Without an answer it says nothing.
+// a new one. Without a response it says nothing.
 func noteInstances(
 	ctx context.Context, p *cli.Program, client *api.Client, verb string, template api.Change, file string,
 ) {

@@ -106,7 +106,7 @@ func (u Update) noteNotAwaited(applied api.Applied) bool {
 	return true
 }
 
-// Release carries out the next release of the set that r names.
+// Release carries out the next release of the application that r names.
 func (u Update) Release(ctx context.Context, request api.ReleaseRequest, r await.Release) error {
 	for _, part := range request.Split() {
 		if err := api.StoreFilesCall.At(r.Set).Send(ctx, u.Client, part); err != nil {

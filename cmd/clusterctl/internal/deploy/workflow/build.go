@@ -18,7 +18,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// copiesTimeout is how long a deployment waits for the further copies of all its images.
+// copiesTimeout is how long a deployment waits for the further replicas of all its images.
 const copiesTimeout = 30 * time.Second
 
 // imageBuilds builds the images of .build files, pushes them, and waits for their replicas.
@@ -47,7 +47,8 @@ func (ib *imageBuilds) plan(
 	if len(builds) == 0 {
 		return nil
 	}
-	if ib.setName = set.Name; set.Name == "" || len(set.Files) == 0 {
+	ib.setName = set.Name
+	if set.Name == "" || len(set.Files) == 0 {
 		return cli.UsageError("apply %s: its image is built for the units of an application; apply a directory that has it and these units", builds[0].Path)
 	}
 	has, err := api.ImagesCall.Do(ctx, ib.client, api.None{})
@@ -58,7 +59,8 @@ func (ib *imageBuilds) plan(
 	if err != nil {
 		return fmt.Errorf("apply %s: %w", builds[0].Path, err)
 	}
-	tags, hashes := imagetags.Of(set.Files), map[string]string{}
+	tags := imagetags.Of(set.Files)
+	hashes := map[string]string{}
 	for _, b := range builds {
 		users := map[unit.Name]bool{}
 		made := slices.DeleteFunc(slices.Clone(tags), func(t *imagetags.Tag) bool { return !b.Makes(t.Name) })
@@ -88,7 +90,8 @@ func (ib *imageBuilds) plan(
 			continue
 		}
 		cluster.Outdate(b.Tag, users)
-		if i := slices.IndexFunc(ib.due, func(d dueBuild) bool { return d.architecture == architecture && d.Recipe() == b.Recipe() }); i >= 0 {
+		isSame := func(d dueBuild) bool { return d.architecture == architecture && d.Recipe() == b.Recipe() }
+		if i := slices.IndexFunc(ib.due, isSame); i >= 0 {
 			ib.due[i].Aliases = append(ib.due[i].Aliases, b.Tag)
 			ib.due[i].tags = append(ib.due[i].tags, made...)
 			continue
@@ -114,7 +117,8 @@ func architectureOf(files []deploy.File, users map[unit.Name]bool, usual string)
 		case err != nil:
 			return "", err
 		case first == "":
-			first, chosen = f.Name, needs
+			first = f.Name
+			chosen = needs
 		case needs != chosen:
 			return "", fmt.Errorf("its image has one architecture, but would need %s for %s, and %s for %s; "+
 				"give them the same platform or MachineMetadata=arch=, or build an image for each", chosen, first, needs, f.Name)
@@ -141,7 +145,8 @@ func neededArchitecture(f deploy.File, usual string) (string, error) {
 	return "", fmt.Errorf("its image would be built for %s, but %s has %s; name the architecture in platform or MachineMetadata=arch=", usual, f.Name, unmet[0])
 }
 
-// Build builds images of a set's units, even if their files are unchanged, and pushes them. It changes no unit.
+// Build builds images of an application's units, even if their files are unchanged, and pushes them. It
+// changes no unit.
 func Build(ctx context.Context, p *cli.Program, client *api.Client, set deploy.Set, builds []*builder.Build) error {
 	ib := imageBuilds{p: p, client: client, rebuild: true}
 	if err := ib.plan(ctx, builds, set, deploy.Cluster{}); err != nil {
@@ -158,14 +163,25 @@ func Build(ctx context.Context, p *cli.Program, client *api.Client, set deploy.S
 	return nil
 }
 
-// run builds and pushes the images that are due. The cluster makes their further copies meanwhile.
+// run builds and pushes the images that are due. The cluster makes their further replicas meanwhile.
 func (ib *imageBuilds) run(ctx context.Context) error {
 	for _, b := range ib.due {
 		var pushed []api.Image
 		archive, err := ib.runBuilder(ctx, b)
 		if err == nil {
-			pushed, err = imagepush.Push{Program: ib.p, Client: ib.client, Name: b.Tag, Aliases: b.Aliases, Set: ib.setName, Build: b.hash, Architecture: b.architecture,
-				Copies: api.ImageCopiesDefault, Keep: api.ImageKeepDefault, Timeout: imagepush.CopiesTimeout}.File(ctx, archive)
+			push := imagepush.Push{
+				Program:      ib.p,
+				Client:       ib.client,
+				Name:         b.Tag,
+				Aliases:      b.Aliases,
+				Set:          ib.setName,
+				Build:        b.hash,
+				Architecture: b.architecture,
+				Copies:       api.ImageCopiesDefault,
+				Keep:         api.ImageKeepDefault,
+				Timeout:      imagepush.CopiesTimeout,
+			}
+			pushed, err = push.File(ctx, archive)
 		}
 		if err != nil {
 			return fmt.Errorf("build %s: %w; no unit was changed", b.Path, err)
@@ -198,7 +214,7 @@ func (ib *imageBuilds) runBuilder(ctx context.Context, b dueBuild) (*os.File, er
 	return archive, err
 }
 
-// awaitCopies warns of each pushed image that still lacks copies after some time.
+// awaitCopies warns of each pushed image that still lacks replicas after some time.
 func (ib *imageBuilds) awaitCopies(ctx context.Context, timeout time.Duration) {
 	end := time.Now().Add(timeout)
 	for _, image := range ib.pushed {

@@ -48,7 +48,7 @@ func readCluster(
 	return c, nil
 }
 
-// lookUpBesides is [cli.Lookup], but does not ask again for units that were just read. Of a set
+// lookUpBesides is [cli.Lookup], but does not ask again for units that were just read. Of an application
 // that exists, those are nearly all.
 func lookUpBesides(
 	ctx context.Context, client *api.Client, names []unit.Name, read []api.Unit,

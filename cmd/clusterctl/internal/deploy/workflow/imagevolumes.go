@@ -89,7 +89,7 @@ func (iv *imageVolumes) cover(ctx context.Context, sources []unitfile.Source) ([
 // review looks at the images that were just built or pulled, and says whether they outdate the plan.
 func (iv *imageVolumes) review(ctx context.Context, p *cli.Program) (outdated bool, err error) {
 	clear(iv.cluster.Answers)
-	iv.askAbout(iv.cluster.Set, nil) // they are pushed now, so a missing answer deserves its warning
+	iv.askAbout(iv.cluster.Set, nil) // they are pushed now, so a missing response deserves its warning
 	if !iv.env.Compose.IsFound() {
 		covered, err := imagevolumes.Cover(ctx, iv.cluster, iv.written)
 		if err != nil {

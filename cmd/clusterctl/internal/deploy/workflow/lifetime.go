@@ -12,7 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
-// lifetimePlan is what an apply does to its set's lifetime.
+// lifetimePlan is what an apply does to its application's lifetime.
 type lifetimePlan struct {
 	asked    appcalls.LifetimeChange // by --lifetime
 	change   appcalls.LifetimeChange
@@ -33,7 +33,7 @@ func (l *lifetimePlan) decide(set api.Set, isCopy bool, now time.Time) {
 		l.differs = has == nil || has.Suspended || has.Length != length
 	case has == nil:
 		return
-	case l.asked.Remove || !isCopy || set.Revision == 0: // a new set does not inherit the lifetime of a destroyed one
+	case l.asked.Remove || !isCopy || set.Revision == 0: // a destroyed one leaves no lifetime
 		l.change.Remove = true
 		l.action = "remove"
 		l.differs = true
@@ -65,7 +65,8 @@ func (l lifetimePlan) print(out io.Writer) {
 	}
 }
 
-// planLifetime also stops an apply of a set that is being purged, before it stores anything for that set.
+// planLifetime also stops an apply of an application that is being purged, before it stores anything for
+// that application.
 func (a *attempt) planLifetime(ctx context.Context) error {
 	if a.set == nil {
 		return nil

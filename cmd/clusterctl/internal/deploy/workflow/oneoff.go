@@ -69,7 +69,7 @@ func (o *OneOff) Provide(ctx context.Context, copied compose.OneOff, pull bool) 
 	if err := a.makePlan(ctx); err != nil {
 		return api.Apply{}, err
 	}
-	// If it waited for room, a replicated volume could be moved for its sake.
+	// If it waited for capacity, a replicated volume could be moved for its sake.
 	if s := a.plan[0]; s.Effect == deploy.Unplaceable {
 		return api.Apply{}, cli.Failure(api.ExitUnplaced, "compose run %s: no machine can run the instance: %s", copied.Service, s.Reason)
 	}

@@ -46,7 +46,7 @@ func checkSameFile(set, file string, releases []api.Release, plan deploy.Plan) e
 	}
 	origin := "came from " + before
 	switch swapsUnits := does(deploy.Remove) && does(deploy.Create); {
-	case before == "" && file != compose.UsualName && swapsUnits: // the set's release names no file
+	case before == "" && file != compose.UsualName && swapsUnits: // the application's release names no file
 		origin = "has other services, and may have come from another file"
 	case before == "", before == file, len(plan.Changes()) == 0:
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 )
 
-// precheck refuses a release that would run a migration, and then fail for lack of an image or of room.
+// precheck refuses a release that would run a migration, and then fail for lack of an image or of capacity.
 func (a *attempt) precheck(ctx context.Context) error {
 	if a.set == nil || a.options.NoPrecheck {
 		return nil

@@ -20,7 +20,8 @@ func (a *attempt) convertForPrevious() {
 	}
 }
 
-// toleratesUndeclared lets an apply go on through a control machine of 0.5, which can't record a set's data.
+// toleratesUndeclared lets an apply go on through a control machine of 0.5, which can't record an
+// application's data.
 func (a *attempt) toleratesUndeclared(err error) bool {
 	if !cli.IsUnknownCall(err) {
 		return false

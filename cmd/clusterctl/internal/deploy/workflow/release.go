@@ -11,7 +11,7 @@ import (
 	"github.com/clusterd/clusterd/registry/apps/deploy"
 )
 
-// readSet asks for the set's releases. It comes before the units are read, so that a release which
+// readSet asks for the application's releases. It comes before the units are read, so that a release which
 // begins in between is not taken for one that has ended.
 func (a *attempt) readSet(ctx context.Context, name string) error {
 	if a.options.JobTimeout <= 0 {

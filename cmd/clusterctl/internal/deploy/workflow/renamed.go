@@ -14,8 +14,8 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
-// checkRenamedSet stops a new set that gets new volumes while a set from the same files has data.
-// Volumes are named after their compose project, so another name: leaves the data behind.
+// checkRenamedSet stops a new application that gets new volumes while an application from the same files
+// has data. Volumes are named after their compose project, so another name: leaves the data behind.
 func (a *attempt) checkRenamedSet(ctx context.Context, set deploy.Set, here apporigin.Checkout) error {
 	isMeant := set.Named || set.Renamed
 	if isMeant || here.Origin.Path == "" || !a.createsVolumes() {
@@ -40,7 +40,7 @@ func (a *attempt) createsVolumes() bool {
 	return a.checked != nil && slices.ContainsFunc(a.checked.Data, isNew)
 }
 
-// findFormerSet returns a set that came from the same files and has volumes; empty if there is none.
+// findFormerSet returns an application that came from the same files and has volumes; empty if there is none.
 func findFormerSet(
 	ctx context.Context, client *api.Client, env *unitfile.Environment, here apporigin.Checkout,
 ) (string, []string, error) {
@@ -69,7 +69,7 @@ func findFormerSet(
 	return "", nil, nil
 }
 
-// volumesOfOriginal returns the volumes that a set's units have used. It returns none for a separate
+// volumesOfOriginal returns the volumes that an application's units have used. It returns none for a separate
 // copy, since staging often exists before production.
 func volumesOfOriginal(ctx context.Context, client *api.Client, set string) (names []string, _ error) {
 	members, err := client.UnitsOfSet(ctx, set)

@@ -7,7 +7,8 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Selection limits an apply to some services of a compose project. The set's other units stay as they are.
+// Selection limits an apply to some services of a compose project. The application's other units stay as
+// they are.
 type Selection struct {
 	// Services has all services of the files; true: it is applied.
 	Services map[string]bool
@@ -40,7 +41,7 @@ func (s *Selection) divide(
 	return planned, kept, related
 }
 
-// releaseUnits are all units that the set has after the release.
+// releaseUnits are all units that the application has after the release.
 func (a *attempt) releaseUnits() []api.ReleaseUnit {
 	units := a.plan.Units()
 	for _, u := range a.kept {

@@ -15,8 +15,8 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// sendWhileCopying sends the plan while the new images get their further copies. If the only copy is lost
-// meanwhile, the release is rolled back. A migration can't be, so the copies come before it.
+// sendWhileCopying sends the plan while the new images get their further replicas. If the only replica is lost
+// meanwhile, the release is rolled back. A migration can't be, so the replicas come before it.
 func (a *attempt) sendWhileCopying(ctx context.Context) error {
 	if len(a.builds.pushed) == 0 {
 		return a.send(ctx)
@@ -71,7 +71,7 @@ func (a *attempt) newUpdate() update.Update {
 	return u
 }
 
-// release begins the set's next release, and waits for its end.
+// release begins the application's next release, and waits for its end.
 func (a *attempt) release(ctx context.Context) error {
 	request := a.releaseRequest()
 	request.ComposeFile = composeFile(a.env)

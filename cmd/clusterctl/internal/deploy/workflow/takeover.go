@@ -16,11 +16,12 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
-// A set is named after its directory, so shop/deploy and blog/deploy mean the same set, and the plan
-// for one of them removes or replaces the units of the other. The set's origin tells them apart.
+// An application is named after its directory, so shop/deploy and blog/deploy mean the same application,
+// and the plan for one of them removes or replaces the units of the other. The application's origin tells
+// them apart.
 
-// checkTakeover stops a plan that changes a set from another origin, and chooses the
-// origin that the release records. A set keeps its origin until the user names the set.
+// checkTakeover stops a plan that changes an application from another origin, and chooses the
+// origin that the release records. An application keeps its origin until the user names the application.
 func (a *attempt) checkTakeover(ctx context.Context) error {
 	if a.set == nil || !a.hasWork() {
 		return nil
@@ -38,7 +39,7 @@ func (a *attempt) checkTakeover(ctx context.Context) error {
 	case isEmpty:
 		a.origin = &here.Origin
 		return a.checkRenamedSet(ctx, set, here)
-	case set.Named && here.Origin.Path == "" && hasOnlyUnitFiles(a.env, args): // the set's directory has not moved
+	case set.Named && here.Origin.Path == "" && hasOnlyUnitFiles(a.env, args): // its directory has not moved
 		a.origin = &recorded
 		return nil
 	case set.Named:
@@ -62,8 +63,8 @@ func (a *attempt) checkTakeover(ctx context.Context) error {
 	return cli.Failure(api.ExitRefused, format, difference, other, same)
 }
 
-// adviseOnSet adds to a refusal for lost protections that the files may be meant for another set. Its own
-// advice, --unprotect, would then destroy the other application.
+// adviseOnSet adds to a refusal for lost protections that the files may be meant for another application.
+// Its own advice, --unprotect, would then destroy the other application.
 func (a *attempt) adviseOnSet(err error) error {
 	if a.otherSetFlag == "" || api.IDOf(err) != api.Unprotects {
 		return err
@@ -72,7 +73,7 @@ func (a *attempt) adviseOnSet(err error) error {
 	return api.Unprotects.Errorf(format, err, a.otherSetFlag)
 }
 
-// setAdvice returns the flags that choose another set, and those that name this one.
+// setAdvice returns the flags that choose another application, and those that name this one.
 func (a *attempt) setAdvice(set deploy.Set) (other, same string) {
 	name := phrase.ShellWord(set.Name)
 	switch {

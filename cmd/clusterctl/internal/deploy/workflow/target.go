@@ -28,7 +28,7 @@ func ChooseTarget(env *unitfile.Environment, given string, args []string) (deplo
 	return deploy.Set{Name: name, Named: given != ""}, err
 }
 
-// setName returns the set that the units of a directory belong to; empty if only
+// setName returns the application that the units of a directory belong to; empty if only
 // files are given.
 func setName(given string, args []string) (string, error) {
 	if given != "" {

@@ -63,7 +63,7 @@ func warnOfIneffective(ctx context.Context, p *cli.Program, client *api.Client, 
 	ineffective.Warn(ctx, p, client, sent, given)
 }
 
-// warnOfSurplus names the instances that run beyond their template's Instances=. They are in no set, as
+// warnOfSurplus names the instances that run beyond their template's Instances=. They are in no application, as
 // after scale, so apply must not remove them.
 func warnOfSurplus(p *cli.Program, surplus []deploy.Surplus) {
 	for _, s := range surplus {
@@ -73,7 +73,7 @@ func warnOfSurplus(p *cli.Program, surplus []deploy.Surplus) {
 	}
 }
 
-// warnOfRemovals warns if the plan removes at least half of the set. A template and its instances
+// warnOfRemovals warns if the plan removes at least half of the application. A template and its instances
 // count once, so fewer instances are no reason.
 func warnOfRemovals(p *cli.Program, plan deploy.Plan, members []api.Unit) {
 	removed := unitsWith(plan, deploy.Remove)

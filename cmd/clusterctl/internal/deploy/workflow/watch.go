@@ -43,7 +43,8 @@ func watchStarts(plan deploy.Plan, units map[unit.Name]api.Unit, changes []api.C
 	return watches
 }
 
-// excuseEarlierCrashes is for the copies that run, or wait for their restart. A start does not reset their count.
+// excuseEarlierCrashes is for the instances that run, or wait for their restart. A start does not reset
+// their count.
 func excuseEarlierCrashes(w *await.Watch, u api.Unit) {
 	w.Restarts = map[registry.MachineID]uint32{}
 	for _, c := range u.States {
