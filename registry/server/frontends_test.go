@@ -195,7 +195,7 @@ func TestFrontends_DeployersNeedGrants(t *testing.T) {
 		{deploy("Route=a.shop.example password=tls"), "5 web.service:6: the application shop has no secret tls"},
 		{deploy("Route=a.shop.example\nRouteCertificate=tls"), "5 web.service:7: the application shop has no secret tls"},
 		{give("blog", "a.shop.example", ""), "5 host *.shop.example belongs to application shop; take it back first: clusterctl grant remove --set shop --host '*.shop.example'"},
-		{give("blog", "", "192.0.2.53"), "5 address 192.0.2.53 belongs to set shop"},
+		{give("blog", "", "192.0.2.53"), "5 address 192.0.2.53 belongs to application shop"},
 		{give("blog", "https://blog.example", ""), "2 host"},
 		{give("blog", "", "192.0.2.54/24"), "2 \"192.0.2.54/24\" is not an IP address"},
 		{operate("blog.service", "Route=blog.example blog.shop.example *.x.shop.example\nRouteCertificate=tls"), "0"},

@@ -142,7 +142,7 @@ func TestRenamedUnitDoesNotStartEmpty(t *testing.T) {
 func TestAddedMountGetsNoDataOfAnotherSet(t *testing.T) {
 	text := imagemount.Add("db.service", []byte(withStore+withStandby),
 		[]imagemount.Mount{imagemount.Of("db.service", "/data")})
-	for owner, want := range map[string]string{"shop": "", "blog": "another set"} {
+	for owner, want := range map[string]string{"shop": "", "blog": "another application"} {
 		r := newRigWithImages(t)
 		r.put(registry.VolumeKey(machineA, storeVolume), &registry.Volume{Units: []string{"db.service"}})
 		r.put(registry.VolumeOwnerKey(storeVolume), &registry.Owner{Set: owner})

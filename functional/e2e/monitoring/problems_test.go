@@ -307,7 +307,7 @@ func TestReloadIsNotBlamedForEarlierCrashes(t *testing.T) {
 		{"", "clusterctl kill --signal KILL web", console.AtOnce, 0, ""},
 		{"", "clusterctl show -p NRestarts --value web && clusterctl is-active web", cluster.Soon, 0, "\\b1\n"},
 		{"a good secret stays", "echo two | clusterctl secret set token", console.AtOnce, 0, ""},
-		{"one that ends the program does not", "echo bad | clusterctl secret set token", console.AtOnce, 9, "taken back"},
+		{"one that ends the program does not", "echo bad | clusterctl secret set token", console.AtOnce, 9, "revision .*was rolled back"},
 	})
 }
 

@@ -79,7 +79,7 @@ func TestAllKindsOfContainersAreWatched(t *testing.T) {
 	}
 	console.Run(c, watchedKindFiles, []console.Step{
 		{"", "echo good | clusterctl secret set word && clusterctl apply -y reloads.container", console.AtOnce, 0, ""},
-		{"a reload with a bad secret", "echo bad | clusterctl secret set word", console.AtOnce, 9, "was rolled back"},
+		{"a reload with a bad secret", "echo bad | clusterctl secret set word", console.AtOnce, 9, "revision .*was rolled back"},
 		{"", "clusterctl wait --for=healthy --timeout 1m reloads", console.AtOnce, 0, ""},
 		{"and with a good one", "echo good too | clusterctl secret set word", console.AtOnce, 0, ""},
 	})
