@@ -118,7 +118,8 @@ func (c *controller) run(ctx context.Context) error {
 		})},
 		{"epoch", loop(func(ctx context.Context) { c.stop(c.peers.WatchEpoch(ctx, copied, own)) })},
 		{"cluster record", loop(func(ctx context.Context) {
-			for c.beginCluster(ctx, c.store) != nil && backoff.Sleep(ctx, time.Second) {
+			cluster := clusterRecord{id: c.id, store: c.store, log: c.log}
+			for cluster.create(ctx) != nil && backoff.Sleep(ctx, time.Second) {
 			}
 		})},
 	})

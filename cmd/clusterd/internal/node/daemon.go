@@ -30,14 +30,12 @@ import (
 	"github.com/clusterd/clusterd/agent/machine/fence"
 	"github.com/clusterd/clusterd/agent/machine/gossip"
 	"github.com/clusterd/clusterd/agent/machine/journalcopy"
-	"github.com/clusterd/clusterd/agent/machine/reach"
 	"github.com/clusterd/clusterd/agent/machine/reach/pathtest"
 	"github.com/clusterd/clusterd/agent/machine/usagehistory"
 	"github.com/clusterd/clusterd/agent/network/announced"
 	"github.com/clusterd/clusterd/agent/runtime"
 	"github.com/clusterd/clusterd/agent/runtime/healthcheck/healthwatch"
 	"github.com/clusterd/clusterd/agent/runtime/store"
-	"github.com/clusterd/clusterd/agent/service/divert"
 	"github.com/clusterd/clusterd/agent/systemd"
 	"github.com/clusterd/clusterd/agent/volume"
 	"github.com/clusterd/clusterd/agent/volume/replica"
@@ -89,10 +87,11 @@ type daemon struct {
 	gossip       *gossip.Gossip
 	server       *server.Server
 	proxy        *installer.Installer
+	proxyHost    proxyHost
+	paths        pathFaults
+	controls     *controlClient
 	processors   *idle.Processors
-	tcpRoutes    divert.Controller
 
-	firewall        atomic.Int32  // a registry.Firewall
 	machinesChanged chan struct{} // by gossip
 	trust           *trust.Hook
 	probes          *probe.Source
@@ -103,9 +102,7 @@ type daemon struct {
 	reloaded        atomic.Pointer[config.Config] // the settings in force from the files, for those that can change
 	agent           atomic.Pointer[agent.Agent]   // of the machine's present role
 	network         agent.OwnNetwork              // the machine's own, as last seen
-	monitor         atomic.Pointer[reach.Monitor]
 	failedServices  atomic.Pointer[registry.FailedServices]
-	pathFaults      atomic.Pointer[[]*registry.PathFault]
 	noCarrier       atomic.Pointer[[]string] // those of them whose links are dead
 	links           atomic.Pointer[string]   // the fact that names their links
 	assigned        address.Results          // of AddressCommand=
@@ -184,7 +181,7 @@ func serveAt(ctx context.Context, c config.Config, id *identity.Identity, log *s
 			{"ingress", loop(d.proxy.Run)},
 			{"network paths", loop(d.watchPaths)},
 			{"per-machine services", loop(d.watchServices)},
-			{"health of the proxy", loop(d.watchProxy)},
+			{"health of the proxy", loop(func(ctx context.Context) { d.proxyHost.watch(ctx, d.proxy, d.reportFaults) })},
 			{"own address", loop(func(context.Context) { d.publishAddress(ctx) })},
 			{"rotation of the keys", loop(d.follower.Run)},
 			{"certificates", loop(func(ctx context.Context) { d.certificates.Run(ctx, func() { stop(nil) }) })},
@@ -232,6 +229,8 @@ func (d *daemon) end(ctx context.Context, err error) error {
 
 func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log *slog.Logger) (*daemon, error) {
 	d := &daemon{Config: c, log: log, processors: idle.NewProcessors()}
+	d.paths = pathFaults{runDir: c.RunDir, agent: &d.agent, log: log}
+	d.proxyHost = proxyHost{dataDir: c.DataDir, portsChanged: d.paths.hint, log: log}
 	err := d.CheckNotRunning()
 	if err != nil {
 		return nil, err
@@ -257,12 +256,12 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 		return nil, err
 	}
 	d.connectMember()
-	d.fences = fence.NewReporter(d.reportFence, log)
+	d.fences = fence.NewReporter(d.controls.reportFence, log)
 	monitor, err := d.newMonitor()
 	if err != nil {
 		return nil, err
 	}
-	d.monitor.Store(monitor)
+	d.paths.monitor.Store(monitor)
 	d.proxy = d.newInstaller()
 	d.probes = probe.NewSource()
 	d.trust = trust.New(id.Cluster, d.NsrunPath, log)
@@ -318,6 +317,7 @@ func newDaemon(ctx context.Context, c config.Config, id *identity.Identity, log 
 func (d *daemon) connectMember() {
 	d.peers = &member.Peers{Self: d.id, Gossip: d.gossip, GatePort: d.GatePort, Log: d.log}
 	d.certificates = &identity.Certificates{Self: d.id, APIs: d.peers.APIs, APIPort: d.APIPort, Log: d.log}
+	d.controls = &controlClient{config: &d.Config, id: d.id, peers: d.peers, certificates: d.certificates}
 	d.follower = d.newFollower()
 	d.supervisor = &member.Supervisor{
 		Etcd: member.EtcdConfig(d.Config, d.id.Identity), DataDir: d.DataDir, RunDir: d.RunDir,
@@ -345,7 +345,7 @@ func (d *daemon) newGossip() (*gossip.Gossip, error) {
 		Boot: d.bootID, Moved: d.id.Moved,
 		Silence: d.silence(),
 		Changed: func(registry.MachineID) {
-			d.hintPaths()
+			d.paths.hint()
 			hook.Signal(d.machinesChanged)
 			if e := d.engine.Load(); e != nil {
 				e.Wake()
@@ -389,9 +389,9 @@ func (d *daemon) newAgent(store *etcd.Store, control bool) (*agent.Agent, error)
 		d.updateMetadata() // it may have changed meanwhile
 		d.supervisor.ReportCondition()
 		d.reportCopy()
-		d.reportPathFaults()
+		d.paths.report()
 		d.reportNetwork()
-		d.hintPaths() // each role has its own ports
+		d.paths.hint() // each role has its own ports
 	}
 	return a, err
 }

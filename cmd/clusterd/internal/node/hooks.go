@@ -50,7 +50,7 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 	puller := pull.NewPuller(d.NsrunPath)
 	routes := d.routedHook(env)
 	return hook.List{
-		secrets.New(env, d.secretsOf, d.NsrunPath),
+		secrets.New(env, d.controls.secretsOf, d.NsrunPath),
 		bundle.New(env, unitbundle.Dir),
 		paths.New(env),
 		pull.New(env, puller),
@@ -76,11 +76,11 @@ func (d *daemon) hooks(env hook.Env) hook.List {
 		}),
 		trial.New(env, trial.Checks{
 			Health: d.checkHealth, Listens: routes.Listens,
-			Routes: d.askForEvidence, HasIngress: func() bool { return !d.proxy.Disabled() },
+			Routes: d.controls.askForEvidence, HasIngress: func() bool { return !d.proxy.Disabled() },
 		}),
 		recovery.New(env, recovery.Config{OrdinaryBoot: d.peers.OrdinaryBoot, OldLeaseMax: time.Minute + d.MachineLease}),
 		program.New(env, program.Config{Dir: unitbundle.ProgramsDir, Pull: puller, Tool: peers.NewTool(d.NsrunPath)}),
-		published.New(env, d.clusterPorts()),
+		published.New(env, clusterPorts(d.RunDir)),
 		statemount.New(env, statemount.Config{
 			Dirs: statedir.System(), Volumes: d.containers,
 			UnitDir: d.driver.UnitDir(), DropIn: agent.DropInName,
@@ -110,7 +110,7 @@ func (d *daemon) replicatedHook(env hook.Env) *replica.Hook {
 	h.Pool, h.Cluster = d.Pool, d.id.Credentials.Identity().Cluster
 	h.SharedDisk = d.SharedDisk
 	h.Relay = func(ctx context.Context) error {
-		r := &relay.Relay{Prefix: repository.Prefix, Endpoints: d.controlEndpoints, TLS: d.id.Credentials.ClientTLS(pki.Control)}
+		r := &relay.Relay{Prefix: repository.Prefix, Endpoints: d.controls.endpoints, TLS: d.id.Credentials.ClientTLS(pki.Control)}
 		return r.Serve(ctx, copies.RelaySocket)
 	}
 	return h

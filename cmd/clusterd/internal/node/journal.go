@@ -10,7 +10,6 @@ import (
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls"
 	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/unit"
@@ -43,9 +42,4 @@ func (d *daemon) copyJournal(ctx context.Context) {
 		},
 	}}
 	sender.Run(ctx)
-}
-
-func (d *daemon) reportFence(ctx context.Context, f calls.Fence) error {
-	_, err := identity.CallControl(ctx, d.certificates, calls.ReportFenceCall, f)
-	return err
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/cmd/clusterd/internal/config"
-	"github.com/clusterd/clusterd/cmd/clusterd/internal/identity"
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/store/etcd"
@@ -75,11 +74,12 @@ func (d *daemon) becomeControl(ctx context.Context, store registry.Store) error 
 		Promoted: true,
 		Api:      d.id.HostPort(d.APIPort), Gate: d.id.HostPort(d.GatePort), Gossip: d.id.HostPort(d.GossipPort),
 	})
+	cluster := clusterRecord{id: d.id, store: store, log: d.log}
 	logged := ""
 	for ctx.Err() == nil {
-		err := d.beginCluster(ctx, store)
+		err := cluster.create(ctx)
 		if err == nil {
-			err = d.checkRegistryOwner(ctx, store)
+			err = cluster.checkOwner(ctx)
 		}
 		if err == nil {
 			_, err = store.Commit(ctx, []registry.Precondition{{Key: registry.RemovedKey(d.id.Machine)}},
@@ -106,57 +106,4 @@ func (d *daemon) becomeControl(ctx context.Context, store registry.Store) error 
 		backoff.Sleep(ctx, time.Second)
 	}
 	return nil
-}
-
-var errOtherCluster = errors.New("the records there belong to another cluster")
-
-// beginCluster writes the record without which nobody acts, once, on the machine that
-// made the cluster.
-func (d *daemon) beginCluster(ctx context.Context, store registry.Store) error {
-	if !d.id.Bootstrap {
-		return nil
-	}
-	record := registry.Encode(&registry.Cluster{
-		Version: 1, Id: d.id.Cluster, Epoch: 1, MembersWanted: uint32(d.id.Members), CreatedUnixMs: time.Now().UnixMilli(),
-	})
-	_, err := store.Commit(ctx, []registry.Precondition{{Key: registry.ClusterKey}}, []registry.Op{{Key: registry.ClusterKey, Value: record}})
-	switch {
-	case err == nil:
-		d.log.Info("cluster initialized", "cluster", d.id.Cluster, "prefix", d.id.KeyPrefix)
-	case errors.Is(err, registry.ErrPrecondition): // begun before a restart, or by another cluster
-		err = d.checkRegistryOwner(ctx, store)
-	}
-	if err == nil {
-		d.markBegun()
-	}
-	return err
-}
-
-// markBegun forgets that this machine made the cluster: if its registry is emptied
-// one day, it must not be begun again.
-func (d *daemon) markBegun() {
-	err := d.id.Update(func(id *identity.Identity) bool {
-		id.Bootstrap = false
-		return true
-	})
-	if err != nil {
-		d.log.Warn("initialization of the cluster not saved", "error", err)
-	}
-}
-
-// checkRegistryOwner makes sure that the records are this cluster's, if there are any.
-func (d *daemon) checkRegistryOwner(ctx context.Context, store registry.Store) error {
-	found, err := store.Range(ctx, registry.Single(registry.ClusterKey))
-	if err != nil || len(found.Records) == 0 {
-		return err
-	}
-	cluster, err := registry.Decode[registry.Cluster](found.Records[0])
-	if err != nil || cluster.Id == d.id.Cluster {
-		return nil // agent and engine say what is wrong with one that can't be read
-	}
-	remedy := "correct EtcdEndpoints="
-	if d.id.Bootstrap { // otherwise the place of the records is already settled
-		remedy += " or KeyPrefix="
-	}
-	return fmt.Errorf("KeyPrefix=%s: %w: %s, and this machine belongs to %s; %s", d.id.KeyPrefix, errOtherCluster, cluster.Id, d.id.Cluster, remedy)
 }

@@ -3,20 +3,14 @@ package node
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 
 	"github.com/clusterd/clusterd/agent/machine/reach"
 	"github.com/clusterd/clusterd/agent/network/firewall"
-	"github.com/clusterd/clusterd/registry"
-	"github.com/clusterd/clusterd/registry/api"
-	measured "github.com/clusterd/clusterd/registry/network/reach"
 	"github.com/clusterd/clusterd/registry/pki"
-	"github.com/clusterd/clusterd/unit/lib/atomicfile"
 )
 
 // newMonitor makes what measures this machine's network paths. It needs id, gossip and peers.
@@ -33,7 +27,7 @@ func (d *daemon) newMonitor() (*reach.Monitor, error) {
 	m := &reach.Machine{
 		Address: own.Addr(), Private: private, Program: []string{self, "paths"}, Log: d.log,
 		IsCalled:  func() bool { return d.proxy.RunsElsewhere() },
-		TCPRoutes: d.tcpRoutes.Ports,
+		TCPRoutes: d.proxyHost.tcpRoutes.Ports,
 		TLS:       func() *tls.Config { return d.id.Credentials.ClientTLS(pki.Machine, pki.Control) },
 		Peers: func() (alive, others []netip.AddrPort) {
 			ownAPI := netip.AddrPortFrom(own.Addr(), uint16(d.APIPort))
@@ -44,24 +38,13 @@ func (d *daemon) newMonitor() (*reach.Monitor, error) {
 		m.Ports = append(m.Ports, firewall.Port{Number: uint16(port), Protocol: "tcp"})
 	}
 	m.Ports = append(m.Ports, firewall.Port{Number: own.Port(), Protocol: "udp"})
-	known := d.savedPathFaults()
+	known := d.paths.saved()
 	if len(known) > 0 {
-		d.setPathFaults(known)
+		d.paths.set(known)
 	}
-	monitor := reach.NewMonitor(m, known, d.setPathFaults, d.log)
-	monitor.Measured = d.noteFirewall
+	monitor := reach.NewMonitor(m, known, d.paths.set, d.log)
+	monitor.Measured = d.paths.noteFirewall
 	return monitor, nil
-}
-
-// pathFaultsFile, in RunDir, keeps a restart of clusterd from ending the faults for some seconds.
-const pathFaultsFile = "paths.json"
-
-func (d *daemon) savedPathFaults() (faults []api.PathFault) {
-	text, err := os.ReadFile(filepath.Join(d.RunDir, pathFaultsFile))
-	if err != nil || json.Unmarshal(text, &faults) != nil {
-		return nil // the first measurement finds them again
-	}
-	return faults
 }
 
 // otherAPIs returns the APIs of the other machines at hostPorts. It begins after own, so that each
@@ -83,47 +66,12 @@ func otherAPIs(own netip.AddrPort, hostPorts []string) []netip.AddrPort {
 func (d *daemon) watchPaths(ctx context.Context) {
 	var following sync.WaitGroup
 	defer following.Wait()
-	following.Go(func() { d.followMachines(ctx) })
+	admitter := portAdmitter{
+		ports: clusterPorts(d.RunDir), id: d.id, gossip: d.gossip, changed: d.machinesChanged, log: d.log,
+	}
+	following.Go(func() { admitter.run(ctx) })
 	if os.Getenv("NOTIFY_SOCKET") != "" {
-		d.monitor.Load().Run(ctx)
+		d.paths.monitor.Load().Run(ctx)
 	}
 	<-ctx.Done()
-}
-
-func (d *daemon) hintPaths() {
-	if m := d.monitor.Load(); m != nil { // gossip begins first
-		m.Hint()
-	}
-}
-
-func (d *daemon) setPathFaults(faults []api.PathFault) {
-	text, _ := json.Marshal(faults) // they are strings
-	if err := atomicfile.Write(filepath.Join(d.RunDir, pathFaultsFile), text, 0o600); err != nil {
-		d.log.Warn("closed network paths not saved for a restart", "error", err)
-	}
-	var records []*registry.PathFault
-	for _, f := range faults {
-		records = append(records, &registry.PathFault{Kind: f.Kind, What: f.What, Fix: f.Fix})
-	}
-	d.pathFaults.Store(&records)
-	d.reportPathFaults()
-}
-
-func (d *daemon) noteFirewall(report measured.Report) {
-	firewall := registry.Firewall_FIREWALL_ADMITS
-	if report.DeniesByDefault {
-		firewall = registry.Firewall_FIREWALL_DENIES
-	}
-	if d.firewall.Swap(int32(firewall)) != int32(firewall) {
-		d.reportPathFaults()
-	}
-}
-
-func (d *daemon) reportPathFaults() {
-	if a := d.agent.Load(); a != nil {
-		a.SetFirewall(registry.Firewall(d.firewall.Load()))
-	}
-	if a, faults := d.agent.Load(), d.pathFaults.Load(); a != nil && faults != nil {
-		a.SetPathFaults(*faults)
-	}
 }

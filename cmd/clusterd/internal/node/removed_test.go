@@ -75,6 +75,7 @@ func newMachine(t *testing.T, dataDir string, id *identity.Identity, log *slog.L
 	must(t, err)
 	d := &daemon{Config: config.Defaults(), id: self, log: log}
 	d.DataDir, d.RunDir, d.PeerPort, d.GatePort = dataDir, t.TempDir(), storetest.FreePort(), storetest.FreePort()
+	d.proxyHost = proxyHost{dataDir: dataDir, portsChanged: d.paths.hint, log: log}
 	d.proxy = d.newInstaller()
 	d.connectMember()
 	return d
@@ -257,7 +258,8 @@ func TestRegistryOfAnotherCluster(t *testing.T) {
 			log: slog.New(slog.DiscardHandler),
 		}
 	}
-	must(t, made("theirs").beginCluster(t.Context(), store))
+	theirs := made("theirs")
+	must(t, clusterRecord{id: theirs.id, store: store, log: theirs.log}.create(t.Context()))
 	ours := made("ours")
 	for _, remedy := range []string{"EtcdEndpoints= or KeyPrefix=", "EtcdEndpoints="} {
 		if err := ours.becomeControl(t.Context(), store); !errors.Is(err, errOtherCluster) || !strings.HasSuffix(err.Error(), "correct "+remedy) {
