@@ -7,7 +7,6 @@ import (
 	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/pki"
 	"github.com/clusterd/clusterd/registry/server/findings"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status/attention"
 )
 
@@ -18,6 +17,6 @@ func (s *Server) Problems(ctx context.Context) (attention.Report, error) {
 		return attention.Report{}, registry.ErrNoAnswer
 	}
 	viewer := control.Caller{ID: pki.Identity{Name: "the leader", Role: pki.Viewer}, Local: true}
-	unqueued := new(handler.Request) // alerts wait for no other caller
+	unqueued := findings.Unqueued{} // alerts wait for no other caller
 	return findings.Finder{Whole: c.env, Seen: c.env, Subjects: c.routes}.Find(ctx, viewer, unqueued)
 }

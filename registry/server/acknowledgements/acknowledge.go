@@ -1,10 +1,12 @@
 package acknowledgements
 
 import (
+	"context"
 	"encoding/hex"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
 	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status"
@@ -17,9 +19,9 @@ const (
 )
 
 // list does not wait for the registry: its caller has just read the problems, which did.
-func (h handlers) list(r *handler.Request, _ api.None) (*monitorcalls.Acknowledgements, error) {
+func (h handlers) list(_ context.Context, caller control.Caller) (*monitorcalls.Acknowledgements, error) {
 	all := monitorcalls.ReadAcknowledgements(h.Cached().View)
-	if r.Caller.IsDeployer() {
+	if caller.IsDeployer() {
 		all.CarriedOver = nil // its keys would confirm a guess of a name in another set
 		for id, a := range all.ByID {
 			all.ByID[id] = monitorcalls.Acknowledgement{Bad: a.Bad}

@@ -16,7 +16,7 @@ func Routes(e *control.Env, w *control.Writer) []handler.Route {
 	h := handlers{e, w}
 	return []handler.Route{
 		handler.Action(monitorcalls.RepairCall, h.repair),
-		handler.JSON(monitorcalls.ListAcknowledgementsCall, h.list),
+		handler.Query(monitorcalls.ListAcknowledgementsCall, h.list),
 		handler.Action(monitorcalls.AcknowledgeCall, h.acknowledge),
 		handler.Action(monitorcalls.UnacknowledgeCall, h.takeBack),
 	}

@@ -1,6 +1,7 @@
 package clusterbackups
 
 import (
+	"context"
 	"strings"
 	"time"
 
@@ -35,15 +36,15 @@ type handlers struct {
 func Routes(e *control.Env, w *control.Writer, authority *pki.Authority) []handler.Route {
 	h := handlers{e, w, authority}
 	return []handler.Route{
-		handler.JSON(backupcalls.ShowScheduleCall, h.show),
+		handler.Query(backupcalls.ShowScheduleCall, h.show),
 		handler.Action(backupcalls.SetScheduleCall, h.set),
 		handler.Action(backupcalls.EndScheduleCall, h.end),
 		handler.Action(backupcalls.RunScheduleCall, h.run),
 	}
 }
 
-func (h handlers) show(r *handler.Request, _ api.None) (*backupcalls.ScheduleState, error) {
-	p, err := h.Recent(r.Context())
+func (h handlers) show(ctx context.Context, caller control.Caller) (*backupcalls.ScheduleState, error) {
+	p, err := h.Recent(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +57,7 @@ func (h handlers) show(r *handler.Request, _ api.None) (*backupcalls.ScheduleSta
 		return nil, err
 	}
 	state := describe(p, s)
-	if r.Caller.ID.Role == pki.Admin {
+	if caller.ID.Role == pki.Admin {
 		state.Settings.Keys = s.Recipients
 	}
 	return state, nil

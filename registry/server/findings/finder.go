@@ -2,9 +2,6 @@ package findings
 
 import (
 	"context"
-	"encoding/json"
-	"net/http"
-	"slices"
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/control"
@@ -34,6 +31,15 @@ type Turn interface {
 	EndTurn()
 }
 
+// Unqueued is the Turn of a caller that waits for no other.
+type Unqueued struct{}
+
+// AwaitListTurn returns at once.
+func (Unqueued) AwaitListTurn() error { return nil }
+
+// EndTurn does nothing.
+func (Unqueued) EndTurn() {}
+
 // Find returns the problems that a caller may see.
 func (f Finder) Find(ctx context.Context, who control.Caller, turn Turn) (attention.Report, error) {
 	whole, err := f.Whole.Recent(ctx)
@@ -56,34 +62,5 @@ func (f Finder) Find(ctx context.Context, who control.Caller, turn Turn) (attent
 	if api.MachinesCall.Allow.Has(who.ID.Role) {
 		cluster.Machines = p.AllMachines(nil)
 	}
-	return attention.Evaluate(ctx, cluster, api.Within("this control machine", subjects{f.Subjects, who})), nil
-}
-
-// subjects answers calls without parameters in their paths.
-type subjects struct {
-	routes []handler.Route
-	caller control.Caller
-}
-
-// ServeHTTP implements http.Handler.
-func (s subjects) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if err := s.answer(w, r); err != nil {
-		problem := api.ProblemOf(err)
-		w.WriteHeader(problem.Status)
-		_ = json.NewEncoder(w).Encode(api.Error{Error: problem.Body()}) // into memory
-	}
-}
-
-func (s subjects) answer(w http.ResponseWriter, r *http.Request) error {
-	i := slices.IndexFunc(s.routes, func(route handler.Route) bool {
-		return route.Method == r.Method && api.PathPrefix+route.Path == r.URL.Path
-	})
-	if i < 0 {
-		return api.NotFound("%s%s", r.URL.Path, api.NoSuchPath)
-	}
-	route := s.routes[i]
-	if !route.Allow.Has(s.caller.ID.Role) {
-		return api.Refused("%s %s: refused to %s; it requires role %s", route.Method, route.Path, s.caller, route.Allow)
-	}
-	return route.Handle(&handler.Request{Request: r, Writer: w, Media: route.Media, Caller: s.caller})
+	return attention.Evaluate(ctx, cluster, subjects{f.Subjects, who}), nil
 }

@@ -2,6 +2,7 @@ package handler
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -26,6 +27,9 @@ type Route struct {
 	Statuses []int
 	// Handle answers the call. It returns an error only if it has not begun an answer.
 	Handle func(*Request) error
+	// Read returns the response to the call without parameters, for code in this process. Only the routes
+	// that contribute to the list of problems have it. It doesn't check the caller's role.
+	Read func(context.Context, control.Caller) (any, error)
 }
 
 // JSON is the route of a call that is answered with one value.

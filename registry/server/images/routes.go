@@ -46,7 +46,7 @@ func Routes(e, seen *control.Env, w *control.Writer, remote *control.Remote, aut
 		handler.Status(seen, rpc.Of(api.ImagesCall), func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
 			return &api.Images{Images: images.List(p), Stale: p.Stale, Architecture: images.Architecture(e.Cached().View)}, nil
 		}),
-		handler.Status(seen, rpc.Of(api.ScarceImagesCall), func(p *status.Snapshot, _ *http.Request) (*api.Images, error) {
+		handler.StatusQuery(seen, rpc.Of(api.ScarceImagesCall), func(p *status.Snapshot) (*api.Images, error) {
 			return &api.Images{Images: images.Scarce(p), Stale: p.Stale}, nil
 		}),
 		handler.JSON(rpc.Of(api.PlanImagePushCall), h.planPush),

@@ -151,7 +151,7 @@ func membersOf(p *status.Snapshot, n unit.Network, peers []overlay.Peer, submitt
 }
 
 // allProblems answers overlay.ProblemsCall.
-func (h handlers) allProblems(p *status.Snapshot, _ *http.Request) (*overlay.Problems, error) {
+func (h handlers) allProblems(p *status.Snapshot) (*overlay.Problems, error) {
 	return &overlay.Problems{Problems: h.directory.problems(p)}, nil
 }
 

@@ -31,7 +31,7 @@ func Routes(seen *control.Env, remote *control.Remote, d *Directory, probe Probe
 	return []handler.Route{
 		handler.Stream(overlay.FollowCall, h.follow),
 		handler.Status(seen, overlay.ListCall, h.list),
-		handler.Status(seen, overlay.ProblemsCall, h.allProblems),
+		handler.StatusQuery(seen, overlay.ProblemsCall, h.allProblems),
 		handler.JSON(overlay.CheckCall, h.check),
 		handler.JSON(overlay.LocalCheckCall, h.localCheck),
 	}

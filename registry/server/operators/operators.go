@@ -42,7 +42,7 @@ type handlers struct {
 func Routes(e *control.Env, w *control.Writer, credentials *pki.Credentials, revoked Listeners) []handler.Route {
 	h := handlers{e, w, credentials, revoked}
 	return []handler.Route{
-		handler.Status(e, rpc.Of(api.OperatorsCall), answers.Operators),
+		handler.StatusQuery(e, rpc.Of(api.OperatorsCall), answers.Operators),
 		handler.Action(rpc.Of(api.NoteOperatorCall), h.noteOperator),
 		handler.JSON(rpc.Of(api.RevokeOperatorCall), h.revokeOperator),
 		handler.JSON(accesscalls.RevokeCall, h.revokeCertificate),

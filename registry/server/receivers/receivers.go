@@ -2,7 +2,6 @@ package receivers
 
 import (
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/clusterd/clusterd/registry"
@@ -24,7 +23,7 @@ type handlers struct {
 func Routes(e *control.Env, w *control.Writer, s monitorcalls.NotificationSender) []handler.Route {
 	h := handlers{e, w, s}
 	return []handler.Route{
-		handler.Status(e, monitorcalls.ListReceiversCall, list),
+		handler.StatusQuery(e, monitorcalls.ListReceiversCall, list),
 		handler.JSON(monitorcalls.AddReceiverCall, h.add),
 		handler.Action(monitorcalls.RemoveReceiverCall, h.remove),
 		handler.Action(monitorcalls.TestReceiverCall, h.test),
@@ -32,7 +31,7 @@ func Routes(e *control.Env, w *control.Writer, s monitorcalls.NotificationSender
 	}
 }
 
-func list(p *status.Snapshot, _ *http.Request) (*monitorcalls.ReceiverList, error) {
+func list(p *status.Snapshot) (*monitorcalls.ReceiverList, error) {
 	all := &monitorcalls.ReceiverList{Receivers: []monitorcalls.Receiver{}, Stale: p.Stale}
 	for name, rec := range registry.Under[string](p.View, registry.ReceiversPrefix) {
 		record, err := registry.Decode[registry.Receiver](rec)

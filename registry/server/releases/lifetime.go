@@ -6,17 +6,17 @@ import (
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps/purge"
-	"github.com/clusterd/clusterd/registry/server/handler"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/status"
 )
 
 // describeEnd adds its lifetime and its purge to a set.
-func (h handlers) describeEnd(r *handler.Request, p *status.Snapshot, set *api.Set) {
+func (h handlers) describeEnd(caller control.Caller, p *status.Snapshot, set *api.Set) {
 	purge.Describe(p, set, func(text string) string {
-		if text == "" || !r.Caller.IsDeployer() {
+		if text == "" || !caller.IsDeployer() {
 			return text
 		}
-		return h.Mask(r.Caller).Mask(text)
+		return h.Mask(caller).Mask(text)
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/apps"
 	"github.com/clusterd/clusterd/registry/apps/releaser"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/policy/ownership"
 	"github.com/clusterd/clusterd/registry/server/handler"
@@ -24,7 +25,7 @@ type handlers struct{ releaser.Releaser }
 func Routes(service releaser.Releaser) []handler.Route {
 	h := handlers{service}
 	return []handler.Route{
-		handler.JSON(rpc.Of(api.SetsCall), h.list),
+		handler.Query(rpc.Of(api.SetsCall), h.list),
 		handler.JSON(rpc.Of(api.SetCall), InSet(h.set)),
 		handler.JSON(rpc.Of(api.ReleaseUnitsCall), InSet(h.releaseUnits)),
 		handler.JSON(rpc.Of(api.ReleaseCall), InSet(h.release)),
@@ -51,8 +52,8 @@ func InSet[In, Out any](
 	}
 }
 
-func (h handlers) list(r *handler.Request, _ api.None) (*api.Sets, error) {
-	p, err := h.Recent(r.Context())
+func (h handlers) list(ctx context.Context, caller control.Caller) (*api.Sets, error) {
+	p, err := h.Recent(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +68,7 @@ func (h handlers) list(r *handler.Request, _ api.None) (*api.Sets, error) {
 		s := named(name)
 		if record, err := registry.Decode[registry.Set](rec); err == nil && apps.Latest(record) != nil {
 			s.Revision = rec.Modified
-			s.Releases = []api.Release{releaser.Describe(name, apps.Newest(record), h.Mask(r.Caller))}
+			s.Releases = []api.Release{releaser.Describe(name, apps.Newest(record), h.Mask(caller))}
 		}
 	}
 	for name, u := range p.UnitRecords.Stored() {
@@ -81,12 +82,12 @@ func (h handlers) list(r *handler.Request, _ api.None) (*api.Sets, error) {
 	}
 	for _, prefix := range []string{registry.LifetimesPrefix, registry.PurgesPrefix} {
 		for name := range registry.Under[string](p.View, prefix) {
-			h.describeEnd(r, p, named(name))
+			h.describeEnd(caller, p, named(name))
 		}
 	}
 	list := &api.Sets{Sets: []api.Set{}, Stale: p.Stale}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if r.Caller.Sees(name) {
+		if caller.Sees(name) {
 			list.Sets = append(list.Sets, *all[name])
 		}
 	}
@@ -114,7 +115,7 @@ func (h handlers) set(r *handler.Request, name string, _ api.None) (*api.Set, er
 	}
 	set := &api.Set{Name: name, Releases: []api.Release{}, Revision: precondition.Modified, Stale: p.Stale}
 	set.PreviousSet = previousSet()
-	h.describeEnd(r, p, set)
+	h.describeEnd(r.Caller, p, set)
 	set.ForDeployer = r.Caller.IsDeployer()
 	set.HasDeployers = set.ForDeployer || ownership.HasDeployers(p.View, name)
 	for _, release := range apps.All(record) {

@@ -30,7 +30,7 @@ func (h Handlers) Routes() []handler.Route {
 		handler.JSON(accesscalls.RotationStateCall, h.state),
 		handler.JSON(accesscalls.BeginRotationCall, h.begin),
 		handler.JSON(accesscalls.UndoRotationCall, h.undo),
-		handler.JSON(accesscalls.RotationProblemsCall, h.problems),
+		handler.Query(accesscalls.RotationProblemsCall, h.problems),
 		handler.JSON(accesscalls.RotationReportCall, h.report),
 	}
 }
@@ -67,11 +67,11 @@ func (h Handlers) state(r *handler.Request, _ api.None) (*accesscalls.RotationSt
 	return state, nil
 }
 
-func (h Handlers) problems(r *handler.Request, _ api.None) (*accesscalls.RotationProblems, error) {
-	if r.Caller.IsDeployer() {
+func (h Handlers) problems(ctx context.Context, caller control.Caller) (*accesscalls.RotationProblems, error) {
+	if caller.IsDeployer() {
 		return &accesscalls.RotationProblems{Problems: []accesscalls.RotationProblem{}}, nil
 	}
-	p, err := h.Recent(r.Context())
+	p, err := h.Recent(ctx)
 	if err != nil {
 		return nil, err
 	}

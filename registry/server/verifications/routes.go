@@ -2,6 +2,7 @@ package verifications
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
@@ -16,11 +17,11 @@ import (
 
 // Routes are the calls about verification. replicator is this machine's service for volumes; nil: it has none.
 func Routes(e *control.Env, w *control.Writer, replicator *api.Client) []handler.Route {
-	list := func(r *handler.Request, _ api.None) (*verification.List, error) {
-		if r.Caller.IsDeployer() { // a repository has the volumes of all sets
+	list := func(ctx context.Context, caller control.Caller) (*verification.List, error) {
+		if caller.IsDeployer() { // a repository has the volumes of all sets
 			return &verification.List{Repositories: []verification.Repository{}}, nil
 		}
-		p, err := e.Recent(r.Context())
+		p, err := e.Recent(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -38,7 +39,7 @@ func Routes(e *control.Env, w *control.Writer, replicator *api.Client) []handler
 		return &result, err
 	}
 	return []handler.Route{
-		handler.JSON(verification.ListCall, list),
+		handler.Query(verification.ListCall, list),
 		handler.Action(verification.RequestCall, request),
 		handler.JSON(verification.LocalCall, readHere),
 	}

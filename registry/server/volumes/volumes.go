@@ -50,7 +50,7 @@ func Routes(whole, e *control.Env, w *control.Writer, remote *control.Remote, st
 	h := handlers{e, w, remote, store, engine, &offers{made: map[string]*offer{}}, rollbacks, backups, whole}
 	return []handler.Route{
 		handler.Status(e, rpc.Of(api.VolumesCall), answers.Volumes),
-		handler.Status(e, rpc.Of(api.DataProblemsCall), answerDataProblems(e)),
+		dataProblemsRoute(e),
 		handler.JSON(rpc.Of(api.AcknowledgeDataCall), h.acknowledgeData),
 		handler.Action(rpc.Of(api.RemoveVolumeCall), h.removeVolume),
 		handler.Action(unitcalls.DryRunRemoveVolumeCall, h.dryRunRemoval),

@@ -25,12 +25,14 @@ func ByPath() map[string]func(p *status.Snapshot, r *http.Request) (any, error) 
 		api.MachineUnitsCall.Path: collected(MachineUnits),
 		overlay.ProblemsCall.Path: untyped(networkProblems),
 		ingress.ProblemsCall.Path: untyped(routeProblems),
-		api.OperatorsCall.Path:    untyped(Operators),
-		api.SecretsCall.Path:      untyped(Secrets),
-		api.UnitsCall.Path:        collected(Units),
-		api.UnitCall.Path:         untyped(Unit),
-		api.HistoryCall.Path:      untyped(History),
-		api.VolumesCall.Path:      untyped(Volumes),
+		api.OperatorsCall.Path: func(p *status.Snapshot, _ *http.Request) (any, error) {
+			return Operators(p)
+		},
+		api.SecretsCall.Path: untyped(Secrets),
+		api.UnitsCall.Path:   collected(Units),
+		api.UnitCall.Path:    untyped(Unit),
+		api.HistoryCall.Path: untyped(History),
+		api.VolumesCall.Path: untyped(Volumes),
 	}
 }
 
@@ -120,7 +122,7 @@ func Volumes(p *status.Snapshot, _ *http.Request) (*api.Volumes, error) {
 }
 
 // Operators answers api.OperatorsCall.
-func Operators(p *status.Snapshot, _ *http.Request) (*api.Operators, error) {
+func Operators(p *status.Snapshot) (*api.Operators, error) {
 	list := api.Operators{Operators: []api.Operator{}, Stale: p.Stale}
 	rotated := registry.Lookup[registry.Rotated](p.View, registry.RotatedKey)
 	for rec := range p.View.Range(registry.Prefix(registry.OperatorsPrefix)) {

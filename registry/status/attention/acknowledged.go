@@ -10,7 +10,6 @@ import (
 
 	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/monitorcalls"
-	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/ingress"
 )
 
@@ -61,12 +60,12 @@ func namesIn(text string) string {
 }
 
 // Mark asks the cluster which of the problems are acknowledged. It changes the list, and returns it.
-func Mark(ctx context.Context, client *api.Client, all []Problem) []Problem {
+func Mark(ctx context.Context, client Subjects, all []Problem) []Problem {
 	if len(all) == 0 {
 		return all
 	}
 	// without an answer, every problem counts
-	acknowledged, _ := rpc.Do(ctx, client, monitorcalls.ListAcknowledgementsCall, api.None{})
+	acknowledged, _ := query(ctx, client, monitorcalls.ListAcknowledgementsCall)
 	for i, p := range all {
 		all[i] = p.Marked(acknowledged)
 	}

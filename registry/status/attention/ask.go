@@ -20,7 +20,7 @@ import (
 )
 
 // OfSet returns the problems of a set's sites, units and volumes.
-func OfSet(ctx context.Context, client *api.Client, set string, units []api.Unit) []Problem {
+func OfSet(ctx context.Context, client Subjects, set string, units []api.Unit) []Problem {
 	_, found := OfRoutes(ctx, client)
 	sites := slices.DeleteFunc(found.Sites, func(s ingress.Site) bool { return s.Set != set })
 	volumes := slices.DeleteFunc(new(DataLookup).List(ctx, client, ""), func(p Problem) bool {
@@ -32,7 +32,7 @@ func OfSet(ctx context.Context, client *api.Client, set string, units []api.Unit
 	return Mark(ctx, client, all)
 }
 
-func complete(ctx context.Context, client *api.Client, all []Problem, stale time.Duration) (_, undecided []Problem) {
+func complete(ctx context.Context, client Subjects, all []Problem, stale time.Duration) (_, undecided []Problem) {
 	routes, found := OfRoutes(ctx, client)
 	sites := found.Sites
 	nameDeadRecords(all, found.Dead)
@@ -59,7 +59,7 @@ func complete(ctx context.Context, client *api.Client, all []Problem, stale time
 
 // ofUpkeep returns the problems that build up over weeks. They can wait while the registry does not answer,
 // when each call takes seconds.
-func ofUpkeep(ctx context.Context, client *api.Client, known []Problem, stale time.Duration) []Problem {
+func ofUpkeep(ctx context.Context, client Subjects, known []Problem, stale time.Duration) []Problem {
 	if stale > 0 {
 		return nil
 	}
@@ -98,13 +98,13 @@ type DataLookup struct {
 }
 
 // List returns those of one unit, or all if it is empty.
-func (d *DataLookup) List(ctx context.Context, client *api.Client, of unit.Name) (all []Problem) {
+func (d *DataLookup) List(ctx context.Context, client Subjects, of unit.Name) (all []Problem) {
 	var err error
 	switch d.calls++; d.calls {
 	case 1:
-		d.list, err = client.DataProblems(ctx, of)
+		d.list, err = query(ctx, client, dataProblemsCall(of))
 	case 2:
-		d.list, err = client.DataProblems(ctx, "")
+		d.list, err = query(ctx, client, dataProblemsCall(""))
 	}
 	if hidesProblems(err) {
 		all = append(all, unknown("volumes", err, "clusterctl volume problems"))
@@ -123,8 +123,8 @@ func (d *DataLookup) List(ctx context.Context, client *api.Client, of unit.Name)
 }
 
 // OfNetworks asks the cluster for the problems of its overlay networks.
-func OfNetworks(ctx context.Context, client *api.Client) (all []Problem) {
-	list, err := rpc.Do(ctx, client, overlay.ProblemsCall, api.None{})
+func OfNetworks(ctx context.Context, client Subjects) (all []Problem) {
+	list, err := query(ctx, client, overlay.ProblemsCall)
 	if hidesProblems(err) {
 		return []Problem{unknown("networks", err, "clusterctl network list")}
 	}
@@ -137,8 +137,8 @@ func OfNetworks(ctx context.Context, client *api.Client) (all []Problem) {
 }
 
 // OfImages asks the cluster for the pushed images that lack copies.
-func OfImages(ctx context.Context, client *api.Client) (all []Problem) {
-	list, err := api.ScarceImagesCall.Do(ctx, client, api.None{})
+func OfImages(ctx context.Context, client Subjects) (all []Problem) {
+	list, err := query(ctx, client, rpc.Of(api.ScarceImagesCall))
 	if hidesProblems(err) {
 		return []Problem{unknown("images", err, "clusterctl image list")}
 	}
@@ -162,8 +162,8 @@ func OfImages(ctx context.Context, client *api.Client) (all []Problem) {
 }
 
 // OfRoutes asks the cluster for the problems of its routes and their certificates, and for the sites that lack something.
-func OfRoutes(ctx context.Context, client *api.Client) (all []Problem, list ingress.Problems) {
-	list, err := rpc.Do(ctx, client, ingress.ProblemsCall, api.None{})
+func OfRoutes(ctx context.Context, client Subjects) (all []Problem, list ingress.Problems) {
+	list, err := query(ctx, client, ingress.ProblemsCall)
 	if hidesProblems(err) {
 		return []Problem{unknown("routes", err, "clusterctl routes")}, ingress.Problems{}
 	}
@@ -181,8 +181,8 @@ const rolledBackFor = 24 * time.Hour
 // OfReleases asks the cluster for the sets whose latest release was rolled back. Such a release is one problem,
 // which replaces those of its units that only went back. It is left out if its failed unit has another of the
 // known problems, which are returned with what releases say about them.
-func OfReleases(ctx context.Context, client *api.Client, known []Problem) (completed, all []Problem) {
-	list, err := api.SetsCall.Do(ctx, client, api.None{})
+func OfReleases(ctx context.Context, client Subjects, known []Problem) (completed, all []Problem) {
+	list, err := query(ctx, client, rpc.Of(api.SetsCall))
 	if hidesProblems(err) {
 		return known, []Problem{unknown("applications", err, "clusterctl list-sets")}
 	}
@@ -217,8 +217,8 @@ func OfReleases(ctx context.Context, client *api.Client, known []Problem) (compl
 func ReceiverSubject(name string) string { return "receiver " + name }
 
 // OfReceivers asks the cluster for the receivers that get no notifications.
-func OfReceivers(ctx context.Context, client *api.Client) (all []Problem) {
-	list, err := rpc.Do(ctx, client, monitorcalls.ListReceiversCall, api.None{})
+func OfReceivers(ctx context.Context, client Subjects) (all []Problem) {
+	list, err := query(ctx, client, monitorcalls.ListReceiversCall)
 	if hidesProblems(err) {
 		return []Problem{unknown("receivers", err, "clusterctl notify list")}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/status/expiry"
 )
 
@@ -15,8 +16,8 @@ const (
 )
 
 // OfPeople asks the cluster for the people whose last certificate ends soon, or has ended.
-func OfPeople(ctx context.Context, client *api.Client) []Problem {
-	list, err := client.Operators(ctx)
+func OfPeople(ctx context.Context, client Subjects) []Problem {
+	list, err := query(ctx, client, rpc.Of(api.OperatorsCall))
 	if api.ExitCode(err) == api.ExitRefused { // a deployer sees no other people, and clusterctl warns of its own end
 		return nil
 	}

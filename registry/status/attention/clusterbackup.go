@@ -3,14 +3,12 @@ package attention
 import (
 	"context"
 
-	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/backupcalls"
-	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // OfClusterBackup asks the cluster whether its scheduled backup is made.
-func OfClusterBackup(ctx context.Context, client *api.Client) []Problem {
-	state, err := rpc.Do(ctx, client, backupcalls.ShowScheduleCall, api.None{})
+func OfClusterBackup(ctx context.Context, client Subjects) []Problem {
+	state, err := query(ctx, client, backupcalls.ShowScheduleCall)
 	if hidesProblems(err) {
 		return []Problem{unknown("cluster backups", err, "clusterctl backup --status")}
 	}

@@ -4,15 +4,13 @@ import (
 	"context"
 	"slices"
 
-	"github.com/clusterd/clusterd/registry/api"
 	"github.com/clusterd/clusterd/registry/calls/accesscalls"
-	"github.com/clusterd/clusterd/registry/calls/rpc"
 )
 
 // OfKeys asks the cluster for the problems with its keys. A machine that has missed a rotation is
 // among the known problems as an absent one, which gets the cause and the cure instead.
-func OfKeys(ctx context.Context, client *api.Client, known []Problem) (all []Problem) {
-	list, err := rpc.Do(ctx, client, accesscalls.RotationProblemsCall, api.None{})
+func OfKeys(ctx context.Context, client Subjects, known []Problem) (all []Problem) {
+	list, err := query(ctx, client, accesscalls.RotationProblemsCall)
 	if hidesProblems(err) {
 		return []Problem{unknown("keys", err, "clusterctl status")}
 	}

@@ -58,7 +58,7 @@ type Cluster struct {
 
 // Evaluate returns all problems of a cluster, in the order of [Explain]. It asks subjects for those of sites,
 // routes, networks, images, data, releases and receivers. A stale cluster is a problem, too.
-func Evaluate(ctx context.Context, c Cluster, subjects *api.Client) Report {
+func Evaluate(ctx context.Context, c Cluster, subjects Subjects) Report {
 	report := Report{Stale: c.Stale}
 	all := List(c.Machines, nil, c.Now)
 	for u := range c.Units {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"strings"
 
-	"github.com/clusterd/clusterd/registry/api"
-	"github.com/clusterd/clusterd/registry/calls/rpc"
 	"github.com/clusterd/clusterd/registry/volume/verification"
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
@@ -13,8 +11,8 @@ import (
 const verifyNow = "clusterctl backup --verify"
 
 // OfRepositories asks the cluster for the backup repositories that are damaged, unread, or beside their data.
-func OfRepositories(ctx context.Context, client *api.Client) (all []Problem) {
-	list, err := rpc.Do(ctx, client, verification.ListCall, api.None{})
+func OfRepositories(ctx context.Context, client Subjects) (all []Problem) {
+	list, err := query(ctx, client, verification.ListCall)
 	if hidesProblems(err) {
 		return []Problem{unknown("backup repositories", err, "clusterctl status")}
 	}

@@ -29,15 +29,19 @@ const LossesMax = 1000
 
 // AnswerDataProblems answers api.DataProblemsCall.
 func AnswerDataProblems(p *status.Snapshot, r *http.Request) (*api.DataProblems, error) {
+	return DataProblems(p, unit.Name(r.URL.Query().Get("unit"))), nil
+}
+
+// DataProblems returns the problems with the data of one unit, or of all units if of is empty.
+func DataProblems(p *status.Snapshot, of unit.Name) *api.DataProblems {
 	list := api.DataProblems{Problems: []api.DataProblem{}}
-	of := unit.Name(r.URL.Query().Get("unit"))
 	isOfOthers := func(c api.CopyProblem) bool { return of != "" && !slices.Contains(c.Units, of) }
 	list.Copies = slices.DeleteFunc(append(operationProblems(p), ReplicationOf(p).Problems()...), isOfOthers)
 	list.Backups = BackupsOf(p).backupStatuses(of)
 	if of == "" {
 		list.Problems = append(list.Problems, DataOf(p).Problems()...)
 		list.Coverage = BackupsOf(p).Coverage()
-		return &list, nil
+		return &list
 	}
 	needs := p.UnitRecords.DataNeeds(of)
 	isNeeded := func(name string) bool { return needs[name] != datacheck.Former || implicit.IsOf(name, string(of)) }
@@ -46,7 +50,7 @@ func AnswerDataProblems(p *status.Snapshot, r *http.Request) (*api.DataProblems,
 			list.Problems = append(list.Problems, problem)
 		}
 	}
-	return &list, nil
+	return &list
 }
 
 func anyName(string) bool { return true }
@@ -129,7 +133,8 @@ func (p Data) copies(wanted func(name string) bool) []datacheck.Location {
 		}
 		if registry.MachineID(id) != on { // the keys come machine by machine
 			on = registry.MachineID(id)
-			named, acknowledged = p.dataNamedOn(on), p.Settings(on).GetAcknowledged()
+			named = p.dataNamedOn(on)
+			acknowledged = p.Settings(on).GetAcknowledged()
 		}
 		c := datacheck.Location{Name: name, Machine: api.MachineName{Machine: on, Hostname: info.Record.GetHostname()},
 			Bytes: v.SizeBytes, Used: v.UsedUnixMs, OnNetwork: v.OnNetwork, Missing: v.Missing && !v.GivenUp}
@@ -197,7 +202,8 @@ func (p Data) PlanLoss(m registry.MachineID) ([]registry.Precondition, []registr
 	next := &registry.Loss{}
 	for _, l := range lost {
 		was := registry.Lookup[registry.Volume](p.View, registry.VolumeKey(m, l.Volume))
-		v := &registry.LostVolume{Name: l.Volume, SizeBytes: l.Bytes, Hostname: l.From.Hostname, RemovedUnixMs: p.Now.UnixMilli(), UsedUnixMs: was.GetUsedUnixMs()}
+		v := &registry.LostVolume{Name: l.Volume, SizeBytes: l.Bytes, Hostname: l.From.Hostname,
+			RemovedUnixMs: p.Now.UnixMilli(), UsedUnixMs: was.GetUsedUnixMs()}
 		for _, name := range l.Units[:min(len(l.Units), registry.VolumeUsersMax)] {
 			v.Units = append(v.Units, string(name))
 		}
@@ -209,7 +215,8 @@ func (p Data) PlanLoss(m registry.MachineID) ([]registry.Precondition, []registr
 		}
 	}
 	next.Volumes = next.Volumes[:min(len(next.Volumes), LossesMax)]
-	return []registry.Precondition{p.View.Unchanged(registry.LossKey(m))}, []registry.Op{{Key: registry.LossKey(m), Value: registry.Encode(next)}}
+	return []registry.Precondition{p.View.Unchanged(registry.LossKey(m))},
+		[]registry.Op{{Key: registry.LossKey(m), Value: registry.Encode(next)}}
 }
 
 // planGivingUp returns the transaction that tells a machine to forget data which it is missing; nothing if
@@ -229,7 +236,8 @@ func (p Data) PlanAcknowledgement(
 	problem api.DataProblem,
 ) (preconditions []registry.Precondition, ops []registry.Op, err error) {
 	if problem.Kind == api.DataLost {
-		key, next := registry.LossKey(problem.From.Machine), p.loss(problem.From.Machine)
+		key := registry.LossKey(problem.From.Machine)
+		next := p.loss(problem.From.Machine)
 		next.Volumes = slices.DeleteFunc(next.Volumes, func(v *registry.LostVolume) bool { return v.Name == problem.Volume })
 		op := registry.Op{Key: key, Value: registry.Encode(next)}
 		if len(next.Volumes) == 0 {
@@ -242,7 +250,8 @@ func (p Data) PlanAcknowledgement(
 		return preconditions, ops, nil
 	}
 	for _, on := range problem.On {
-		key, next := registry.SettingsKey(on.Machine), &registry.Settings{}
+		key := registry.SettingsKey(on.Machine)
+		next := &registry.Settings{}
 		if rec, ok := p.View.Get(key); ok {
 			if next, err = status.ReadSettings(on.Machine, rec); err != nil {
 				return nil, nil, api.Conflict("acknowledge %s: %v", problem.Volume, err)

@@ -2,11 +2,13 @@ package routes
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 
 	"github.com/clusterd/clusterd/registry"
 	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/authroute"
 	serverroute "github.com/clusterd/clusterd/registry/server/handler"
@@ -20,21 +22,21 @@ import (
 type Certificates func(*status.Snapshot, *ingress.Table) func(ingress.Host) ingress.Certificate
 
 func (h handlers) list(r *serverroute.Request, _ api.None) (*ingress.List, error) {
-	return h.describe(r, true)
+	return h.describe(r.Context(), r.Caller, true)
 }
 
 // describe lists the routes that the caller sees. While the ingress is disabled, that means reading
 // all units, which it does only with evenDisabled.
-func (h handlers) describe(r *serverroute.Request, evenDisabled bool) (*ingress.List, error) {
-	known, err := h.Recent(r.Context())
+func (h handlers) describe(ctx context.Context, caller control.Caller, evenDisabled bool) (*ingress.List, error) {
+	known, err := h.Recent(ctx)
 	if err != nil {
 		return nil, err
 	}
 	list := &ingress.List{Routes: []ingress.RouteState{}, Stale: known.Stale}
 	var table *ingress.Table
-	err = h.directory.read(r.Context(), known, func(p *status.Snapshot) error {
+	err = h.directory.read(ctx, known, func(p *status.Snapshot) error {
 		if x := h.directory.index; x != nil {
-			list.Enabled, list.Routes, table, known = true, x.describe(p, r.Caller.Sees), &h.directory.edition.table, p
+			list.Enabled, list.Routes, table, known = true, x.describe(p, caller.Sees), &h.directory.edition.table, p
 		}
 		return nil
 	})
@@ -43,14 +45,14 @@ func (h handlers) describe(r *serverroute.Request, evenDisabled bool) (*ingress.
 		return nil, err
 	case list.Enabled:
 		addCertificates(list.Routes, table, h.certificates(known, table))
-		for _, warning := range h.machineWarnings(r, known, list.Routes) {
+		for _, warning := range h.machineWarnings(ctx, known, list.Routes) {
 			list.Warn(ingress.ProblemIngress+" cut off", warning)
 		}
-		if !r.Caller.IsDeployer() {
+		if !caller.IsDeployer() {
 			warnOfWildcards(list, table, h.certificates(known, table))
 		}
 	case evenDisabled:
-		list.Routes = describeDisabled(known, h.directory.open, r.Caller.Sees)
+		list.Routes = describeDisabled(known, h.directory.open, caller.Sees)
 	}
 	if scope := h.seen.Scope(); scope != nil {
 		for i := range list.Routes {
@@ -61,11 +63,11 @@ func (h handlers) describe(r *serverroute.Request, evenDisabled bool) (*ingress.
 }
 
 // machineWarnings asks the proxies only if a route has an access rule, which they may have missed.
-func (h handlers) machineWarnings(r *serverroute.Request, p *status.Snapshot, routes []ingress.RouteState) []string {
+func (h handlers) machineWarnings(ctx context.Context, p *status.Snapshot, routes []ingress.RouteState) []string {
 	if !slices.ContainsFunc(routes, func(r ingress.RouteState) bool { return r.Guards != "" }) {
 		return nil
 	}
-	return h.gaps(r.Context(), p).Warnings()
+	return h.gaps(ctx, p).Warnings()
 }
 
 // addCertificates asks once for each host that has a served route, or one that its access rules close.

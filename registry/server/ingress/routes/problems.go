@@ -1,18 +1,18 @@
 package routes
 
 import (
+	"context"
 	"strings"
 	"time"
 
-	"github.com/clusterd/clusterd/registry/api"
+	"github.com/clusterd/clusterd/registry/calls/control"
 	"github.com/clusterd/clusterd/registry/ingress"
 	"github.com/clusterd/clusterd/registry/ingress/reports"
-	"github.com/clusterd/clusterd/registry/server/handler"
 	"github.com/clusterd/clusterd/registry/status/ingressstatus"
 )
 
-func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, error) {
-	list, err := h.describe(r, false)
+func (h handlers) problems(ctx context.Context, caller control.Caller) (*ingress.Problems, error) {
+	list, err := h.describe(ctx, caller, false)
 	if err != nil {
 		return nil, err
 	}
@@ -22,8 +22,8 @@ func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, e
 	}
 	whole := h.Cached()
 	reported := reports.Read(whole)
-	if !r.Caller.IsDeployer() {
-		found.Problems = append(found.Problems, h.addresses(r.Context(), whole)...)
+	if !caller.IsDeployer() {
+		found.Problems = append(found.Problems, h.addresses(ctx, whole)...)
 		found.Problems = append(found.Problems, reported.Problems...)
 		for i, warning := range list.Warnings {
 			text, fix, _ := strings.Cut(warning, "; ")
@@ -35,13 +35,13 @@ func (h handlers) problems(r *handler.Request, _ api.None) (*ingress.Problems, e
 	if len(list.Routes) == 0 {
 		return found, nil
 	}
-	seen, err := h.seen.Recent(r.Context())
+	seen, err := h.seen.Recent(ctx)
 	if err != nil {
 		return nil, err
 	}
 	troubled := ingressstatus.SitesOf(seen).Troubled(list.Routes)
 	found.Sites = append(found.Sites, reported.AddOutages(troubled, list.Routes)...)
-	if !r.Caller.IsDeployer() {
+	if !caller.IsDeployer() {
 		found.Dead = reported.Dead
 	}
 	return found, nil

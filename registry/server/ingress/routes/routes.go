@@ -37,7 +37,7 @@ func Routes(e, seen *control.Env, w *control.Writer, d *Directory, certificates 
 	return []handler.Route{
 		handler.Stream(ingress.FollowCall, h.follow), // the directory checks the caller, also later on
 		handler.JSON(ingress.ListCall, h.list),
-		handler.JSON(ingress.ProblemsCall, h.problems),
+		handler.Query(ingress.ProblemsCall, h.problems),
 		handler.JSON(ingress.DropAccessRulesCall, h.dropGuards),
 		OnlyIngress(e, handler.JSON(ingress.ReportAccessRulesCall, h.reportGuards))[0],
 	}
