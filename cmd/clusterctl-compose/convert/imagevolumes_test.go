@@ -30,7 +30,7 @@ func TestImageVolumes(t *testing.T) {
 		{"a further replica leaves nothing behind", "scale: 3", fresh, kept + "-1 " + kept + "-2", kept + "-%i", ""},
 		{"nor does the second", "scale: 2", fresh, kept, kept + " " + kept + "-2", ""},
 		{"volumes_from shares it", "}, dump: {image: busybox, volumes_from: [db]", fresh, "", kept + " " + kept, ""},
-		{"two copies share it", "deploy: {update_config: {order: start-first}}", fresh, "", kept, "two copies"},
+		{"two copies share it", "deploy: {update_config: {order: start-first}}", fresh, "", kept, "two instances"},
 		{"a running service is not restarted for it", "", running, "", "", "next restart empties"},
 		{"until its data is imported", "", running, kept, kept, ""},
 		{"or it changes anyway", "", changed, "", kept, "this change empties"},
