@@ -13,7 +13,7 @@ import (
 )
 
 // remove deletes everything under a prefix.
-func remove(c *cluster.Cluster, ctx context.Context, kv clientv3.KV, prefix string) {
+func remove(ctx context.Context, c *cluster.Cluster, kv clientv3.KV, prefix string) {
 	c.Helper()
 	r, err := kv.Delete(ctx, controlplane.Keys+prefix, clientv3.WithPrefix())
 	if err != nil || r.Deleted == 0 {
@@ -37,7 +37,7 @@ func TestSpoiledRegistry(t *testing.T) {
 		})
 	}
 	run("emptied", func(c *cluster.Cluster) {
-		controlplane.EditRegistry(c, func(ctx context.Context, kv clientv3.KV) { remove(c, ctx, kv, "") })
+		controlplane.EditRegistry(c, func(ctx context.Context, kv clientv3.KV) { remove(ctx, c, kv, "") })
 		before := c.Identities(where)
 		knows := func() {
 			if p := c.Show("m1", "clusterd.service", "StatusText"); !strings.Contains(p["StatusText"], "the cluster store has no cluster record") {
@@ -74,7 +74,7 @@ func TestSpoiledRegistry(t *testing.T) {
 	run("units, files and assignments are gone: running units are unclaimed", func(c *cluster.Cluster) {
 		controlplane.EditRegistry(c, func(ctx context.Context, kv clientv3.KV) {
 			for _, prefix := range []string{"units/", "files/", "assignments/", "observed/"} {
-				remove(c, ctx, kv, prefix)
+				remove(ctx, c, kv, prefix)
 			}
 		})
 		c.AwaitAlive()

@@ -68,8 +68,9 @@ func allConfirmFaults() (all []confirmFault) {
 	add("drain", often, confirmFault{make: (*round).drain})
 	add("power cut on a slow link", roleWeights{2}, confirmFault{make: (*round).powerCutOnSlowLinks})
 	for _, b := range workloads.Bursts {
-		add("burst of "+b.Name, roleWeights{1}, confirmFault{make: func(r *confirmRound) { pass(b, r) }})
-		add("power cut in a burst of "+b.Name, roleWeights{1}, confirmFault{make: func(r *confirmRound) { interrupt(b, r) }, needsAlways: true})
+		add("burst of "+b.Name, roleWeights{1}, confirmFault{make: func(r *confirmRound) { r.passBurst(b) }})
+		add("power cut in a burst of "+b.Name, roleWeights{1},
+			confirmFault{make: func(r *confirmRound) { r.interruptBurst(b) }, needsAlways: true})
 	}
 	add("hung pool", roleWeights{2, 2}, untilHealed((*lab.Lab).FreezePool))
 	add("hung /var", roleWeights{2, 2}, untilHealed((*lab.Lab).FreezeVar))
@@ -141,8 +142,8 @@ func (r *confirmRound) drain() {
 	r.Ctl("machine", "restore", r.victim)
 }
 
-// pass lets the burst reach the standbys. A primary that is only busy must stay.
-func pass(b workloads.Burst, r *confirmRound) {
+// passBurst lets the burst reach the standbys. A primary that is only busy must stay.
+func (r *confirmRound) passBurst(b workloads.Burst) {
 	r.target.WriteBurst(r.victim, b)
 	r.awaitAllOrders()
 	r.Check(r.Lab.Heal())
@@ -152,8 +153,8 @@ func pass(b workloads.Burst, r *confirmRound) {
 	r.target.WriteBurst(r.victim, workloads.Burst{})
 }
 
-// interrupt cuts the primary's power while the burst is written or sent.
-func interrupt(b workloads.Burst, r *confirmRound) {
+// interruptBurst cuts the primary's power while the burst is written or sent.
+func (r *confirmRound) interruptBurst(b workloads.Burst) {
 	wait := time.Second + r.upTo(4*time.Second)
 	if b.Megabits > 0 {
 		wait += 12 * time.Second // long enough to take a standby for too slow

@@ -80,6 +80,7 @@ func Operate(t *testing.T, labName string) (run func(name string, do func(c *Clu
 	}
 }
 
+// BootUnchecked takes a turn, and boots servers with the ingress and the program testdata/site.
 func BootUnchecked(t *testing.T, name string, machines int) *Cluster {
 	TakeTurn(t)
 	c := Boot(t, Servers(lab.Options{Name: name, Machines: machines}))

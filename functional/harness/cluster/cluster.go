@@ -29,6 +29,7 @@ type Cluster struct {
 	Env []string
 }
 
+// New returns the cluster of a lab that is up. Its methods fail t.
 func New(t testing.TB, l *lab.Lab) *Cluster { return &Cluster{TB: t, Lab: l} }
 
 // With is the same cluster, asked by the clusterctl of another directory, at
@@ -148,6 +149,7 @@ func (c *Cluster) Read(into any, args ...string) {
 	}
 }
 
+// Check ends the test if err is not nil.
 func (c *Cluster) Check(err error) {
 	c.Helper()
 	if err != nil {

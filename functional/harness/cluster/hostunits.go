@@ -20,6 +20,7 @@ func HostUnit(c *Cluster, machine, dir, file, unit string) {
 	c.Cleanup(func() { NoHostUnit(c, machine, dir, file, unit) })
 }
 
+// NoHostUnit removes a unit that HostUnit has made, if it is still there.
 func NoHostUnit(c *Cluster, machine, dir, file, unit string) {
 	c.Helper()
 	script := fmt.Sprintf("[ ! -e %s/%s ] || { systemctl stop %s; rm %s/%s; systemctl daemon-reload; }", dir, file, unit, dir, file)
@@ -31,6 +32,7 @@ func NoHostUnit(c *Cluster, machine, dir, file, unit string) {
 	}
 }
 
+// EtcUnits is where the administrator of a machine puts unit files.
 const EtcUnits = "/etc/systemd/system"
 
 // WhereIs says where on a machine a text appears: files, journal, command lines, the

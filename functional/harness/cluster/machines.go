@@ -51,6 +51,7 @@ type Machine struct {
 	RegistryCopy bool `json:"registryCopy"`
 }
 
+// Machines lists the machines of the cluster.
 func (c *Cluster) Machines() []Machine {
 	c.Helper()
 	var all []Machine
@@ -67,6 +68,7 @@ func (c *Cluster) AwaitState(machine, state string) {
 	})
 }
 
+// MachineCalled returns the machine with a host name, which must be in the cluster.
 func (c *Cluster) MachineCalled(name string) Machine {
 	c.Helper()
 	all := c.Machines()
@@ -102,9 +104,11 @@ type ListedMachine struct {
 // the usual time.
 const QuickLeases = "[Clusterd]\nMachineLease=2s\n"
 
+// AllProfiles are the firewalls that a lab machine can have.
 var AllProfiles = []lab.Profile{lab.UFW, lab.Nftables, lab.Firewalld, lab.Docker}
 
 // PublicAddress is the one that a machine has at first.
 func PublicAddress(machine string) string { return "10.77.0.1" + machine[1:] }
 
+// LabAddress returns the IPv4 address with which one of the machines m1 to m9 boots.
 func LabAddress(machine string) string { return "10.77.0.1" + strings.TrimPrefix(machine, "m") }

@@ -35,6 +35,7 @@ func (c *Cluster) RebootOnly(machine string) time.Duration {
 	return time.Duration(took) * time.Microsecond
 }
 
+// RebootAndWait is RebootOnly, and also waits until clusterd answers on the machine.
 func (c *Cluster) RebootAndWait(machine string) time.Duration {
 	c.Helper()
 	took := c.RebootOnly(machine)
@@ -57,6 +58,7 @@ func (c *Cluster) CutPowerAfter(machine string, commit bool) {
 	}
 }
 
+// PowerOn boots a machine that is off.
 func (c *Cluster) PowerOn(machine string) {
 	c.Helper()
 	if err := c.Lab.Start(c.Context(), machine); err != nil {

@@ -22,6 +22,7 @@ type Unit struct {
 	States []UnitState `json:"states"`
 }
 
+// UnitState is the state of a unit on one machine.
 type UnitState struct {
 	Machine   string `json:"machine"`
 	Hostname  string `json:"hostname"`

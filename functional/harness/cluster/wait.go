@@ -57,6 +57,7 @@ func (c *Cluster) Steadily(what string, during time.Duration, sign func(), look 
 	still()
 }
 
+// Pause sleeps, and ends the test if that is interrupted meanwhile.
 func Pause(c *Cluster, d time.Duration) {
 	select {
 	case <-c.Context().Done():
@@ -88,6 +89,7 @@ func (c *Cluster) PollEvery(interval time.Duration, what string, isDone func() b
 	}
 }
 
+// ComesToPrint repeats a command until its output has a text. All white space counts as one blank.
 func (c *Cluster) ComesToPrint(want string, args ...string) {
 	c.Helper()
 	c.Eventually(strings.Join(args, " ")+" prints "+want, CopyFailover, func() (string, bool) {

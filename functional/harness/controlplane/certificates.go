@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/functional/harness/cluster"
 )
 
+// PKIDir has the certificates and keys of a machine.
 const PKIDir = "/var/lib/clusterd/pki/"
 
 // ShiftCertificate signs a machine's certificate again with its dates moved, by the authority

@@ -29,6 +29,7 @@ type Moving struct {
 	At       map[string]string // addresses, by machine
 }
 
+// NewMoving starts a unit on each machine, and notes the roles and addresses before any change.
 func NewMoving(c *cluster.Cluster) *Moving {
 	c.Helper()
 	c.Ctl("start", c.File("steady.service", "[X-Cluster]\nGlobal=yes\n"+cluster.Sleeper("")))
@@ -40,6 +41,7 @@ func NewMoving(c *cluster.Cluster) *Moving {
 	return m
 }
 
+// Move gives a machine another address.
 func (m *Moving) Move(machine, address string) {
 	m.Helper()
 	if err := m.Lab.SetAddress(machine, address); err != nil {
@@ -113,6 +115,7 @@ func InstallOwnUnits(c *cluster.Cluster) {
 	}
 }
 
+// FillDiskOfMember fills the disk of a control machine, and makes the cluster store write to it.
 func FillDiskOfMember(c *cluster.Cluster, machine string) {
 	if err := c.Lab.Fill(machine); err != nil {
 		c.Fatal(err)

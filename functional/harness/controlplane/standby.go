@@ -6,6 +6,7 @@ import (
 	"github.com/clusterd/clusterd/functional/harness/cluster"
 )
 
+// CopyDir is where a machine keeps its replica of the cluster store.
 const CopyDir = "/var/lib/clusterd/etcd.copy"
 
 // KeepsCopy waits until exactly these machines have a complete copy of the registry.
@@ -23,6 +24,7 @@ func KeepsCopy(c *cluster.Cluster, want string) {
 	})
 }
 
+// HasNoKeys waits until a machine has neither a replica of the cluster store nor the authorities' keys.
 func HasNoKeys(c *cluster.Cluster, machine string) {
 	c.Helper()
 	c.Eventually(machine+" has neither a copy nor the keys", cluster.Soon, func() (string, bool) {

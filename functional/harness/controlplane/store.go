@@ -26,6 +26,7 @@ func EditRegistry(c *cluster.Cluster, edit func(ctx context.Context, kv clientv3
 	c.Everywhere("systemctl", "restart", "clusterd")
 }
 
+// OpenRegistry opens the cluster store on m1's disk for edit. clusterd must be stopped there.
 func OpenRegistry(c *cluster.Cluster, edit func(ctx context.Context, kv clientv3.KV)) {
 	c.Helper()
 	config := embed.NewConfig()

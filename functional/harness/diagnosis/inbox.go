@@ -20,8 +20,10 @@ type Inbox struct {
 	Down string // this receiver answers with an error
 }
 
+// InboxToken is the secret part of an inbox's URL.
 const InboxToken = "hunter2-token"
 
+// NewInbox serves an inbox until the test ends.
 func NewInbox(c *cluster.Cluster) *Inbox {
 	listener, err := c.Lab.Listen()
 	if err != nil {

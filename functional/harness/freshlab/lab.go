@@ -146,6 +146,7 @@ func NativeArchive(t testing.TB, version string, more ...string) string {
 // For Pebble, all names lead to target. ann gets the root of its certificates as acme-sites.pem.
 func (f *Hosts) ServeACME(target string) (flags string) { return f.ServeACMEAt("10.77.0.1", target) }
 
+// ServeACMEAt is ServeACME with the address at which the authority listens.
 func (f *Hosts) ServeACMEAt(address, target string) (flags string) {
 	f.Helper()
 	server := pebble.Start(f, pebble.Options{Bin: cluster.Bin, Wrap: []string{"nsenter", "--net=" + f.Lab.Netns()},

@@ -10,6 +10,7 @@ import (
 	"github.com/clusterd/clusterd/functional/testutil/needs"
 )
 
+// MachineAdd begins the command that adds servers.
 const MachineAdd = "clusterctl machine add --yes "
 
 // Answers runs a line as ann, which must end with a code and print some texts.

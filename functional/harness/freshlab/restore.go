@@ -10,8 +10,10 @@ import (
 	"github.com/clusterd/clusterd/functional/lab"
 )
 
+// RestoreSite begins the command that restores a cluster on servers.
 const RestoreSite = MachineAdd + "--restore backup.env --key backup.key "
 
+// BackedUpSite is the format of a compose project whose volume has backups.
 const BackedUpSite = `name: %s
 services:
   web:
@@ -44,11 +46,13 @@ func TwoSites(t *testing.T, o lab.Options) *Hosts {
 	return f
 }
 
+// WritesPage replaces the page in a site's volume.
 func (f *Hosts) WritesPage(site, text string) {
 	f.Helper()
 	f.Type("cd " + site + " && clusterctl compose exec -T web sh -c 'echo " + text + " >/data/index.html'")
 }
 
+// SeesPage checks that a site answers with a text at a machine.
 func (f *Hosts) SeesPage(site, machine, text string) {
 	f.Helper()
 	f.Answers("curl -sSfk -m 30 --connect-to ::"+machine+" https://"+site+".example.org", 0, text)

@@ -8,6 +8,7 @@ import (
 	"github.com/clusterd/clusterd/functional/harness/walkthrough"
 )
 
+// TypeSteps types steps of the manual, with the lab's names and addresses in place of the page's.
 func (f *Hosts) TypeSteps(steps []walkthrough.Shown, network string, replaced ...string) {
 	inLab := strings.NewReplacer(append(replaced,
 		"s3:s3.example.org/backups", "sftp:backups:/var/backups/repo", "203.0.113.", network,

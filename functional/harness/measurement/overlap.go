@@ -21,6 +21,7 @@ func (l Life) String() string {
 	return fmt.Sprintf("%s from %v to %v, token %d", l.Machine, l.From, l.To, l.Token)
 }
 
+// LivesIn reads the runs of a program from the lines that it has written on a machine.
 func LivesIn(machine string, text []byte) []Life {
 	var all []Life
 	last := 0

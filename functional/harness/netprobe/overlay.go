@@ -26,6 +26,7 @@ func Member(network, command, more string) string {
 		"Volume=/var/lib/caller:/caller:ro\nRunInit=yes\nExec=%s\n%s", network, command, more)
 }
 
+// OverlayNetwork is the unit file of an overlay network.
 const OverlayNetwork = "[Network]\nDriver=overlay\n"
 
 // Call makes one call from a client on m1, and returns the answer or the error.

@@ -11,6 +11,7 @@ import (
 const WithResolvers = "[Container]\nImage=busybox\nExec=sleep infinity\nStopSignal=KILL\n" +
 	"Volume=/var/lib/resolver:/resolver:ro\n"
 
+// InstallResolvers puts programs on machines that resolve names as Go, glibc and musl do.
 func InstallResolvers(c *cluster.Cluster, machines ...string) {
 	for _, m := range machines {
 		for program, name := range map[string]string{"resolver": "go", "resolver-glibc": "glibc", "resolver-musl": "musl"} {
@@ -28,4 +29,5 @@ func Resolves(c *cluster.Cluster, unit, name, want string) {
 	})
 }
 
+// IPv4 matches an address in a text.
 var IPv4 = regexp.MustCompile(`\d+\.\d+\.\d+\.\d+`)

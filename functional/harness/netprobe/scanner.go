@@ -99,6 +99,7 @@ func Admit(c *cluster.Cluster, machine string, profile lab.Profile, ports ...str
 	}
 }
 
+// ComesToFind repeats a scan until the wanted ports answer on each machine.
 func ComesToFind(c *cluster.Cluster, what string, from Scanner, want map[string][]int) {
 	c.Helper()
 	c.Eventually(fmt.Sprint("from ", what, ", the ports ", want, " answer"), cluster.Failover, func() (string, bool) {

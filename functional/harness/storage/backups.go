@@ -8,6 +8,7 @@ import (
 // BackedUp is a cluster of two machines, each with a unit that is backed up to one repository.
 type BackedUp struct{ *cluster.Cluster }
 
+// BackedUpUnit returns a container with backups. keys are further lines of [X-Cluster].
 func BackedUpUnit(volumes, keys string) string {
 	return "[Container]\nImage=busybox\nExec=sh -c 'test -e /data/sum || echo 42 >/data/sum; exec sleep infinity'\nStopSignal=KILL\n" +
 		volumes + "\n[X-Cluster]\nBackup=yearly\n" + keys + "\n"
@@ -19,6 +20,7 @@ func (b BackedUp) Restic(script string) string {
 	return b.Must("m1", "sh", "-ec", "set -a; . /root/backup.env; RESTIC_CACHE_DIR=/var/cache/restic; "+script)
 }
 
+// UseRepository sets the secret that names the repository, and puts the same text on m1 for restic.
 func (b BackedUp) UseRepository(secret string) {
 	b.Helper()
 	b.Pipe("m1", []byte(secret), "cat >/root/backup.env")

@@ -55,6 +55,7 @@ func InSync(c *cluster.Cluster, volume string) (primary, standby string) {
 // Ledger is the cluster of TestDataSurvivesItsMachine.
 type Ledger struct{ *cluster.Cluster }
 
+// Write appends a row to both volumes, and syncs them.
 func (l Ledger) Write(row string) {
 	l.Helper()
 	l.Ctl("exec", "ledger", "sh", "-c", "echo "+row+" | tee -a /rows/log >>/wal/log; sync /rows/log /wal/log")
@@ -87,6 +88,7 @@ func (l Ledger) RunsWith(machine string, rows ...string) {
 	}
 }
 
+// Reports waits until volume problems prints some words, and returns its output.
 func (l Ledger) Reports(words string) (problems string) {
 	l.Helper()
 	l.Eventually("a problem is reported: "+words, cluster.CopyFailover, func() (string, bool) {
@@ -96,6 +98,7 @@ func (l Ledger) Reports(words string) (problems string) {
 	return problems
 }
 
+// Boot turns a machine on.
 func (l Ledger) Boot(machine string) {
 	l.Helper()
 	if err := l.Lab.Start(l.Context(), machine); err != nil {
@@ -127,6 +130,7 @@ func AllInSync(c *cluster.Cluster, volume string, copies int) (primary string, s
 	return primary, standbys
 }
 
+// PrimaryOf returns the machine that is the primary of a volume.
 func PrimaryOf(c *cluster.Cluster, volume string) string {
 	var all []ListedVolume
 	c.Read(&all, "volume", "list", "-o", "json")
@@ -138,6 +142,8 @@ func PrimaryOf(c *cluster.Cluster, volume string) string {
 	return ""
 }
 
+// IdleBox begins a container that does nothing. It ends in [Container].
 const IdleBox = "[X-Cluster]\nUpdateSettle=1\n[Container]\nImage=busybox\nStopSignal=KILL\nExec=sleep infinity\n"
 
+// NamedLoss finds the seconds of writes that a message says may be lost.
 var NamedLoss = regexp.MustCompile(`up to (\d+) s of writes`)

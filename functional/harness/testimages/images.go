@@ -31,6 +31,7 @@ func Push(c *cluster.Cluster, recipe popularimages.Recipe) {
 	PushAs(c, recipe.Name, ImageOf(c, recipe))
 }
 
+// ImageOf builds the image of a recipe.
 func ImageOf(c *cluster.Cluster, recipe popularimages.Recipe) v1.Image {
 	c.Helper()
 	needs.Program(c, "debootstrap", "debootstrap")
@@ -44,6 +45,7 @@ func ImageOf(c *cluster.Cluster, recipe popularimages.Recipe) v1.Image {
 	return image
 }
 
+// PushAs puts an image into the lab's registry as NAME:latest.
 func PushAs(c *cluster.Cluster, name string, image v1.Image) {
 	c.Helper()
 	if err := c.Lab.Push(c.Context(), map[string]v1.Image{"library/" + name + ":latest": image}); err != nil {

@@ -45,6 +45,7 @@ type Reader struct {
 	tokenShown, tokenPrinted int
 }
 
+// NewReader returns a reader who works in an empty directory.
 func NewReader(t *testing.T, l *lab.Lab) *Reader {
 	return &Reader{Cluster: cluster.New(t, l), Dir: t.TempDir()}
 }
@@ -57,6 +58,7 @@ type Shown struct {
 	Shows      []string
 }
 
+// IsCommand reports whether the page shows a command rather than a file.
 func (s Shown) IsCommand() bool { return s.Command != "" }
 
 var (
@@ -78,6 +80,7 @@ func (r *Reader) Steps(page string) []Shown {
 	return all
 }
 
+// StepsOf returns the commands and files that a text of the manual shows, in order.
 func StepsOf(text string) []Shown {
 	var all []Shown
 	open := false // whether the last step goes on
@@ -171,6 +174,7 @@ func (r *Reader) follow(s Shown) {
 	}
 }
 
+// Type runs a command of a page, and confirms if the page shows a prompt.
 func (r *Reader) Type(s Shown) (code int, out string) {
 	r.Helper()
 	line := s.Command

@@ -38,6 +38,7 @@ func Browser(c *cluster.Cluster, options ...chromedp.ExecAllocatorOption) *Tab {
 	return (&Tab{Cluster: c, Ctx: ctx}).NewTab()
 }
 
+// NewTab opens another tab of the same browser, until the test ends.
 func (t *Tab) NewTab() *Tab {
 	ctx, end := chromedp.NewContext(t.Ctx)
 	var listening sync.WaitGroup
@@ -57,6 +58,7 @@ func (t *Tab) NewTab() *Tab {
 	return &Tab{t.Cluster, ctx, t.Origin}
 }
 
+// Do runs steps in the tab, which must succeed.
 func (t *Tab) Do(steps ...chromedp.Action[chromedp.Void]) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Ctx, 2*cluster.Soon)
@@ -85,6 +87,7 @@ func (t *Tab) LogIn(link string) *Tab {
 	return t
 }
 
+// Open goes to a path of the web page.
 func (t *Tab) Open(path string) {
 	t.Helper()
 	t.Do(chromedp.Navigate(t.Origin + path))

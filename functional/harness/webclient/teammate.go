@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/functional/harness/website"
 )
 
+// TeamOrigin is where tests publish the web page.
 const TeamOrigin = "https://cluster.example.org"
 
 // Teammate is a browser of the published page. It asks the ingress of the one ordinary machine.
@@ -43,6 +44,7 @@ func (m Teammate) Ask(method, path string, headers ...string) *http.Response {
 	return answer
 }
 
+// Posts sends a POST request that must get a status, and returns the body of the response.
 func (m Teammate) Posts(path string, status int, headers ...string) string {
 	m.Helper()
 	answer := m.Ask("POST", path, headers...)
@@ -81,6 +83,7 @@ func (m Teammate) View(path string) (first string, rest io.ReadCloser) {
 	}{lines, body}
 }
 
+// Sees waits until a view has a text.
 func (m Teammate) Sees(path, text string) {
 	m.Helper()
 	m.Eventually(path+" shows "+text, cluster.Failover, func() (string, bool) {

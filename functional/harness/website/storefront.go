@@ -23,6 +23,7 @@ type Storefront struct {
 	Dir string
 }
 
+// Write puts a file into the application's directory.
 func (s Storefront) Write(name, text string) {
 	s.Helper()
 	if err := os.WriteFile(filepath.Join(s.Dir, name), []byte(text), 0o644); err != nil {
@@ -54,6 +55,7 @@ func (v Visitor) WebSocket(host string) (echo func(string)) {
 	}
 }
 
+// MoveAddressTo moves the floating address to a machine, unless it is there.
 func (s Storefront) MoveAddressTo(machine string) {
 	s.Helper()
 	if s.MachineOf("ingress-address")["ingress-address.service"] != machine {
@@ -65,6 +67,7 @@ func (s Storefront) MoveAddressTo(machine string) {
 // and a guarded one.
 type TwoPorts struct{ Visitor }
 
+// NewTwoPorts takes a turn, and boots two servers with the ingress on m1.
 func NewTwoPorts(t *testing.T, name string) TwoPorts {
 	cluster.TakeTurn(t)
 	c := cluster.Boot(t, cluster.Servers(lab.Options{Name: name, Machines: 2}))

@@ -18,6 +18,7 @@ type TCPCaller struct {
 	Answers *bufio.Reader
 }
 
+// DialRoute connects to a TCP route from outside the cluster.
 func DialRoute(c *cluster.Cluster, address string) (*TCPCaller, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), 3*time.Second)
 	defer cancel()

@@ -56,6 +56,7 @@ func VisitTrusting(c *cluster.Cluster, root, address string, http2 bool) Visitor
 	return v
 }
 
+// Dial connects to the visitor's address, whichever host is asked for.
 func (v Visitor) Dial(ctx context.Context, _, hostPort string) (net.Conn, error) {
 	_, port, _ := net.SplitHostPort(hostPort)
 	return v.Lab.Dial(ctx, net.JoinHostPort(v.Address, port))
@@ -140,6 +141,7 @@ func (v Visitor) LosesNoRequest(url string, do func()) {
 	do()
 }
 
+// OfficeHash follows a user's name in a password file.
 const OfficeHash = ":{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\n" // of "password"
 
 // StatusOfGet is 0 if no answer comes in time.
@@ -156,6 +158,7 @@ func (v Visitor) StatusOfGet(ctx context.Context, url string) int {
 	return answer.StatusCode
 }
 
+// MeetsStatus waits until a GET request gets a status.
 func (v Visitor) MeetsStatus(url string, want int) {
 	v.Helper()
 	v.Eventually(fmt.Sprint(url, " at ", v.Address, " gets status ", want), 2*cluster.Soon, func() (string, bool) {

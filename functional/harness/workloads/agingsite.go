@@ -123,8 +123,10 @@ func (s *AgingSite) Archive(tag string, image v1.Image) (file string) {
 	return file
 }
 
+// AsDeployer puts the flags of the site's deployer before the arguments of clusterctl.
 func (s *AgingSite) AsDeployer(args ...string) []string { return slices.Concat(s.Deployer, args) }
 
+// Release deploys the next release.
 func (s *AgingSite) Release(size ReleaseSize) {
 	s.Releases++
 	s.deploy(size)
@@ -155,6 +157,7 @@ func (s *AgingSite) deploy(size ReleaseSize) {
 	}
 }
 
+// Client returns the site as its customers call it.
 func (s *AgingSite) Client() customers.Site {
 	return customers.Site{
 		Lab: s.Lab, Address: cluster.PublicAddress(s.Front), URL: "https://site.example.test/", RootPEM: s.RootPEM,
@@ -162,6 +165,7 @@ func (s *AgingSite) Client() customers.Site {
 	}
 }
 
+// Admit starts a customer, who orders until the test ends at the latest.
 func (s *AgingSite) Admit() *customers.Crowd {
 	crowd := s.Client().Start(s.Context(), customers.Load{Customers: 1, Pause: 2 * time.Second})
 	s.Cleanup(func() { crowd.Abort() })
@@ -180,6 +184,7 @@ func (s *AgingSite) ServesThroughout(work func()) {
 	s.Orders = append(s.Orders, AllConfirmed(s.Cluster, "until release "+fmt.Sprint(s.Releases), crowd)...)
 }
 
+// HasAllOrders checks that the site has kept its confirmed orders.
 func (s *AgingSite) HasAllOrders() {
 	s.Helper()
 	var stored []string

@@ -17,4 +17,5 @@ func DeleteKeptWrites(c *cluster.Cluster) {
 	}
 }
 
+// DeleteKept matches the advice to delete the writes that were kept after a failover.
 var DeleteKept = regexp.MustCompile(`volume snapshot \S+ --delete kept-\S+$`)

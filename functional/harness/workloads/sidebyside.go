@@ -11,6 +11,7 @@ import (
 	"github.com/clusterd/clusterd/functional/harness/cluster"
 )
 
+// SampleEvery is the time between two samples of status and of a visitor.
 const SampleEvery = 2 * time.Second
 
 // ListedStatus is the output of status, as far as these tests look.
@@ -20,6 +21,7 @@ type ListedStatus struct {
 	Survives struct{ Losses json.RawMessage }
 }
 
+// ReadStatus returns what status reports now.
 func ReadStatus(c *cluster.Cluster) (s ListedStatus, err error) {
 	seen := c.Try("status", "-o", "json")
 	if seen.Code != 0 {

@@ -109,6 +109,7 @@ type OrderStore struct {
 	Project            string // its compose file, if OpenStore has written that
 }
 
+// StoreAt returns the store that answers at NAME.example.test.
 func StoreAt(c *cluster.Cluster, name string) OrderStore {
 	return OrderStore{Cluster: c, Name: name, URL: "https://" + name + ".example.test/",
 		rootPEM: c.Ctl("ingress", "ca", "--domains=")}
@@ -159,6 +160,7 @@ type Burst struct {
 	Megabits         int // the rate of the primary's link meanwhile; 0: unlimited
 }
 
+// Bursts are the sudden loads that stores must outlast.
 var Bursts = []Burst{
 	{"300 MB at 100 Mbit", 1, 300e6, 100},
 	{"1 GiB", 1, 1 << 30, 0},
@@ -218,6 +220,7 @@ func AllConfirmed(c *cluster.Cluster, when string, crowds ...*customers.Crowd) (
 	return orders
 }
 
+// FewCustomers is a light load.
 var FewCustomers = customers.Load{Customers: 2, Pause: 100 * time.Millisecond}
 
 // PrepareStores gives a cluster the stores' image and an ingress.
@@ -234,4 +237,5 @@ func FilesProject(option string) string {
 	return strings.NewReplacer("KIND", "files", "OPTION", option, "COPIES", "2").Replace(storeProject)
 }
 
+// Always is the strictest value of a route's option confirm=.
 const Always = "always"
