@@ -29,31 +29,25 @@ type duty struct {
 
 // leaderWork lists all work of the leader. No other code starts any.
 func (c *controller) leaderWork(copied *registry.Cache) []duty {
-	services := c.server.Services()
-	leader := runner.Runner{Env: services.Env, Writer: services.Writer}
 	return []duty{
 		// The engine stands for election. While it leads, it places units, and runs the controllers of
 		// engine/controllers.go as steps of the same pass: rollouts, releases, networks, volumes, reboots.
 		{name: "engine", standing: func(ctx context.Context) error { return c.engine.Load().Run(ctx) }},
 		// Moves, imports and restores. Without a leader that knows them, each is continued by the
 		// control machine that has accepted it.
-		{
-			name:     "operations on volumes",
-			standing: loop(volumeoperations.Controller{Runner: leader, Do: services.VolumeTasks}.Run),
-		},
+		{name: "operations on volumes", standing: c.withRunner(func(ctx context.Context, r runner.Runner, s server.Services) {
+			volumeoperations.Controller{Runner: r, Do: s.VolumeTasks}.Run(ctx)
+		})},
 		// Without a leader that knows them, every control machine tries to begin them.
-		{
-			name:     "waiting releases",
-			standing: loop(releasequeue.Task{Runner: leader, Releaser: services.Releaser}.Run),
-		},
-		{
-			name:     "purges and lifetimes of applications",
-			standing: loop(apppurge.Task{Runner: leader, Purger: services.Purger}.Run),
-		},
-		{
-			name:     "rotation of the keys",
-			standing: loop(keyrotation.Task{Runner: leader, Authority: services.Authority}.Run),
-		},
+		{name: "waiting releases", standing: c.withRunner(func(ctx context.Context, r runner.Runner, s server.Services) {
+			releasequeue.Task{Runner: r, Releaser: s.Releaser}.Run(ctx)
+		})},
+		{name: "purges and lifetimes of applications", standing: c.withRunner(func(ctx context.Context, r runner.Runner, s server.Services) {
+			apppurge.Task{Runner: r, Purger: s.Purger}.Run(ctx)
+		})},
+		{name: "rotation of the keys", standing: c.withRunner(func(ctx context.Context, r runner.Runner, s server.Services) {
+			keyrotation.Task{Runner: r, Authority: s.Authority}.Run(ctx)
+		})},
 		{name: "notifications", inTerm: func(ctx context.Context, precondition registry.Precondition) error {
 			return c.notify(ctx, copied, c.store, precondition)
 		}},
@@ -71,6 +65,14 @@ func (c *controller) leaderWork(copied *registry.Cache) []duty {
 		}},
 		{name: "membership of etcd", inTerm: c.maintainMembership},
 	}
+}
+
+// withRunner makes a standing duty of a task. The task gets the services that the API's handlers use when it starts.
+func (c *controller) withRunner(run func(context.Context, runner.Runner, server.Services)) func(context.Context) error {
+	return loop(func(ctx context.Context) {
+		services := c.server.Services()
+		run(ctx, runner.Runner{Env: services.Env, Writer: services.Writer}, services)
+	})
 }
 
 func (c *controller) maintainMembership(ctx context.Context, precondition registry.Precondition) error {
