@@ -584,7 +584,7 @@ var mutants = []mutant{
 		file: "agent/service/replicator/confirm.go",
 		old:  "c.Begin(call.Stretch)",
 		new:  "c.Begin(max(call.Stretch, cf.dataset.order.GetStretch()))",
-		seed: 2, tale: confirms,
+		seed: 16, tale: confirms,
 	},
 	{
 		what: "a holder confirms writes from before its reboot",
