@@ -13,23 +13,24 @@ import (
 // formerTerms maps the words that messages no longer use to the terms of the manual's glossary. A word with
 // a second meaning, such as registry or set, is matched only in phrases that leave no doubt.
 var formerTerms = map[string]string{
-	`holders?`:                            "primary",
-	`([Aa]|[Tt]he|another) set|its set's`: "application",
-	`([Tt]he|restored) registry`:          "cluster store, or image registry",
-	`guards?`:                             "access rule",
-	`stand-ins?`:                          "surge instance",
-	`taken back`:                          "rolled back",
-	`(the|own|another) authority`:         "CA",
-	`floor`:                               "minimum version",
-	`keepers?`:                            "image host, log host or replicator",
-	`copy service`:                        "replicator",
-	`(make|free|of|no|has|lacks) room`:    "space",
+	`holders?`:                          "primary",
+	`([Aa]|[Tt]he|another) set|its set`: "application",
+	`([Tt]he|restored) registry`:        "cluster store, or image registry",
+	`guards?`:                           "access rule",
+	`stand-ins?`:                        "surge instance",
+	`taken back`:                        "rolled back",
+	`(the|own|another) authority`:       "CA",
+	`floor`:                             "minimum version",
+	`keepers?`:                          "image host, log host or replicator",
+	`copy service`:                      "replicator",
+	`(make|free|of|no|has|lacks) room`:  "space",
 }
 
 // fixedTexts keep a former term, because something other than a person reads them.
 var fixedTexts = []string{
 	"Closed ports behind the guards of routes", "\n\n# This is a stand-in for ", // in unit files
-	"stand-in ", " (stand-in)", // in the cells of tables
+	"stand-in ", " (stand-in)", "its set has no such unit now", // in the cells of tables
+	"the cluster's own authority; clusterctl ingress ca --domains=DOMAIN prints its root", // scripts read ingress show
 	"kept guards",               // the kind of a problem
 	"say that there is no room", // the name of an action
 }

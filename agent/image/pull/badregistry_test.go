@@ -115,7 +115,7 @@ func misbehaviours(t *testing.T, elsewhere string) []misbehaviour {
 		{"it sends us to another protocol", status(307, "Location", "ftp://"+elsewhere+"/x"), "without TLS"},
 		{"it sends us to a script", status(307, "Location", "javascript:alert(1)"), ""},
 		{"it sends us where there is no TLS", status(307, "Location", "http://"+elsewhere+"/x"), "without TLS"},
-		{"it sends us to who has no certificate of ours", status(307, "Location", "https://"+elsewhere+"/x"), "unknown authority"},
+		{"it sends us to who has no certificate of ours", status(307, "Location", "https://"+elsewhere+"/x"), "unknown CA"},
 		{"it sends us where nobody listens", status(307, "Location", "https://127.0.0.1:1/"), ""},
 		{"it wants a login without saying which", status(401), "log in: nsrun login"},
 		{"it wants a login nobody knows", status(401, "WWW-Authenticate", "Negotiate"), ""},

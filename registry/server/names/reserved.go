@@ -175,7 +175,7 @@ func (d *Directory) addReserved(found *api.NamedUnits, p *status.Snapshot) {
 		d.markNamesakes(found.Places, p, set, short)
 	} else if !d.isAliasOf(set, short) {
 		// The place tells clusterctl names why there is no address. It would hide an alias.
-		found.Places = []api.Place{{Unit: unit.Name(found.Name + ".service"), LeftOut: "its application has no such unit now"}}
+		found.Places = []api.Place{{Unit: unit.Name(found.Name + ".service"), LeftOut: "its set has no such unit now"}}
 	}
 }
 

@@ -104,7 +104,7 @@ func printSettings(w io.Writer, s ingress.Settings) {
 	dns01 := cmp.Or(s.DNS01, &ingress.DNS01{})
 	domains := output.Map(dns01.Domains, func(domain route.Host) string { return string(domain) })
 	for _, line := range [][2]string{
-		{"Certificates", cmp.Or(s.ACME.Directory, "the cluster's own CA; clusterctl ingress ca --domains=DOMAIN prints its root")},
+		{"Certificates", cmp.Or(s.ACME.Directory, "the cluster's own authority; clusterctl ingress ca --domains=DOMAIN prints its root")},
 		{"Contact", s.ACME.Email},
 		{"DNS provider", string(dns01.Provider)},
 		{"DNS secret", dns01.Secret},
