@@ -20,7 +20,7 @@ var textReaders = map[string][]string{
 	"systemd and the kernel say it only in words": {
 		"agent/systemd/driver.go", "agent/systemd/tools/verify.go", "registry/apps/apply/verify.go",
 		"cmd/clusterctl/internal/deploy/await/wait.go", "cmd/clusterctl/internal/deploy/await/rollback.go",
-		"cmd/clusterctl/internal/command/remote/order.go", "agent/volume/pool/check.go",
+		"cmd/clusterctl/internal/command/remote/order.go", "agent/volume/requirements/requirements.go",
 	},
 	"restic, btrfs, nft, ssh and sudo have one exit code for many causes": {
 		"agent/volume/restic/*.go", "agent/volume/pool/subvolume.go", "agent/network/bridge/saved.go",
