@@ -26,4 +26,28 @@
 //
 // Agent never decides where a unit runs; that is package engine's job. It talks
 // to systemd through [Manager], which agent/systemd implements.
+//
+// # Folders
+//
+// These run in clusterd:
+//
+//   - hook has a package for each thing that a unit needs on its machine, such as secrets or volumes.
+//   - systemd carries out a plan's steps over D-Bus, and runs systemd's tools.
+//   - machine has the work for the machine as a whole: its facts, gossip, fencing and network checks.
+//   - imagecache exchanges images with other machines, and evicts unused ones.
+//   - ingress installs the machine's proxy, and relays its calls.
+//   - volume moves, imports and exports volumes. The replicator shares its packages pool and restic.
+//   - doctor checks the machine, also for clusterctl.
+//   - migrate converts the files of earlier releases.
+//
+// These run in other processes, which keep working while clusterd is stopped:
+//
+//   - service has a folder for each per-machine service, such as proxy, replicator and names.
+//   - runtime is nsrun: it starts containers, and stores their state.
+//   - image is nsrun-image: it pulls, verifies, unpacks and stores images.
+//   - network is nsrun-network: the bridge, published ports and firewall rules.
+//
+// All of them use:
+//
+//   - linux has wrappers for interfaces of the kernel.
 package agent

@@ -18,7 +18,7 @@ func TestClientCompilesForMacOS(t *testing.T) {
 	t.Setenv("GOOS", "darwin")
 	t.Setenv("GOARCH", "arm64")
 	t.Setenv("CGO_ENABLED", "0")
-	linuxOnly := []string{"functional/...", "agent/runtime/...", "github.com/google/nftables/...", "github.com/vishvananda/netlink/..."}
+	const linuxOnly = "functional/... agent/runtime/... github.com/google/nftables/... github.com/vishvananda/netlink/..."
 	set := token.NewFileSet()
 	checked := map[string]*types.Package{"unsafe": types.Unsafe}
 	for _, p := range listPackages(t, "./cmd/clusterctl", "./cmd/clusterctl-compose", "./registry/api/...", "./unit/...") {
@@ -29,7 +29,7 @@ func TestClientCompilesForMacOS(t *testing.T) {
 			t.Fatal(p.Error.Err)
 		}
 		for _, imported := range p.Imports {
-			if likeAny(imported, linuxOnly) && !likeAny(p.ImportPath, linuxOnly) {
+			if matches(linuxOnly, imported) && !matches(linuxOnly, p.ImportPath) {
 				t.Errorf("%s imports %s; only a file for Linux may do that", p.ImportPath, imported)
 			}
 		}

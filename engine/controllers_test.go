@@ -60,12 +60,12 @@ func TestOnlyTheListImportsControllers(t *testing.T) {
 			isController[dir] = true
 		}
 	}
-	if !isController["rollout"] {
+	if !isController["controller/rollout"] {
 		t.Fatalf("the controllers were not found: %v", isController)
 	}
 	for file, imported := range imports {
 		for _, other := range imported {
-			isWiring := file == "controllers.go" || file == "index.go" && other == "assign"
+			isWiring := file == "controllers.go" || file == "index.go" && other == "controller/assign"
 			if isController[other] && !isWiring {
 				t.Errorf("%s imports engine/%s; declare an interface, and connect the two in controllers.go", file, other)
 			}

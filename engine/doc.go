@@ -24,4 +24,15 @@
 //
 // Engine never talks to machines. It writes what they are to do, and reads what
 // they observe; package agent does the rest.
+//
+// # Folders
+//
+//   - state has the index of records and machines that controllers share.
+//   - placement chooses the machines of units, without I/O.
+//   - controller has a package for each subject of the leader's pass.
+//   - task has the leader's work that does I/O, and so runs beside the pass: volume operations, queued
+//     releases, purges, key rotation, notifications, and the choice of image hosts.
+//   - advice explains placements and simulates changes, for the API and for clusterctl.
+//   - metrics exports the engine's figures to Prometheus.
+//   - sim tests whole clusters under random faults.
 package engine

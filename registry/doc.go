@@ -1,31 +1,37 @@
 // Package registry holds what the cluster knows: its records, the keys they are
 // stored under, and [Store], the few calls that read, change and watch them.
 //
-// Store has two implementations, registry/store/etcd and registry/store/mem, which pass the
-// same conformance suite (registry/store/storetest), also through registry/store/etcdproxy.
-// Three things are written once, on top of Store: the leader election
-// ([Campaign]), [Follow], which delivers changes and checks that none was
-// missed, and the in-memory [Cache]. Records are protocol buffers (record.proto).
+// This is the manual's cluster store. Three things are written once, on top of Store: the leader
+// election ([Campaign]), [Follow], which delivers changes and checks that none was missed, and the
+// in-memory [Cache]. Records are protocol buffers (record.proto).
 //
-// # The five parts
+// # Folders
 //
-// This package and the packages below it form five parts:
+// The state, and how it is reached:
 //
-//   - Records and stores keep the state: this package, etcd, mem, gate, backup,
-//     snapshot and migrate.
-//   - The API declares what can be asked, and has the client: api for users'
-//     programs, calls for our own, fleetv1 and openapi.
-//   - The server answers those calls. It checks the caller's rights, and turns a
-//     request into a transaction: server, with a package for each subject.
-//   - Status derives from the records what is true now, such as whether a machine
-//     is dead and which problems need attention: status and overview.
-//   - Rules and planners are the decisions that the server, the engine and the
-//     agent must make alike: feature, ownership, scope, quota, sets, membership,
-//     volume/operation and others.
+//   - store has the implementations of Store, the proxy that limits a machine's access to etcd, the
+//     choice of etcd's members, and the cluster's backups.
+//   - migrate converts the records of earlier releases.
+//   - version decides which releases of clusterd may work together.
+//   - status derives from the records what is true now, such as dead machines and problems.
+//
+// The API:
+//
+//   - api is the public client, with its types and errors.
+//   - calls declares the calls of our own programs.
+//   - server authenticates clients and has the handlers, in a package for each subject.
+//
+// The rules that the server, the engine and the agent must apply alike:
+//
+//   - apps validates changes of units, and begins the releases and purges of applications.
+//   - policy decides who owns a name, what a deployer may see and store, which changes need consent,
+//     and how keys are rotated.
+//   - images, ingress, network, volume have the types and pure planners of these features.
+//   - pki has the cluster's certificates.
+//   - secret encrypts secrets.
 //
 // None of them decides where a unit runs, which is package engine's job, or what
-// a machine does next, which is package agent's. All work of the leader is listed
-// in cmd/clusterd/internal/node/leader.go.
+// a machine does next, which is package agent's.
 package registry
 
-//go:generate go run ./protogen ..
+//go:generate go run ./store/protogen ..

@@ -17,6 +17,18 @@
 // A systemd that is newer than the table knows more than it does: for one of those,
 // unknown sections, settings and values are warnings.
 //
+// # Folders
+//
+//   - option declares the keys of [X-Cluster].
+//   - container turns a Quadlet [Container] section into a service.
+//   - run, publish read the flags of docker run, and its notation for ports.
+//   - bundle keeps the files and programs that travel with a unit.
+//   - executable finds the program that a service needs on its machine.
+//   - app has what membership in an application changes: names, compose's marks, and surge instances.
+//   - confine decides what a deployer's unit may contain.
+//   - ingress, network, volume read the keys of these features.
+//   - lib has the utilities of all layers, such as backoff and atomic files. Only lib does any I/O.
+//
 // # The [X-Cluster] section
 //
 // Values are words, quoted as systemd quotes them; lines of the same key add up,

@@ -16,7 +16,7 @@ import (
 // MarkDamaged notes that a layer isn't what was unpacked: the next session that needs
 // it makes it again. Until then it stays usable, as far as it is.
 func (x *Session) MarkDamaged(diffID Digest) error {
-	if err := x.store.writeFile(x.store.markPath(diffID), nil); err != nil {
+	if err := x.store.writeFile(string(damageMarkOf(x.store.LayerDir(diffID))), nil); err != nil {
 		return fmt.Errorf("mark layer %s as damaged: %w", diffID.Short(), err)
 	}
 	return nil
@@ -25,7 +25,8 @@ func (x *Session) MarkDamaged(diffID Digest) error {
 // Intact says whether nothing is known to be wrong with img: no layer is marked and
 // its blobs are what they should be. An image that isn't sound must be pulled again.
 func (s *Store) Intact(img *Image) bool {
-	if slices.ContainsFunc(img.DiffIDs, s.isMarked) {
+	isMarked := func(diffID Digest) bool { return damageMarkOf(s.LayerDir(diffID)).exists() }
+	if slices.ContainsFunc(img.DiffIDs, isMarked) {
 		return false
 	}
 	for _, d := range []Digest{img.Digest, img.Manifest, img.ConfigID} {
@@ -36,10 +37,13 @@ func (s *Store) Intact(img *Image) bool {
 	return true
 }
 
-func (s *Store) markPath(diffID Digest) string { return s.LayerDir(diffID) + ".damaged" }
+// damageMark is the path of the file that marks a layer as damaged.
+type damageMark string
 
-func (s *Store) isMarked(diffID Digest) bool {
-	_, err := os.Lstat(s.markPath(diffID))
+func damageMarkOf(layerDir string) damageMark { return damageMark(layerDir + ".damaged") }
+
+func (m damageMark) exists() bool {
+	_, err := os.Lstat(string(m))
 	return err == nil
 }
 
@@ -53,7 +57,7 @@ func (s *Store) place(root string, diffID Digest) error {
 		if err := os.Rename(root, dir); err != nil {
 			return err
 		}
-		return s.unmark(diffID)
+		return damageMarkOf(dir).remove()
 	}
 	old, err := os.MkdirTemp(filepath.Dir(dir), diffID.Hex()+".old-")
 	if err != nil {
@@ -68,11 +72,11 @@ func (s *Store) place(root string, diffID Digest) error {
 	if err := atomicfile.SyncDir(filepath.Dir(dir)); err != nil { // before the mark goes
 		return err
 	}
-	return s.unmark(diffID)
+	return damageMarkOf(dir).remove()
 }
 
-func (s *Store) unmark(diffID Digest) error {
-	err := os.Remove(s.markPath(diffID))
+func (m damageMark) remove() error {
+	err := os.Remove(string(m))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

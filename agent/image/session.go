@@ -161,7 +161,7 @@ func (s *Store) commitLayer(fresh Fresh, diffID Digest) error {
 // HasLayer says whether the layer with this diffID is here and not marked as damaged.
 func (s *Store) HasLayer(diffID Digest) bool {
 	info, err := os.Lstat(s.LayerDir(diffID))
-	return err == nil && info.IsDir() && !s.isMarked(diffID)
+	return err == nil && info.IsDir() && !damageMarkOf(s.LayerDir(diffID)).exists()
 }
 
 // SumsPath returns where the list of a layer's content is.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli/output"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/machinecmd/newsite"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/enroll"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/newsite"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/sshhost"
 	"github.com/clusterd/clusterd/registry/api"
 )

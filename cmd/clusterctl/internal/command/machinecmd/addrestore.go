@@ -9,8 +9,8 @@ import (
 
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/cli"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/ingresscmd"
+	"github.com/clusterd/clusterd/cmd/clusterctl/internal/command/machinecmd/newsite"
 	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/enroll"
-	"github.com/clusterd/clusterd/cmd/clusterctl/internal/ssh/newsite"
 	"github.com/clusterd/clusterd/cmd/internal/siterestore"
 	"github.com/clusterd/clusterd/registry/api"
 )
