@@ -30,10 +30,11 @@ var remoteAdvice = map[string][]string{
 	"engine/controller/volume/replica": {"obstacle"},
 	"registry/status/expiry":           {"Advice"},
 	"registry/ingress":                 {"Explain"},
+	"registry/ingress/signing":         {"NeedsDNS01", "OutsideLimit"},
 	"registry/server/ingress/routes":   {"dropAdvice", "readPasswords"},
 	"registry/status/volumestatus":     {"pauseForWitness", "goAlone"},
 	"registry/server/ingress/certificates": {
-		"byDNS01", "credentials", "fromAuthority", "fromSecret", "needsDNS01", "warnOfExpiry",
+		"byDNS01", "credentials", "fromAuthority", "fromSecret", "warnOfExpiry",
 	},
 }
 
@@ -107,7 +108,8 @@ func closestSite(sites map[adviceSite][]string, function, command string) (close
 // adviceSites finds the commands in all of package attention, in the functions that have a type
 // of problem that status lists, and in remoteAdvice.
 func adviceSites() map[adviceSite][]string {
-	problemType := regexp.MustCompile(`\b(api\.CopyProblem|api\.PathFault|(clusterbackup|ingress|overlay)\.Problem)\b`)
+	problemType := regexp.MustCompile(
+		`\b(api\.CopyProblem|api\.PathFault|backupcalls\.ScheduleProblem|(ingress|overlay)\.Problem)\b`)
 	sites := map[adviceSite][]string{}
 	for dir, files := range productSources() {
 		all := dir == "registry/status/attention"

@@ -80,6 +80,10 @@ var upgradeSteps = []struct{ script, old, next string }{
 	{"unprotect-compose", "x-cluster: {Copies:", "x-cluster: {MaxLoss: 1min, Copies:"},
 }
 
+// presentFields renames the fields of the records that scripts write in protobuf's text format. Stored
+// records have only the fields' numbers.
+var presentFields = strings.NewReplacer(` holder:"`, ` primary:"`, ` slice:"`, ` machine_subnet:"`)
+
 // TestReleasedScripts runs the scripts of the last release, from git, against the present clusterctl.
 // Exit codes, kinds of errors, tables and other data count; the wording of messages does not.
 //
@@ -98,7 +102,8 @@ func TestReleasedScripts(t *testing.T) {
 	}
 	params := scriptParams(t.TempDir())
 	for name, script := range scripts {
-		script.Comment = withoutWording(withPresentMachines(script.Comment))
+		commands := presentFields.Replace(string(script.Comment))
+		script.Comment = withoutWording(withPresentMachines([]byte(commands)))
 		if err := os.WriteFile(filepath.Join(params.Dir, name+".txtar"), txtar.Format(script), 0o644); err != nil {
 			t.Fatal(err)
 		}

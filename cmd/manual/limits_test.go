@@ -38,7 +38,7 @@ var limitSources = map[string][]string{
 	"one bundled file":                        {"unit/bundle.SizeMax"},
 	"all bundled files of a unit":             {"unit/bundle.TotalMax"},
 	"bundled files and directories of a unit": {"unit/bundle.CountMax"},
-	"a secret":                       {"registry/secret.SizeMax"},
+	"a secret":                       {"registry/api/apitypes.SecretBytesMax"},
 	"a secret's name":                {"unit/option.SecretNameMax"},
 	"secrets in one `secret set`":    {"registry/api.SecretValuesMax"},
 	"all values in one `secret set`": {"registry/api.SecretValuesSizeMax"},

@@ -4,12 +4,12 @@
 //
 //	state         the latest term that the machine was told of
 //	arrival/      on a standby: an empty file, whose name has the copy's age and the snapshot that is arriving
-//	live/         only on the holder: a writable subvolume, with a directory for each volume
+//	live/         only on the primary: a writable subvolume, with a directory for each volume
 //	snapshots/ID  read-only snapshots of it, taken here or received
-//	kept/ID       snapshots with writes that a later holder doesn't have; only a person deletes them
+//	kept/ID       snapshots with writes that a later primary doesn't have; only a person deletes them
 //	history/NAME  snapshots to restore volumes from, taken here or received; see package registry/volume/history
 //	incoming/     one of those, while it arrives
-//	ledger        which of them a holder has deleted, and what the last scrub has found
+//	ledger        which of them a primary has deleted, and what the last scrub has found
 //	backup/       the snapshot that restic is reading, and the backups that it has unpacked
 //
 // The primary sends each standby the difference to the last snapshot that both have. A standby takes

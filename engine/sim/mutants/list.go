@@ -195,7 +195,7 @@ var mutants = []mutant{
 		seed: 1813,
 	},
 	{
-		what: "a machine takes itself for a copy while the registry is down",
+		what: "a machine takes itself for a copy while the store is down",
 		file: "agent/identity.go",
 		old:  "		*other = rival{} // without an answer there was no leader, and no lease runs out\n",
 		new:  "",
@@ -384,7 +384,7 @@ var mutants = []mutant{
 		seed: 1, tale: handovers,
 	},
 	{
-		what: "a volume is promoted before its holder is fenced",
+		what: "a volume is promoted before its primary is fenced",
 		file: "engine/controller/volume/view.go",
 		old:  "m.Known.State == placement.Lost && m.Known.Sure >= v.fencing",
 		new:  "m.Known.State != placement.Ready",
@@ -482,7 +482,7 @@ var mutants = []mutant{
 		seed: 1, tale: successor,
 	},
 	{
-		what: "a dead holder's volume that the backup lacks gets no record",
+		what: "a dead primary's volume that the backup lacks gets no record",
 		file: "engine/controller/volume/regroup/enrol.go",
 		old:  "rec.Primary = r.Primary",
 		new:  "",
@@ -524,28 +524,28 @@ var mutants = []mutant{
 		seed: 9, tale: groups,
 	},
 	{
-		what: "a unit with .volume files starts on a former holder",
+		what: "a unit with .volume files starts on a former primary",
 		file: "engine/controller/volume/groups.go",
 		old:  "getsOrder || d != nil &&",
 		new:  "getsOrder || false &&",
 		seed: 7, tale: disks,
 	},
 	{
-		what: "a holder with a broken pool stays the holder",
+		what: "a primary with a broken pool stays the primary",
 		file: "engine/controller/volume/replica/replica.go",
 		old:  "\t\tk.diskFaults().leaveBrokenPrimary()\n",
 		new:  "",
 		seed: 14, tale: disks,
 	},
 	{
-		what: "data stays on a holder that can't run its units",
+		what: "data stays on a primary that can't run its units",
 		file: "engine/controller/volume/replica/move.go",
 		old:  "!primary.Leaving && d.Unready[d.Primary] == \"\"",
 		new:  "!primary.Leaving",
 		seed: 5, tale: disks,
 	},
 	{
-		what: "a holder never finds that a standby has newer data",
+		what: "a primary never finds that a standby has newer data",
 		file: "registry/volume/lineage/lineage.go",
 		old:  "&& !forgotten && !l.Contains(other)",
 		new:  "&& !forgotten && false",
@@ -566,7 +566,7 @@ var mutants = []mutant{
 		seed: 126, tale: losses,
 	},
 	{
-		what: "a former holder's last writes are overwritten",
+		what: "a former primary's last writes are overwritten",
 		file: "agent/service/replicator/line.go",
 		old:  "return d.keep(former)",
 		new:  "return nil",
@@ -580,14 +580,14 @@ var mutants = []mutant{
 		seed: 11, tale: copies,
 	},
 	{
-		what: "a later holder confirms a write of an earlier one",
+		what: "a later primary confirms a write of an earlier one",
 		file: "agent/service/replicator/confirm.go",
 		old:  "c.Begin(call.Stretch)",
 		new:  "c.Begin(max(call.Stretch, cf.dataset.order.GetStretch()))",
 		seed: 16, tale: confirms,
 	},
 	{
-		what: "a holder confirms writes from before its reboot",
+		what: "a primary confirms writes from before its reboot",
 		file: "engine/controller/volume/replica/confirm.go",
 		old:  "\t\tk.beginStretch(r.Boot)\n",
 		new:  "\t\tk.d.Stretch, k.d.StretchBoot = max(k.d.Stretch, 1), r.Boot\n",
@@ -615,7 +615,7 @@ var mutants = []mutant{
 		seed: 2, tale: confirms,
 	},
 	{
-		what: "answers go on without a standby before the registry knows",
+		what: "answers go on without a standby before the store knows",
 		file: "agent/service/replicator/protocol/roster.go",
 		old:  "r.owed = append(r.owed, id)",
 		new:  "r.owed = nil",
@@ -636,7 +636,7 @@ var mutants = []mutant{
 		seed: 1, tale: grants,
 	},
 	{
-		what: "an election begins although the standbys hear the holder",
+		what: "an election begins although the standbys hear the primary",
 		file: "engine/controller/volume/replica/grant.go",
 		old:  "k.Wanted && !runsOn",
 		new:  "k.Wanted && (!runsOn || true)",
@@ -671,21 +671,21 @@ var mutants = []mutant{
 		seed: 1, tale: grants,
 	},
 	{
-		what: "an election does not wait for the registry's deadline",
+		what: "an election does not wait for the store's deadline",
 		file: "agent/machine/fence/fence.go",
 		old:  "short := time.Duration(until) - max(",
 		new:  "short := time.Duration(until) + 0*max(",
 		seed: 1, tale: grants,
 	},
 	{
-		what: "a frozen unit is thawed under a restored registry",
+		what: "a frozen unit is thawed under a restored store",
 		file: "agent/machine/fence/binding.go",
 		old:  "before == registry {",
 		new:  "before == registry || true {",
 		seed: 1, tale: grants,
 	},
 	{
-		what: "a hung holder is never replaced",
+		what: "a hung primary is never replaced",
 		file: "engine/controller/volume/replica/stall.go",
 		old:  "return isDue && isReplaceable",
 		new:  "return false && isDue && isReplaceable",
@@ -693,7 +693,7 @@ var mutants = []mutant{
 		tale: stalls,
 	},
 	{
-		what: "a short freeze costs the holder its term",
+		what: "a short freeze costs the primary its term",
 		file: "engine/controller/volume/replica/stall.go",
 		old:  "registry.StallMax-registry.StallReportAfter",
 		new:  "0",
@@ -701,7 +701,7 @@ var mutants = []mutant{
 		tale: stalls,
 	},
 	{
-		what: "a busy holder is replaced",
+		what: "a busy primary is replaced",
 		file: "agent/service/replicator/diskwatch.go",
 		old:  "\t\tif hasProgressed() {",
 		new:  "\t\tif false {",
@@ -709,7 +709,7 @@ var mutants = []mutant{
 		tale: stalls,
 	},
 	{
-		what: "a full holder is replaced",
+		what: "a full primary is replaced",
 		file: "agent/service/replicator/stall.go",
 		old:  ", cf.lacksSpace(problem):",
 		new:  ":",
@@ -717,7 +717,7 @@ var mutants = []mutant{
 		tale: stalls,
 	},
 	{
-		what: "a holder that owes no confirmation is replaced",
+		what: "a primary that owes no confirmation is replaced",
 		file: "agent/service/replicator/stall.go",
 		old:  "s.since.IsZero() && isOwed:",
 		new:  "s.since.IsZero() && (isOwed || true):",
@@ -725,7 +725,7 @@ var mutants = []mutant{
 		tale: stalls,
 	},
 	{
-		what: "a holder is dismissed without a fit standby",
+		what: "a primary is dismissed without a fit standby",
 		file: "engine/controller/volume/replica/stall.go",
 		old:  "slices.ContainsFunc(k.d.Standbys, k.mayTakeOver)",
 		new:  "true",
@@ -757,7 +757,7 @@ var mutants = []mutant{
 		tale: stalls,
 	},
 	{
-		what: "a cordoned standby keeps a hung holder",
+		what: "a cordoned standby keeps a hung primary",
 		file: "engine/controller/volume/replica/stall.go",
 		old:  " || k.standbys().nextStandby() != \"\"",
 		new:  "",
@@ -773,7 +773,7 @@ var mutants = []mutant{
 		tale: stalls,
 	},
 	{
-		what: "a lapse outlasts its holder",
+		what: "a lapse outlasts its primary",
 		file: "engine/controller/volume/replica/confirm.go",
 		old:  "\t\tk.d.LapseUnixMs = 0\n",
 		new:  "",
@@ -849,7 +849,7 @@ var mutants = []mutant{
 		seed: 1, tale: grants,
 	},
 	{
-		what: "a holder without a standby confirms what is not durable",
+		what: "a primary without a standby confirms what is not durable",
 		file: "agent/service/replicator/confirm.go",
 		old:  "err != nil || onStandby {",
 		new:  "err != nil || onStandby || cf.dataset.hasLease() {",
@@ -884,14 +884,14 @@ var mutants = []mutant{
 		test: "TestConfirm_Failures",
 	},
 	{
-		what: "a confirmation needs the registry",
+		what: "a confirmation needs the store",
 		file: "agent/service/replicator/confirm.go",
 		old:  "\t\tswitch c.Judge(request) {",
 		new:  "if !cf.replicator.leases.Holds(\"\") { return false, errNotServing }; switch c.Judge(request) {",
 		seed: 1, tale: grants,
 	},
 	{
-		what: "a holder needs both sources of its lease",
+		what: "a primary needs both sources of its lease",
 		file: "agent/machine/fence/leases.go",
 		old:  "max(d.short, g.Until)",
 		new:  "min(d.short, g.Until)",
@@ -905,7 +905,7 @@ var mutants = []mutant{
 		test: "TestPromiseCountsFromBeforeTheHeartbeat",
 	},
 	{
-		what: "a holder without a standby has the short deadline",
+		what: "a primary without a standby has the short deadline",
 		file: "agent/machine/fence/leases.go",
 		old:  "min(earliest, d.long)",
 		new:  "min(earliest, d.short)",
@@ -933,7 +933,7 @@ var mutants = []mutant{
 		test: "TestClosedTermIsNotRenewedUnderAnOldOrder",
 	},
 	{
-		what: "an idle holder confirms in a closed term",
+		what: "an idle primary confirms in a closed term",
 		file: "agent/service/replicator/send.go",
 		old:  "if !due && !round.Owed {",
 		new:  "if !due { snd.mu.Lock(); snd.confirmer.acknowledge(round); snd.mu.Unlock()",
@@ -947,7 +947,7 @@ var mutants = []mutant{
 		seed: 200093, tale: copies,
 	},
 	{
-		what: "a holder that is cut off with its standby is replaced",
+		what: "a primary that is cut off with its standby is replaced",
 		file: "engine/controller/volume/replica/grant.go",
 		old:  "isOff(k.d.Primary) || slices",
 		new:  "true || slices",
@@ -975,7 +975,7 @@ var mutants = []mutant{
 		seed: 1, tale: grants,
 	},
 	{
-		what: "a standby that the holder does not count yet ends the grant",
+		what: "a standby that the primary does not count yet ends the grant",
 		file: "engine/controller/volume/replica/grant.go",
 		old:  "case !g.Open:",
 		new:  "case true:",
@@ -996,7 +996,7 @@ var mutants = []mutant{
 		seed: 1, tale: grants,
 	},
 	{
-		what: "the short wait is used for a holder with the long deadline",
+		what: "the short wait is used for a primary with the long deadline",
 		file: "engine/controller/volume/replica/grant.go",
 		old:  "k.d.PrimaryGrant().GetShort() && len",
 		new:  "len",
@@ -1059,7 +1059,7 @@ var mutants = []mutant{
 		test: "TestPrimaryIsFrozenOnceAGrantorReportsNoPromise",
 	},
 	{
-		what: "a holder starts from a snapshot before its origin",
+		what: "a primary starts from a snapshot before its origin",
 		file: "agent/service/replicator/protocol/replica.go",
 		old:  "order.Origin != \"\" && c.hasReachedOrigin(order)",
 		new:  "c.hasSnapshot()",
@@ -1102,7 +1102,7 @@ var mutants = []mutant{
 		test: "TestUnitsWithDataWaitForTheSecondMachine",
 	},
 	{
-		what: "a holder hands over while its units write",
+		what: "a primary hands over while its units write",
 		file: "agent/service/replicator/protocol/replica.go",
 		old:  "final != registry.SnapshotID{} && ",
 		new:  "",
@@ -1123,14 +1123,14 @@ var mutants = []mutant{
 		test: "TestPrimaryIsFrozenOnceAGrantorReportsNoPromise",
 	},
 	{
-		what: "a holder serves the stretch of an earlier boot",
+		what: "a primary serves the stretch of an earlier boot",
 		file: "agent/service/replicator/protocol/confirmations.go",
 		old:  " || order.StretchBoot != h.Boot",
 		new:  "",
 		test: "TestConfirmations",
 	},
 	{
-		what: "a former holder confirms its successor's writes",
+		what: "a former primary confirms its successor's writes",
 		file: "agent/service/replicator/protocol/confirmations.go",
 		old:  "c.successor = order.Successor",
 		new:  "",
@@ -1144,7 +1144,7 @@ var mutants = []mutant{
 		test: "TestConfirmations",
 	},
 	{
-		what: "a restarted holder ignores its earlier proposals",
+		what: "a restarted primary ignores its earlier proposals",
 		file: "agent/service/replicator/protocol/roster.go",
 		old:  "slices.Clone(standbys),",
 		new:  "nil,",
@@ -1158,7 +1158,7 @@ var mutants = []mutant{
 		test: "TestBarrier",
 	},
 	{
-		what: "a holder without a standby confirms without a lease",
+		what: "a primary without a standby confirms without a lease",
 		file: "agent/service/replicator/confirm.go",
 		old:  "!cf.dataset.hasLease()",
 		new:  "false",
@@ -1179,7 +1179,7 @@ var mutants = []mutant{
 		seed: 1, tale: twoCopies,
 	},
 	{
-		what: "the holder's errors count against its standby",
+		what: "the primary's errors count against its standby",
 		file: "agent/service/replicator/progress.go",
 		old:  "err == nil || isOwnFault(err)",
 		new:  "err == nil",
@@ -1263,7 +1263,7 @@ var mutants = []mutant{
 		seed: 1, tale: twoCopies,
 	},
 	{
-		what: "a rebooted holder needs no witness",
+		what: "a rebooted primary needs no witness",
 		file: "engine/controller/volume/replica/confirm.go",
 		old:  "\t\tk.callWitnesses()\n",
 		new:  "",
@@ -1305,7 +1305,7 @@ var mutants = []mutant{
 		test: "TestAlways_OnlyAStandbyConfirms",
 	},
 	{
-		what: "confirm=always trusts a holder that does not say where the write is",
+		what: "confirm=always trusts a primary that does not say where the write is",
 		file: "agent/service/proxy/confirmwait/queue.go",
 		old:  "result != confirm.Replicated",
 		new:  "result == confirm.Alone",
@@ -1375,7 +1375,7 @@ var mutants = []mutant{
 		test: "TestStartReadsTheOrderAgain",
 	},
 	{
-		what: "a replaced holder's unit is thawed",
+		what: "a replaced primary's unit is thawed",
 		file: "agent/hook/volumes/replica/hook.go",
 		old:  "err == nil && d.uses(o) && h.isDeposed(o)",
 		new:  "err == nil && d.uses(o) && false",
