@@ -41,7 +41,8 @@ func (ro *Controller) awaitsQuorum(g *group, c unitInstance, waits map[unit.Name
 	if len(members) == 0 {
 		return false
 	}
-	// A paused rollout may update its first instance. But if each member has its own rollout, all are first.
+	// A held rollout may update only its first instance, unless it is rolling back. If each member has
+	// its own rollout, all are first, and all would restart. So a running member waits.
 	if g.Held && !g.Back && ro.Cluster.Unit(c.unit).Active {
 		return true
 	}
@@ -110,6 +111,7 @@ func (ro *Controller) membersStoppedBy(c unitInstance) []unit.Name {
 	if isSame && !mayMove && a.Generation >= u.Record.RestartGeneration {
 		return nil
 	}
+	// A change of Copies= moves volumes into or out of the pool, which also restarts their other users.
 	changesPool := old.Options.Replication().Copies != next.Options.Replication().Copies
 	return ro.Cluster.MembersRestartedBy(c.unit, c.machine, changesPool)
 }
