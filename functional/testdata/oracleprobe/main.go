@@ -9,7 +9,7 @@ import (
 )
 
 func main() {
-	if err := probe.Main(os.Args[1:]); err != nil {
+	if err := containerview.Main(os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "probe:", err)
 		os.Exit(1)
 	}
