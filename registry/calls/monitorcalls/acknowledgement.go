@@ -28,7 +28,7 @@ var (
 	}
 	UnacknowledgeCall = rpc.Call[api.None, api.None]{
 		Method: "DELETE", Path: "/problems/acknowledged/{id}", Allow: api.ForOperators,
-		Audit: "acknowledgement rolled back", Summary: "Let a problem count again",
+		Audit: "acknowledgement withdrawn", Summary: "Let a problem count again",
 	}
 )
 
