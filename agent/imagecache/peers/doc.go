@@ -2,7 +2,7 @@
 //
 // For a pull on this machine it asks a control machine for sources, and passes a neighbour's parcel
 // on to the pull (taker.go). It gives images to machines that need them (giver.go). It carries out
-// the orders to keep images (image host.go), and passes needs for space to package reclaim (room.go).
+// the orders to keep images (fetcher.go), and passes needs for space to package reclaim (space.go).
 //
 // In its sandbox, clusterd reads only the documents of the image store. The rest is done by nsrun-image.
 //

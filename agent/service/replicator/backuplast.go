@@ -18,7 +18,7 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/backoff"
 )
 
-// lastBackups are the backups of volumes that are about to be deleted; see package lastbackup.
+// lastBackups are the backups of volumes that are about to be deleted; see [volumecalls.LastBackupOrder].
 type lastBackups struct {
 	*datasetEnv
 	layout

@@ -37,7 +37,7 @@ systemctl enable --now systemd-networkd
 `
 
 // ReplaceByGuests turns fresh servers off, and boots virtual machines with their names, addresses and
-// keys instead. Each guest is a directory of guest.sh. Only ssh reaches it; see [fresh.OnGuest].
+// keys instead. Each guest is a directory of guest.sh. Only ssh reaches it; see [Hosts.OnGuest].
 func (f *Hosts) ReplaceByGuests(guests map[string]string) {
 	f.Helper()
 	for server, guest := range guests {

@@ -11,7 +11,7 @@ type handlers struct {
 	writer *control.Writer
 }
 
-// Routes returns the calls of package problems. e is the whole cluster, also for a deployer.
+// Routes returns the calls for acknowledgements. e is the whole cluster, also for a deployer.
 func Routes(e *control.Env, w *control.Writer) []handler.Route {
 	h := handlers{e, w}
 	return []handler.Route{

@@ -1,3 +1,3 @@
-// Package credentials answers the calls of package credential. It chooses the machines that try a
+// Package credentials answers the calls that try credentials. It chooses the machines for a
 // credential, and only such as may have it anyway.
 package credentials

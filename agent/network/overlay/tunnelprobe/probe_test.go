@@ -13,7 +13,7 @@ import (
 	"github.com/clusterd/clusterd/registry/network/overlay"
 )
 
-// Package keeper tests the probes between machines.
+// Package overlayd tests the probes between machines.
 
 func FuzzDecode(f *testing.F) {
 	f.Add(message{kind: inService, answer: true, yes: true, id: 7, address: [4]byte{10, 48, 1, 2}}.encode())

@@ -11,7 +11,7 @@
 // The table also has the ports that the ingress may call, since they change with the instances.
 //
 // Isolation, and masquerade for calls that return to the caller itself, are in nsrun's table;
-// routes and the tunnel are package daemon's job.
+// routes and the tunnel are package overlayd's job.
 //
 // The process needs CAP_NET_ADMIN and CAP_NET_RAW, and sockets of AF_NETLINK and AF_INET.
 //

@@ -17,7 +17,7 @@ import (
 	"github.com/clusterd/clusterd/unit"
 )
 
-// Package daemon tests the tunnel with real devices.
+// Package overlayd tests the tunnel with real devices.
 
 // state is network 10.block.0.0/21 on machine 1. Machine n has the key n and the machine subnet n.
 func state(block int, machines ...byte) local.State {

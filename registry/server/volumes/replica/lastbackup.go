@@ -19,13 +19,13 @@ import (
 	"github.com/clusterd/clusterd/unit/lib/phrase"
 )
 
-// LastBackups backs up volumes before they are deleted; see package lastbackup.
+// LastBackups backs up volumes before they are deleted; see [volumecalls.LastBackupOrder].
 type LastBackups struct {
 	Remote    *control.Remote
 	Authority *pki.Authority // opens the secrets
 }
 
-// Routes are the calls of package lastbackup. replicator is this machine's service; nil: it has none.
+// Routes are the calls for last backups. replicator is this machine's service; nil: it has none.
 func (l LastBackups) Routes(e *control.Env, replicator *api.Client) []handler.Route {
 	take := func(r *handler.Request, in volumecalls.LastBackupRequest) (*api.VolumeBackups, error) {
 		p, err := e.Fresh(r.Context())
