@@ -21,8 +21,8 @@ func TestErrorsHaveIDs(t *testing.T) {
 	}
 	file, err := parser.ParseFile(token.NewFileSet(), "problem.go", nil, 0)
 	must(t, err)
-	code := source(t, ".", "../status", "../version", "../server/*", "../server/*/*",
-		"../../cmd/clusterctl/*", "../../cmd/clusterctl/internal/*")
+	code := source(t, ".", "../status", "../status/*", "../version", "../apps/*", "../server/*", "../server/*/*",
+		"../../cmd/clusterctl/*", "../../cmd/clusterctl/internal/*", "../../cmd/clusterctl/internal/*/*")
 	named := 0
 	for _, decl := range file.Decls {
 		consts, ok := decl.(*ast.GenDecl)

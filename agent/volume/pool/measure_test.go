@@ -8,7 +8,7 @@ import (
 
 func TestMeasure(t *testing.T) {
 	p, live := newLive(t)
-	shell(t, live, `take() { btrfs subvolume snapshot -r . ../replica/$1; }
+	shell(t, live, `take() { btrfs subvolume snapshot -r . ../$1; }
 		fallocate -l 1M always; cp --reflink always twin; truncate -s 9G sparse
 		fallocate -l 2M first; fallocate -l 4M both; take 1; rm first
 		fallocate -l 8M second; take 2; rm second both
